@@ -75,6 +75,7 @@ def entries(raw: bytes) -> Iterator[bytes]:
 
 
 def sorted_table(raw: bytes) -> Table:
+    """Of a field table without its length. Raises MalformedProperties, IndexError and struct.error."""
     kept: list[bytes] = []
     trusted: dict[str, bytes] = {}
     kept_bytes, odd = 0, False

@@ -30,7 +30,7 @@ _decode_fleet: Final = msgspec.json.Decoder(Fleet).decode
 
 
 class Fleets:
-    """Those of one vhost, as this process knows them: 600 bytes each, decoded when they are needed."""
+    """Those of one vhost, as this process knows them: some kilobytes each, decoded when they are needed."""
 
     def __init__(self, by: str) -> None:
         """`by`: a name that no other process has, nor this one after a restart."""
