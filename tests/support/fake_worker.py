@@ -51,11 +51,11 @@ async def live(index: int, behaviour: str) -> int:
     counts.cell("hubex_unsettled_inputs", "v").n = 10 * (index + 1)
     counts.latency("hubex_delivery_seconds", "v").observe(0.003)
     link.count(counts.changes())
+    note(index, f"workers={supervised_workers(os.environ)}")
     if behaviour == "unready":
         link.ready(False, "vhost v: no connection")
     else:
         link.ready(True)
-    note(index, f"workers={supervised_workers(os.environ)}")
     if behaviour == "hangs":
         loop.call_later(0.3, time.sleep, 1000)
     if behaviour == "dies":
