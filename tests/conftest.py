@@ -57,6 +57,7 @@ LEFT_TO_FULL = {
     "interfaces/test_quickstart.py": "the demo and the quickstart",
     "interfaces/test_editors.py": "other AMQP libraries",
     "interfaces/test_kit.py": "other AMQP libraries",
+    "packaging/test_deployment.py": "Compose and Kubernetes",
     "bench": "benches",
     "e2e/test_mesh.py": "two linked hubs",
     "e2e/test_bench.py": "benches",
