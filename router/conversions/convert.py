@@ -59,6 +59,8 @@ class Conversion:
     def __init__(self, rules: Rules, source: Side, target: Side, pack: Pack) -> None:
         """`pack`: the target's. Where no way leads there, every message is refused."""
         self.source, self.target = source, target
+        self.name = f"{source} > {target}"
+        self.changes_perimeter = source.perimeter != target.perimeter
         self._steps = [_compiled(rules, name, pack) for name in _steps(source, target)]
         self._models = {case.root: case.model for case in pack.manifest.use_cases}
 
@@ -71,14 +73,16 @@ class Conversion:
         if len(envelope["content"]) != 1:
             raise NotConvertible(cause("several_contents"))
         message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
-        root = next((name for name in message if self._steps and name in self._steps[0]), None)
-        if root is None:
+        for root in message:
+            if self._steps and root in self._steps[0]:
+                break
+        else:
             raise self._without_way(next((name for name in message if name not in _HEADER), ""))
-        body, lost = message.pop(root), dict[str, None]()
-        _KEEP_HEADER(message, Context({}, "", "", "", "", lost))
+        body = message.pop(root)
         identifier = envelope["distributionID"]
         recipient = envelope["descriptor"]["explicitAddress"]["explicitAddressValue"]
-        context = Context(body, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], lost)
+        context = Context(body, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], {})
+        _KEEP_HEADER(message, context)
         use_cases, kept = [(root, body)], None
         for step in self._steps:
             before, use_cases = use_cases, []
@@ -88,7 +92,7 @@ class Conversion:
                 changed, found = step[root].applied(root, body, context, fleet)
                 use_cases += changed
                 kept = found or kept
-        return Converted(tuple(_written(envelope, message, identifier, use_cases)), tuple(lost), kept)
+        return Converted(tuple(_written(envelope, message, identifier, use_cases)), tuple(context.lost), kept)
 
     def _without_way(self, root: str) -> NotConvertible:
         model = self._models.get(root, cut(root))
@@ -121,17 +125,17 @@ class _UseCase(Struct, frozen=True):
 
 
 def _written(envelope: Element, message: Element, identifier: str, use_cases: list[tuple[str, Element]]) -> list[bytes]:
-    """Whole messages; the second and all further ones get ids of their own. Raises NotConvertible."""
+    """Whole messages; the second and all further ones get ids of their own. Changes `envelope`. Raises
+    NotConvertible."""
     written = []
     for number, (root, body) in enumerate(use_cases, 1):
-        whole, headed = envelope, {**message, root: body}
+        headed = {**message, root: body}
         if number > 1:
-            own = f"{identifier}{MARK}{number}"
-            whole = {**envelope, "distributionID": own}
+            envelope["distributionID"] = own = f"{identifier}{MARK}{number}"
             headed |= {"messageId": own} if "messageId" in message else {}
-        content = [{"jsonContent": {"embeddedJsonContent": {"message": headed}}}]
+        envelope["content"] = [{"jsonContent": {"embeddedJsonContent": {"message": headed}}}]
         try:
-            written.append(orjson.dumps({**whole, "content": content}))
+            written.append(orjson.dumps(envelope))
         except orjson.JSONEncodeError:
             raise NotConvertible(cause("too_deep")) from None
     return written

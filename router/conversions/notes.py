@@ -50,7 +50,7 @@ def words(value: Any) -> str:
 
 def block(value: Any) -> str:
     """A value as block YAML, its fields in words."""
-    if isinstance(value, dict | list) and value:
+    if isinstance(value, (dict, list)) and value:
         return "\n".join(_lines(value)) + "\n"
     text = _scalar(value, "  ")
     return f"{text}\n" if text[:1] in "'\"[{" else f"{text}\n...\n"
@@ -60,13 +60,13 @@ def _lines(value: dict[str, Any] | list[Any]) -> Iterator[str]:
     """The lines of a list or an object that is not empty."""
     if isinstance(value, list):
         for item in value:
-            first, *others = _lines(item) if isinstance(item, dict | list) and item else [_scalar(item, "  ")]
+            first, *others = _lines(item) if isinstance(item, (dict, list)) and item else [_scalar(item, "  ")]
             yield f"- {first}"
             yield from (f"  {line}" for line in others)
         return
     for name in sorted(value):
         item, word = value[name], WORDS.get(name, f"{name}:")
-        if isinstance(item, dict | list) and item:
+        if isinstance(item, (dict, list)) and item:
             yield word
             indent = "  " if isinstance(item, dict) else ""
             yield from (f"{indent}{line}" for line in _lines(item))

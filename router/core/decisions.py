@@ -128,6 +128,8 @@ class Relay(Struct, frozen=True):
     """What its recipient then knows of the vehicles; None: as before."""
     leaves_perimeter: bool = False
     """Then no AMQP header or property of its client goes with it: they could name a patient."""
+    warnings: tuple[Fault, ...] = ()
+    """About the message as it was sent."""
 
 
 class Refuse(Struct, frozen=True):

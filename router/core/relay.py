@@ -22,7 +22,7 @@ ABOUT_VEHICLES: Final = frozenset(("RS-RI", "RS-SR", "RC-RI"))
 def fleet_key(convert: Convert) -> str:
     """By whom, for whom and in which case vehicles are told of; "" when the conversion needs no earlier message."""
     conversion, envelope = convert.other.conversion, convert.reading.envelope
-    if conversion.source.perimeter == conversion.target.perimeter or convert.reading.use_cases[0] not in ABOUT_VEHICLES:
+    if not conversion.changes_perimeter or convert.reading.use_cases[0] not in ABOUT_VEHICLES:
         return ""
     return f"{envelope.senderID} {envelope.recipient} {first_id(bytes(envelope.content), CASE_ID)}"
 
@@ -30,8 +30,7 @@ def fleet_key(convert: Convert) -> str:
 def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refuse:
     """What goes to the other vhost. `fleet`: what the recipient knows of the vehicles, by `fleet_key`."""
     other, facts = convert.other, convert.facts
-    source, target = other.conversion.source, other.conversion.target
-    refused = conversion_code(rules.pack)
+    refused = None
     wanted = other.directory.formats[convert.reader]
     bodies = []
     try:
@@ -47,20 +46,21 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
     except NotConvertible as error:
         reference = facts.reference or NO_REFERENCE
         client = None if facts.kind == ERROR_KIND else convert.client
-        return Refuse(refused, error.cause, reference, client, convert.client_id, facts)
+        return Refuse(refused or conversion_code(rules.pack), error.cause, reference, client, convert.client_id, facts)
     return Relay(
         other.name,
         convert.queue,
         convert.expiration_ms,
         tuple(bodies),
         wanted,
-        f"{source} > {target}",
+        other.conversion.name,
         made.lost,
         convert.client,
         convert.client_id,
         facts,
         made.fleet,
-        source.perimeter != target.perimeter,
+        other.conversion.changes_perimeter,
+        convert.reading.warnings,
     )
 
 

@@ -107,79 +107,60 @@ class Recorder:
         """A delivery was acknowledged, because all its outputs are done."""
         self._delivery.observe(latency_seconds)
         decision: Decision = delivery.decision
-        if isinstance(decision, Forward):
-            self._forwarded.n += 1
-            self._tallies.forwarded(decision)
-            if delivery.possible_duplicate:
-                self._marked.n += 1
-            converted = decision.converted_to
-            if converted is not None:
-                self._counts.cell("hubex_messages_converted_total", self._vhost, converted.value).n += 1
-            for warning in decision.warnings:
-                self._warned(warning)
-            facts = decision.facts
-            level, text, action, dataset = events.FORWARDED
-            event = events.Forwarded(
-                self._at,
-                level,
-                text,
-                action,
-                dataset,
-                self._worker,
-                self._vhost,
-                facts.distribution_id,
-                facts.message_id,
-                facts.case_id,
-                facts.references,
-                facts.sender,
-                facts.recipient,
-                facts.kind,
-                facts.use_case,
-                decision.client_id,
-                decision.queue,
-                "",
-                len(delivery.body),
-                0,
-                delivery.possible_duplicate,
-                events.SUCCESS,
-                int(latency_seconds * 1e9),
-                delivery.transient,
-                converted.value if converted is not None else "",
-                "",
-                len(decision.warnings),
-                0 if delivery.properties is None or delivery.properties.fits else fitting(delivery.properties)[1],
-            )
-            if decision.warnings and any(warning.rule == LEFT_OUT for warning in decision.warnings):
-                event.text = events.LEFT_OUT_TEXT
-            if facts.references:
-                event.ack_refused, event.ack_step = facts.ack_refused, facts.ack_step
-            self._write(event)
+        if not isinstance(decision, (Forward, Relay)):
+            assert not isinstance(decision, Wait | Convert)  # a waiting message is not settled
+            self._tallies.ended(decision)
+            self._settled_otherwise(delivery, decision, int(latency_seconds * 1e9))
             return
-        assert not isinstance(decision, Wait | Convert)  # a waiting message is not settled
-        if isinstance(decision, Relay):
-            self._relayed(delivery, decision, int(latency_seconds * 1e9))
-            return
-        self._tallies.ended(decision)
-        self._settled_otherwise(delivery, decision, int(latency_seconds * 1e9))
-
-    def _relayed(self, delivery: Delivery, decision: Relay, duration_ns: int) -> None:
-        """It is confirmed in an inbox of another vhost."""
         self._forwarded.n += 1
         self._tallies.forwarded(decision)
         if delivery.possible_duplicate:
             self._marked.n += 1
-        self._counts.cell("hubex_messages_converted_total", self._vhost, decision.conversion).n += 1
-        self._write(
-            events.Forwarded(
-                **self._common(delivery, decision),
-                queue=decision.queue,
-                duration_ns=duration_ns,
-                not_persistent=delivery.transient,
-                converted=decision.conversion,
-                lost=", ".join(decision.lost),
-                properties_left_out=fitting(delivery.properties)[1] if delivery.properties is not None else 0,
-            )
+        if isinstance(decision, Forward):
+            converted, lost = decision.converted_to.value if decision.converted_to is not None else "", ""
+        else:
+            converted, lost = decision.conversion, ", ".join(decision.lost)
+        if converted:
+            self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
+        facts = decision.facts
+        level, text, action, dataset = events.FORWARDED
+        for warning in decision.warnings:
+            self._warned(warning)
+            if warning.rule == LEFT_OUT:
+                text = events.LEFT_OUT_TEXT
+        event = events.Forwarded(
+            self._at,
+            level,
+            text,
+            action,
+            dataset,
+            self._worker,
+            self._vhost,
+            facts.distribution_id,
+            facts.message_id,
+            facts.case_id,
+            facts.references,
+            facts.sender,
+            facts.recipient,
+            facts.kind,
+            facts.use_case,
+            decision.client_id,
+            decision.queue,
+            "",
+            len(delivery.body),
+            0,
+            delivery.possible_duplicate,
+            events.SUCCESS,
+            int(latency_seconds * 1e9),
+            delivery.transient,
+            converted,
+            lost,
+            len(decision.warnings),
+            0 if delivery.properties is None or delivery.properties.fits else fitting(delivery.properties)[1],
         )
+        if facts.references:
+            event.ack_refused, event.ack_step = facts.ack_refused, facts.ack_step
+        self._write(event)
 
     def _warned(self, warning: Fault) -> None:
         """Count a code outside its nomenclature. Both labels come from the pack: the field and the list."""
@@ -187,8 +168,8 @@ class Recorder:
             labels = self._vhost, field_of(warning), warning.expected
             self._counts.cell("hubex_nomenclature_warnings_total", *labels).n += 1
 
-    def _common(self, delivery: Delivery, decision: Relay | Refuse | Park | Discard | Retry) -> dict[str, Any]:
-        """What all events about a settled message have."""
+    def _common(self, delivery: Delivery, decision: Refuse | Park | Discard | Retry) -> dict[str, Any]:
+        """What all events about a message that was not forwarded have."""
         facts = decision.facts
         return {
             "at": self._at,

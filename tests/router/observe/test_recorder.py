@@ -3,15 +3,21 @@
 from pathlib import Path
 
 import msgspec
+import pytest
 from prometheus_client import generate_latest
 
+from router.conversions.convert import Side
 from router.core.decide import decide
+from router.core.decisions import Convert, OtherVhost
+from router.core.directory import Directory
+from router.core.relay import relayed
 from router.observe.events import MessageEvent
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
 from router.observe.stages import decoded, encoded
-from tests.router.core.making import NOW, SAMU, EasyPack, body, delivery, reference, rules
+from tests.router.conversions.making import conversion, whole
+from tests.router.core.making import NOW, SAMU, SAMU2, EasyPack, body, delivery, pack, reference, rules
 from tests.support.counting import added_up
 
 
@@ -49,3 +55,22 @@ def test_what_an_acknowledgement_says_is_in_its_line_and_in_its_event(tmp_path: 
         (True, "ERREUR"),
         (False, ""),
     ]
+
+
+@pytest.mark.parametrize("target", (Side("v2"), Side("v3", "15-18")))
+def test_a_refusal_that_is_converted_is_logged_as_a_refusal(tmp_path: Path, target: Side) -> None:
+    """Without it, `hubex trace` and the watch take a case that its recipient refused for one that it accepted."""
+    other = OtherVhost("there", Directory((SAMU2,), "there"), pack(), conversion(Side("v3"), target))
+    in_force = rules(pack(), (SAMU,), other_vhosts=(other,))
+    refusal = {"reference": {"distributionID": f"{SAMU2.id}_1", "refused": True, "step": "ERREUR"}}
+    text = whole(refusal, SAMU.id, SAMU2.id, f"{SAMU.id}_2").replace(b'"Report"', b'"Ack"')
+    taken = delivery(text, SAMU.publish_keys[1])
+    decision = decide(taken, in_force, NOW)
+    assert isinstance(decision, Convert)
+    taken.decision = relayed(decision, None, in_force)
+    log = EventLog(str(tmp_path / "log"))
+    Recorder(log, Counts(), 0, "v").settled(taken, 0.001)
+    assert log.close()
+    line = msgspec.json.decode((tmp_path / "log").read_bytes())
+    assert line["hubex.converted"] == f"v3 15-15 > {target}"
+    assert (line["hubex.ack_refused"], line["hubex.ack_step"]) == (True, "ERREUR")
