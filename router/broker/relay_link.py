@@ -49,32 +49,34 @@ class RelayLink(PersistentLink):
         self._tasks: set[asyncio.Task[None]] = set()
         self._link: Link | None = None
         self._ledger: UnconfirmedOutputs | None = None
-        self._frames: list[bytes] = []
         self._waiting: list[Output] = []
         """Until the connection is there."""
         self._blocked_since: float | None = None
 
-    def publish(self, output: Output) -> None:
-        """Behind all that was published before. It is written when the loop comes to it, with all others of a turn."""
-        output.published_at = time.monotonic()
+    def publish(self, outputs: Iterable[Output]) -> None:
+        """In one write, behind all that was published before."""
         if not self._tasks:
             self._spawn(self.run())
-        if output.queue in self._breaker.open:
-            if self._breaker.may_probe():
+        now = time.monotonic()
+        for output in outputs:
+            output.published_at = now
+            if output.queue not in self._breaker.open:
+                self._waiting.append(output)
+            elif self._breaker.may_probe():
                 self._spawn(self._probe(output))
             else:
                 self._nack([output])
-        elif self._ledger is None or self._link is None:
-            self._waiting.append(output)
-        else:
-            if not self._frames:
-                asyncio.get_running_loop().call_soon(self._flush)
-            self._ledger.publish(output, output.published_at, self._link.max_frame_bytes, self._frames)
+        self._write_waiting()
 
-    def _flush(self) -> None:
-        if self._frames and self._link is not None:
-            self._link.write(b"".join(self._frames))
-        self._frames.clear()
+    def _write_waiting(self) -> None:
+        if self._ledger is None or self._link is None or not self._waiting:
+            return
+        waiting, self._waiting = self._waiting, []
+        frames: list[bytes] = []
+        now, max_frame_bytes = time.monotonic(), self._link.max_frame_bytes
+        for output in waiting:
+            self._ledger.publish(output, now, max_frame_bytes, frames)
+        self._link.write(b"".join(frames))
 
     async def close(self) -> None:
         """Nobody waits for answers any more."""
@@ -105,10 +107,7 @@ class RelayLink(PersistentLink):
     async def _opened(self, link: Link) -> AbstractChannel:
         channel = await link.channel(confirms=True)
         self._link, self._ledger = link, UnconfirmedOutputs(channel.number)
-        waiting, self._waiting = self._waiting, []
-        for output in waiting:
-            self._ledger.publish(output, time.monotonic(), link.max_frame_bytes, self._frames)
-        self._flush()
+        self._write_waiting()
         return channel
 
     def _events(self, events: list[Event]) -> None:
@@ -167,6 +166,5 @@ class RelayLink(PersistentLink):
     def _closed(self) -> None:
         left = [*(self._ledger.drain() if self._ledger is not None else ()), *self._waiting]
         self._link = self._ledger = self._blocked_since = None
-        self._frames.clear()
         self._waiting = []
         self._nack(left)

@@ -215,14 +215,13 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
     reference, own_id, about = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID), answers.about
     if own_id == identifier:
         own_id = ""
-    known = rules.directory.by_id  # some of its ids may have characters that others have not
-    if not (sender in known and recipient in known and look_like_ids(identifier + about)):
+    if not look_like_ids(identifier + about):
         identifier, about = redacted(identifier), redacted(about)
-        sender, recipient = (party if party in known else redacted(party) for party in (sender, recipient))
+    known = rules.directory.by_id  # some of its ids may have characters that others have not
     return Facts(
         identifier,
-        sender,
-        recipient,
+        sender if sender in known else redacted(sender),
+        recipient if recipient in known else redacted(recipient),
         envelope.distributionKind,
         use_case,
         about,

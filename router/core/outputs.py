@@ -30,12 +30,8 @@ _FORWARD: Final = OutputKind.FORWARD  # looked up once, as in `delivery`
 _NO_PROPERTIES: Final = own("application/octet-stream")
 """Stands in for properties that cannot be read, when their message is parked."""
 MAX_HISTORY_CHARACTERS: Final = 512
-
-
-@lru_cache(maxsize=4096)
-def _client_entry(client_id: str) -> bytes:
-    """The header with the client's id."""
-    return entry(names.HEADER_CLIENT, client_id)
+_usual_entry: Final = lru_cache(maxsize=4096)(entry)
+"""For headers that many messages share: the client and its vhost."""
 
 
 class Output(Struct, eq=False):
@@ -72,7 +68,7 @@ def forward(delivery: Delivery, decision: Forward, now: float) -> Output:
     """The message to its inbox."""
     assert delivery.properties is not None  # a message whose properties cannot be read is refused
     first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
-    headers = b"".join((_client_entry(decision.client_id), _FIRST_SEEN, first_seen))
+    headers = b"".join((_usual_entry(names.HEADER_CLIENT, decision.client_id), _FIRST_SEEN, first_seen))
     if delivery.possible_duplicate:
         headers += _POSSIBLE_DUPLICATE
     properties = delivery.properties if delivery.properties.fits else fitting(delivery.properties)[0]
@@ -89,7 +85,8 @@ def relay(delivery: Delivery, decision: Relay, vhost: str, now: float) -> list[O
     """The messages to their inbox in another vhost, from `vhost`: one unit."""
     assert delivery.properties is not None
     first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
-    headers = b"".join((_client_entry(decision.client_id), _FIRST_SEEN, first_seen, entry(names.HEADER_VHOST, vhost)))
+    client = _usual_entry(names.HEADER_CLIENT, decision.client_id)
+    headers = b"".join((client, _FIRST_SEEN, first_seen, _usual_entry(names.HEADER_VHOST, vhost)))
     if delivery.possible_duplicate:
         headers += _POSSIBLE_DUPLICATE
     content_type = CONTENT_TYPE[decision.format]
@@ -101,7 +98,7 @@ def relay(delivery: Delivery, decision: Relay, vhost: str, now: float) -> list[O
     unit: list[Output] = []
     for body in decision.bodies:
         made = Output(OutputKind.RELAY, delivery, names.INBOX_EXCHANGE, decision.queue, *halves, body)
-        made.vhost, made.unit = decision.vhost, unit
+        made.vhost, made.unit = decision.vhost, unit if len(decision.bodies) > 1 else None
         unit.append(made)
     return unit
 

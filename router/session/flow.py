@@ -25,6 +25,11 @@ SLICE_DELIVERIES: Final = 16
 TURN_SECONDS: Final = 0.010
 """After this long the loop reads, writes and sends heartbeats, then deciding goes on. Checked after each decision,
 because a message made to be costly may take a second."""
+BACKLOG_DELIVERIES: Final = 64
+"""A pipeline with more than so many undecided deliveries has a backlog: its messages are late already."""
+BACKLOG_BATCH_SECONDS: Final = 0.050
+"""Publishes are gathered for so long, instead of for one turn, while all of them come from backlogs. A message costs
+the broker less in a larger batch (bench/README.md#conversions)."""
 COSTLY_SECONDS: Final = 0.0005
 """After a decision that took this much of a processor (most take a tenth) the loop reads at once: a flood of such
 messages delays the others by one message, not by a whole turn. Waiting for a processor does not count: on busy cores
@@ -54,7 +59,9 @@ class Flow:
         self._woken: deque[RelayingPipeline] = deque()
         """Those that had nothing to decide on, and have deliveries again."""
         self._others: deque[RelayingPipeline] = deque()
-        self._turn_ends_at = 0.0
+        self._batch_began_at = 0.0
+        self._batch_seconds = 0.0
+        """For how long the publishes in the outbox may be gathered."""
         self.must_read = False
         """Whether the last turn ended so that the loop can read its sockets."""
 
@@ -139,13 +146,14 @@ class Flow:
             self._woken.append(pipeline)
 
     def turn(self) -> Iterator[None]:
-        """Begin a turn, or go on with a suspended one. It yields when the publishes of pipelines with few deliveries
+        """Decide until the loop must read. It yields when the publishes of pipelines with few deliveries
         are to be written, before the busy ones decide. `must_read` then says whether the loop must read first."""
         shared, woken, others = self.shared, self._woken, self._others
         clock, outbox, first = shared.clock, shared.outbox, bool(woken)
         away = clock() - shared.processor()  # grows while this thread waits for a processor
+        ends_at = clock() + TURN_SECONDS
         if not outbox.gathering:
-            self._turn_ends_at = clock() + TURN_SECONDS
+            self._batch_began_at, self._batch_seconds = clock(), BACKLOG_BATCH_SECONDS
         outbox.gathering = self.must_read = False
         may_decide = self.writable and self.blocked_since is None and not shared.stopping
         while may_decide and (woken or others) and shared.unsettled_bytes < self._unsettled_max_bytes:
@@ -157,6 +165,8 @@ class Flow:
                 pipeline.queued = False
                 continue
             others.append(pipeline)  # even if nothing will be left: one that wakes all the time waits like the others
+            if not first and (pipeline.ready or len(pipeline.pending) <= BACKLOG_DELIVERIES):
+                self._batch_seconds = TURN_SECONDS
             before = clock()
             for _ in range(SLICE_DELIVERIES):
                 pipeline.decide_next()
@@ -165,9 +175,9 @@ class Flow:
                 if is_costly:
                     away, away_before = now - shared.processor(), away
                     is_costly = now - before - (away - away_before) >= COSTLY_SECONDS
-                if is_costly or now >= self._turn_ends_at:
+                if is_costly or now >= ends_at:
                     self.must_read, may_decide = True, False
-                    outbox.gathering = not first and now < self._turn_ends_at
+                    outbox.gathering = not first and now < self._batch_began_at + self._batch_seconds
                     break
                 if not pipeline.pending and not pipeline.ready:
                     break

@@ -48,13 +48,14 @@ class OtherVhosts:
         self._cases = CasesLink(url(vhost, "cases"), tls, self.fleets, failed)
         self._reading: asyncio.Task[None] | None = None
 
-    def relay(self, output: Output) -> None:
-        """Publish it in its vhost. One that is not configured any more takes nothing."""
-        link = self._links.get(output.vhost)
-        if link is None:
-            asyncio.get_running_loop().call_soon(self.answered, [(output, Outcome.NACKED)])
-        else:
-            link.publish(output)
+    def relay(self, outputs: list[Output]) -> None:
+        """Publish each in its vhost, in their order. A vhost that is not configured any more counts as a nack."""
+        for vhost in {output.vhost for output in outputs}:
+            batch = [output for output in outputs if output.vhost == vhost]
+            if vhost in self._links:
+                self._links[vhost].publish(batch)
+            else:
+                asyncio.get_running_loop().call_soon(self.answered, [(output, Outcome.NACKED) for output in batch])
 
     async def catch_up(self, timeout_seconds: float) -> bool:
         """Read all that is known of vehicles. False when that was not possible in time."""

@@ -60,15 +60,15 @@ Request = Probe | Resubscribe | CatchUp | Broken | Alarm | ReadInputs
 class Outbox:
     """Filled by a flow and its pipelines, emptied by the session."""
 
-    def __init__(self, relay: Callable[[Output], None]) -> None:
-        """`relay` publishes an output in another vhost."""
+    def __init__(self, relay: Callable[[list[Output]], None]) -> None:
+        """`relay` publishes outputs in other vhosts."""
         self._relay = relay
         self.frames: list[bytes] = []
         """Publishes, in pieces."""
         self.relayed: list[Output] = []
         """Publishes in other vhosts."""
         self.gathering = False
-        """True while a turn is suspended so that sockets are read. Publishes of busy queues are written at its end, in
+        """True while the loop reads between two turns, and the publishes of busy queues wait for more, to be written in
         one batch: with a write for each costly message, the broker would work half as much again (measured)."""
         self.to_acknowledge: dict[UnsettledInputs, int] = {}
         """Ledgers with newly settled inputs, and the numbers of their channels."""
@@ -82,8 +82,7 @@ class Outbox:
                 self.frames.clear()
             if self.relayed:
                 relayed, self.relayed = self.relayed, []
-                for output in relayed:
-                    self._relay(output)
+                self._relay(relayed)
         if self.to_acknowledge:
             acks = []
             for inputs, channel in self.to_acknowledge.items():

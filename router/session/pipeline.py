@@ -33,7 +33,8 @@ from router.session.outbox import Broken, Probe
 from router.session.pipeline_state import PipelineState
 from router.session.shared import State
 
-_SHARD, _CONFIRMED, _DONE = Role.SHARD, Outcome.CONFIRMED, Step.DONE  # looked up once, as in `delivery`
+_SHARD, _CONFIRMED = Role.SHARD, Outcome.CONFIRMED  # looked up once, as in `delivery`
+_DONE, _PUBLISH_NEXT = Step.DONE, Step.PUBLISH_NEXT
 
 
 class Pipeline(PipelineState):
@@ -221,15 +222,12 @@ class Pipeline(PipelineState):
         if delivery.ledger is not self.inputs:
             return  # its channel is gone: the broker redelivers the input
         step = TABLE[output.kind, outcome]
-        if step is _DONE:
+        if step is _DONE or (step is _PUBLISH_NEXT and output.then is None):
             self._settle(delivery)
             return
         wall, decision = shared.wall(), delivery.decision
-        if step is Step.PUBLISH_NEXT:
-            if output.then is None:
-                self._settle(delivery)
-            else:
-                self._publish(output.then, wall)
+        if step is _PUBLISH_NEXT and output.then is not None:
+            self._publish(output.then, wall)
             return
         if step is Step.DONE_UNREPORTED or (step is Step.REFUSE and not isinstance(decision, Forward | Relay)):
             self._leave_unreported(output, outcome)  # a half-open probe may be a report, and come back

@@ -59,11 +59,6 @@ class Observer(Protocol):
     def bug(self, delivery: Delivery, error: BaseException) -> None: ...
 
 
-def nowhere(output: Output) -> None:
-    """Where there is no other vhost."""
-    raise LookupError(f"no vhost {output.vhost!r}")
-
-
 class Shared:
     """`clock` is monotonic, `wall` epoch time, `processor` how long this thread had a processor; all in seconds."""
 
@@ -77,10 +72,10 @@ class Shared:
         clock: Callable[[], float],
         wall: Callable[[], float],
         processor: Callable[[], float],
-        relay: Callable[[Output], None] = nowhere,
+        relay: Callable[[list[Output]], None],
         fleets: Fleets | None = None,
     ) -> None:
-        """`relay` publishes an output in another vhost."""
+        """`relay` publishes outputs in other vhosts."""
         self.rules, self.breaker, self.nacks, self.observer = rules, breaker, nacks, observer
         self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
         self.processor = processor

@@ -182,7 +182,7 @@ class Stage:
             lambda: self.now + decision_seconds * len(self.received_from),
             lambda: self.wall,
             lambda: 0.0 if without_processor else self.shared.clock(),
-            lambda output: self.relayed.append(output),
+            lambda outputs: self.relayed.extend(outputs),
         )
         self.flow = Flow(self.shared, unsettled_max_bytes)
         self.connections = Unplugged(self)

@@ -117,6 +117,35 @@ def test_what_was_gathered_is_written_before_a_channel_may_be_closed(costly: Sta
     assert identifiers(costly.published) == ["a0", "a1", "a2"]
 
 
+@pytest.fixture
+def backlog() -> Stage:
+    """250 messages that take 3 ms each, so four a turn: one turn is written, the second is gathered."""
+    stage = Stage(decision_seconds=0.003, without_processor=True)
+    stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(250)))
+    stage.resume()
+    assert (len(stage.received_from), len(stage.published)) == (8, 4)
+    return stage
+
+
+def test_a_backlog_is_written_every_50_ms_and_its_end_after_each_turn(backlog: Stage) -> None:
+    batches = []
+    while backlog.flow.must_read:
+        before = len(backlog.published)
+        backlog.resume()
+        batches.append(len(backlog.published) - before)
+    assert batches[:9] == [0, 0, 0, 20, 0, 0, 0, 0, 20]
+    assert batches[-15:] == [4] * 14 + [2]
+    assert identifiers(backlog.published) == [f"a{at}" for at in range(250)]
+
+
+def test_another_shard_does_not_wait_for_the_batch_of_a_backlog(backlog: Stage) -> None:
+    calm = backlog.pipeline(SHARDS[SDIS.id])
+    for name in ("first", "second"):  # the second comes while its pipeline still counts as busy
+        backlog.deliver(calm, body(SDIS, SAMU, distributionID=f"x_{name}"), key=SDIS.publish_keys[0])
+        backlog.resume()
+        assert name in identifiers(backlog.published)
+
+
 def test_a_shard_with_a_little_each_time_does_not_shut_out_one_with_much() -> None:
     stage = Stage(decision_seconds=0.0025)
     flood, steady = stage.pipeline(), stage.pipeline()
