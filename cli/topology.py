@@ -72,9 +72,8 @@ def apply(force: Force = False, take: Take = False, replace: Replace = False, co
 def reshard(config: ConfigFile = None) -> None:
     """Spread the clients over another number of dispatch queues, `topology.shards`.
 
-    Begin while the hub runs. The command says what it waits for: the routers must deliver what the dispatch and retry
-    queues hold, and then be stopped. What clients publish meanwhile goes to dispatch.unknown, and is delivered from
-    there. Ctrl-C leaves all as it was.
+    The hub must be at rest: no router runs, and no dispatch or retry queue holds a message. The command says what it
+    waits for. What clients publish meanwhile waits in dispatch.unknown and is delivered afterwards.
     """
     with failing(ManagementError):
         settings = settings_of(config)

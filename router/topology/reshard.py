@@ -1,8 +1,8 @@
 """Changes the number of dispatch queues. Every client may get another one, so the hub must be at rest.
 
 A message must be in the queue where the routers look for it by the version in force. So when the number changes, no
-router reads, and all dispatch and retry queues are empty. From the beginning `hubsante` has no binding to them: what
-clients publish goes to dispatch.unknown, and is delivered from there.
+router reads, and all dispatch and retry queues are empty. `hubsante` has no binding at that moment: what clients
+publish goes to dispatch.unknown, and is delivered from there.
 """
 
 import time
@@ -15,7 +15,7 @@ from router.broker.management import Management, ManagementError
 from router.core.assignment import shard_number
 from router.settings.config import Config
 from router.topology.apply import SETTLE_SECONDS, Applied, change
-from router.topology.broker_state import ActualQueue, Binding, read_vhost
+from router.topology.broker_state import ActualQueue, read_vhost
 from router.topology.diff import is_dispatching
 from router.topology.file import first_content, follow
 from router.topology.operations import Bind, Unbind
@@ -27,71 +27,34 @@ _RETRY: Final = frozenset(delay.name for delay in names.RETRY_QUEUES)
 
 def reshard(config: Config, api: Management, say: Callable[[str], None]) -> Applied:
     """Wait until the hub is at rest, then spread its clients over `topology.shards` queues. `say` gets the reasons for
-    the wait. If the command is ended meanwhile, all is as before. Raises as `change`."""
-    closed: list[tuple[str, Binding]] = []
-
-    def before_write(writer: Writer) -> None:
-        closed.extend(_close_entrance(config, api))  # another command may have opened it
-        time.sleep(SETTLE_SECONDS)
-        _check_rest(config, api, writer)
-        closed.clear()
-
+    the wait. Nothing has changed if the command is ended meanwhile. Raises as `change`."""
     said = ""
-    try:
-        while True:
-            closed += _close_entrance(config, api)
-            waits = "; ".join(_unrest(config, api))
-            if not waits:
-                break
-            if waits != said:
-                say(f"waiting: {waits}")
-                said = waits
-            time.sleep(POLL_SECONDS)
-        done = change(
-            config,
-            api,
-            partial(first_content, config),
-            action="topology reshard",
-            shards=config.topology.shards,
-            before_write=before_write,
-            say=say,
-        )
-    finally:
-        for vhost, binding in closed:
-            Bind(vhost, binding).perform(api, config)
+    while waits := "; ".join(_unrest(config, api)):
+        if waits != said:
+            say(f"waiting: {waits}")
+            said = waits
+        time.sleep(POLL_SECONDS)
+    done = change(
+        config,
+        api,
+        partial(first_content, config),
+        action="topology reshard",
+        shards=config.topology.shards,
+        before_write=lambda writer: _close_entrance(config, api, writer),
+        say=say,
+    )
     follow(config, done, (), say)
     return done
-
-
-def _close_entrance(config: Config, api: Management) -> list[tuple[str, Binding]]:
-    """Remove the bindings from `hubsante` to the dispatch queues, so that these can become empty while clients go on
-    publishing. Returns them."""
-    vhosts = [read_vhost(api, vhost.name) for vhost in config.vhosts]
-    closed = [(vhost.name, binding) for vhost in vhosts for binding in vhost.bindings if is_dispatching(binding)]
-    for name, binding in closed:
-        Unbind(name, binding).perform(api, config)
-    return closed
 
 
 def _unrest(config: Config, api: Management) -> Iterable[str]:
     """The reasons why the hub is not at rest. The API's figures are some seconds old."""
     for vhost in config.vhosts:
         queues = [queue for queue in read_vhost(api, vhost.name).queues if _matters(queue.name)]
-        readers = [queue.name for queue in queues if queue.consumers]
-        if full := [queue for queue in queues if queue.messages != 0]:
-            advice = "the routers deliver them" if readers else "start a router until they are delivered"
-            yield f"[{vhost.name}] {_waiting(full)}: {advice}"
-        elif readers:
+        if readers := [queue.name for queue in queues if queue.consumers]:
             yield f"[{vhost.name}] a router reads {readers[0]}: stop all routers"
-
-
-def _check_rest(config: Config, api: Management, writer: Writer) -> None:
-    """Raises ManagementError when the hub is not at rest after all."""
-    for vhost in config.vhosts:
-        for queue in read_vhost(api, vhost.name).queues:
-            depth = writer.depth(vhost.name, queue.name) if _matters(queue.name) else None
-            if depth is not None and (depth.ready or depth.consumers):
-                raise ManagementError(f"[{vhost.name}] {queue.name} is in use again: run this once more")
+        elif full := [queue for queue in queues if queue.messages != 0]:
+            yield f"[{vhost.name}] {_waiting(full)}: start a router until they are delivered, then stop it"
 
 
 def _matters(queue: str) -> bool:
@@ -100,3 +63,20 @@ def _matters(queue: str) -> bool:
 
 def _waiting(queues: Iterable[ActualQueue]) -> str:
     return ", ".join(f"{queue.name} holds {queue.messages or 'uncounted'} messages" for queue in queues)
+
+
+def _close_entrance(config: Config, api: Management, writer: Writer) -> None:
+    """Remove the bindings from `hubsante` to the dispatch queues. Raises ManagementError when the hub is not at rest
+    after all; then the bindings are back."""
+    vhosts = [read_vhost(api, vhost.name) for vhost in config.vhosts]
+    closed = [(vhost.name, binding) for vhost in vhosts for binding in vhost.bindings if is_dispatching(binding)]
+    for name, binding in closed:
+        Unbind(name, binding).perform(api, config)
+    time.sleep(SETTLE_SECONDS)
+    for vhost in vhosts:
+        for queue in vhost.queues:
+            depth = writer.depth(vhost.name, queue.name) if _matters(queue.name) else None
+            if depth is not None and (depth.ready or depth.consumers):
+                for name, binding in closed:
+                    Bind(name, binding).perform(api, config)
+                raise ManagementError(f"[{vhost.name}] {queue.name} is in use again: run this once more")
