@@ -52,6 +52,10 @@ class SomebodyElseReads(ClientError):
     """An inbox has another consumer. Soon after a lost connection it may be our own old one."""
 
 
+class LongSilence(BrokerRefusal):
+    """No inbox has brought anything for `QUIET_SECONDS`. Mostly nothing is wrong; subscribe again to be sure."""
+
+
 class Inboxes:
     """Use as `async with`. Entering raises ClientError when somebody else reads one of the inboxes, when one
     is missing, or when the client is not marked `test = true`."""
@@ -88,7 +92,7 @@ class Inboxes:
             async with asyncio.timeout(QUIET_SECONDS):
                 item = await self._arrived.get()
         except TimeoutError:
-            raise BrokerRefusal("no message for ten minutes: subscribing again") from None
+            raise LongSilence("no message for ten minutes: subscribing again") from None
         if isinstance(item, ClientError):
             raise item
         return item
