@@ -1,5 +1,8 @@
 """The pauses between attempts to connect, for workers, tools and clients: short at first, then doubling, half of each
-random, so that not all who lost one node reach the next at the same moment."""
+random, so that not all who lost one node reach the next at the same moment.
+
+The delays before a message is tried again are `RETRY_QUEUES` in `router/names.py`.
+"""
 
 import random
 import time

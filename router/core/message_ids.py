@@ -1,4 +1,4 @@
-"""The ids by which people search for a message, for logs, events and spans; never for a decision.
+"""The ids by which people search for a message, for logs, events and spans. They are checked in `decide.py`, not here.
 
 Law: only what looks like an id is written down. Anything else in such a field may be a sentence about a patient: a
 digest takes its place (`redacted`). The ids of message and case are searched in the undecoded JSON of the content.
