@@ -1,12 +1,14 @@
 """Vehicles of a case: one message that tells of them all each time (RC-RI), or several of what changed (RS-RI, RS-SR).
 
 Law: the same message gives the same outputs again, also when the state is that after it or after the next ones: a crash
-may bring back several. So the state remembers what the last messages told.
+may bring back several. So the state remembers what the last messages told, each under its fingerprint.
 """
 
 from collections.abc import Mapping
+from hashlib import blake2b
 from typing import Any, Final
 
+import msgspec
 from msgspec import Struct, structs
 
 from router.conversions.context import Element
@@ -14,6 +16,8 @@ from router.conversions.verbs import latest
 
 REMEMBERED: Final = 4
 """Messages: more than a crash brings back, since each is acknowledged before the next one goes out."""
+_AROUND_BYTES: Final = 128
+"""More than the JSON around a list of vehicles: field names, a fingerprint, the record's writer and time."""
 
 
 class Told(Struct, frozen=True):
@@ -44,18 +48,29 @@ class Fleet(Struct, frozen=True, omit_defaults=True):
     answers: tuple[Answer, ...] = ()
     told: tuple[Told, ...] = ()
 
+    def most_bytes(self) -> int:
+        """The size of its JSON when all remembered messages are as long as the last one."""
+        last = structs.replace(self, answers=(), told=self.told[-1:])
+        return (REMEMBERED + 1) * (len(msgspec.json.encode(last)) + _AROUND_BYTES)
+
 
 class Unannounced(Exception):
     """A status of a vehicle that no message has told of."""
 
 
+def _fingerprint(identifier: str, body: Element) -> str:
+    """Of the content too: a sender that uses an id again may say something new."""
+    return blake2b(msgspec.json.encode((identifier, body)), digest_size=12).hexdigest()
+
+
 def spread(body: Element, identifier: str, known: Fleet | None) -> tuple[list[tuple[str, Element]], Fleet | None]:
     """An RC-RI whose vehicles have the fields of RS-RI, as use cases: RS-RI when other vehicles are there than before,
-    and an RS-SR for each vehicle that is new or has another status. The state is None when nothing changed."""
+    and an RS-SR for each vehicle that is new or has another status. The state is None when there is no message."""
+    by = _fingerprint(identifier, body)
     states = {vehicle["resourceId"]: vehicle["state"][0] for vehicle in body["resource"]}
     statuses = {vehicle: state["status"] for vehicle, state in states.items()}
     told = known.told if known is not None else ()
-    again = next((at for at, each in enumerate(told) if each.by == identifier), None)
+    again = next((at for at, each in enumerate(told) if each.by == by), None)
     earlier = told if again is None else told[:again]
     before = earlier[-1].statuses if earlier else None
     messages: list[tuple[str, Element]] = []
@@ -65,16 +80,17 @@ def spread(body: Element, identifier: str, known: Fleet | None) -> tuple[list[tu
         if before is None or before.get(vehicle) != status:
             change = {"caseId": body["caseId"], "resourceId": vehicle, "state": dict(states[vehicle])}
             messages.append(("resourcesStatus", change))
-    if again is not None or not messages:
+    if not messages:
         return messages, None
-    return messages, Fleet(told=(*told, Told(identifier, statuses))[-REMEMBERED:])
+    return messages, known if again is not None else Fleet(told=(*told, Told(by, statuses))[-REMEMBERED:])
 
 
 def gather(body: Element, identifier: str, known: Fleet | None) -> tuple[Element | None, Fleet | None]:
     """An RS-RI or RS-SR with the fields of RC-RI, as one RC-RI with all vehicles whose state is known; None when there
-    is none. The state is None when nothing changed. Raises Unannounced."""
-    known = known or Fleet()
-    answer, fleet = next((each for each in known.answers if each.by == identifier), None), None
+    is none. The state is None for a vehicle that is left out. Raises Unannounced."""
+    fleet = known = known or Fleet()
+    by = _fingerprint(identifier, body)
+    answer = next((each for each in known.answers if each.by == by), None)
     if answer is None:
         if "resource" in body:
             fleet = _announced(body["resource"], known)
@@ -82,7 +98,7 @@ def gather(body: Element, identifier: str, known: Fleet | None) -> tuple[Element
             return None, None
         else:
             fleet = _changed(body["resourceId"], body["state"], known)
-        answer = Answer(identifier, tuple(vehicle for vehicle in fleet.vehicles if "state" in vehicle))
+        answer = Answer(by, tuple(vehicle for vehicle in fleet.vehicles if "state" in vehicle))
         fleet = structs.replace(fleet, answers=(*known.answers, answer)[-REMEMBERED:])
     return {"caseId": body["caseId"], "resource": answer.vehicles} if answer.vehicles else None, fleet
 

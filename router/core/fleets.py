@@ -46,11 +46,13 @@ class Fleets:
         found = self._known.get(key)
         return None if found is None else _decode_fleet(found.fleet)
 
-    def keep(self, key: str, fleet: Fleet, now: float) -> bytes:
-        """Remember it from now on. Returns the record for the others."""
-        record = Record(self.by, now, key, Raw(msgspec.json.encode(fleet)))
-        self._put(record)
-        return msgspec.json.encode(record)
+    def record(self, key: str, fleet: Fleet, now: float) -> bytes:
+        """The message for the stream. This process does not know it before `keep`."""
+        return msgspec.json.encode(Record(self.by, now, key, Raw(msgspec.json.encode(fleet))))
+
+    def keep(self, record: bytes) -> None:
+        """Remember a record of this process, once the recipient's inbox has the messages that it tells of."""
+        self._put(_decode(record))
 
     def take(self, body: bytes) -> str:
         """A record of the stream. Returns the key of a mark of this process, else "". Raises msgspec.DecodeError."""

@@ -6,11 +6,13 @@ policy judges the message as sent (`decide`) and as delivered.
 
 from typing import Final
 
+import msgspec
+
 from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
-from router.core.error_codes import Code, cause_of_converted, conversion_code
+from router.core.error_codes import Code, cause, cause_of_converted, conversion_code
 from router.core.formats import NotConvertible, converted
 from router.core.message_ids import CASE_ID, first_id
 from router.core.perimeter import kept_inside
@@ -35,6 +37,10 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
     bodies = []
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
+        if made.fleet is not None:
+            # The broker closes a channel that publishes a longer record.
+            if made.fleet.most_bytes() + len(msgspec.json.encode(fleet_key(convert))) > rules.max_message_bytes:
+                raise NotConvertible(cause("vehicles_too_large"))
         for text in made.messages:
             found = read_json(text, other.pack, cause_of_converted)
             if isinstance(found, Unread):

@@ -11,7 +11,7 @@ from aiormq.abc import AbstractChannel
 from router import names
 from router.core import outputs
 from router.core.decisions import Convert, Discard, Refuse
-from router.core.delivery import Delivery, Role
+from router.core.delivery import Delivery
 from router.core.outcomes import Outcome
 from router.core.outputs import Output
 from router.core.relay import fleet_key, relayed
@@ -39,7 +39,7 @@ class RelayingPipeline(Pipeline):
     def convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
         """What becomes of a message about vehicles depends on those before it: its client's next messages wait."""
         shared, key = self._shared, fleet_key(decision)
-        if key and delivery.role is Role.SHARD and delivery.sequence is None:
+        if key and delivery.sequence is None:
             if not self.order.enter(decision.client_id, delivery):
                 shared.unsettled_bytes -= len(delivery.body)
                 self._wait_behind(delivery)
@@ -54,7 +54,7 @@ class RelayingPipeline(Pipeline):
             return
         record = None
         if made.fleet is not None:
-            record = outputs.record(delivery, shared.fleets.keep(key, made.fleet, wall))
+            record = outputs.record(delivery, shared.fleets.record(key, made.fleet, wall))
         if made.bodies:
             delivery.relayed_bytes = sum(map(len, made.bodies))
             shared.unsettled_bytes += delivery.relayed_bytes
@@ -66,6 +66,7 @@ class RelayingPipeline(Pipeline):
         if record is None:
             self._settle(delivery)
         else:
+            shared.fleets.keep(record.body)
             self._publish(record, wall)
 
     def _wait_for_others(self, delivery: Delivery) -> None:
@@ -104,4 +105,6 @@ class RelayingPipeline(Pipeline):
         if delivery.ledger is self.inputs:
             shared.unsettled_bytes -= delivery.relayed_bytes
             delivery.relayed_bytes = 0
+            if output.then is not None and output.answer is Outcome.CONFIRMED:
+                shared.fleets.keep(output.then.body)
         self.finish(output, output.answer, now)

@@ -12,6 +12,7 @@ from router import names
 from router.amqp.properties import parse
 from router.conversions.convert import PERIMETERS, Side
 from router.core.decisions import OtherVhost, Relay, Rules
+from router.core.delivery import Role
 from router.core.directory import Client, Directory, Ordering
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
@@ -195,6 +196,72 @@ def test_a_message_that_comes_again_after_its_record_becomes_the_same(stage: Sta
         stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
         stage.confirm_all()
     assert stage.relayed[1].body == stage.relayed[2].body and settled(stage)
+
+
+def sent(stage: Stage, body: bytes, outcome: Outcome = Outcome.CONFIRMED) -> list[Output]:
+    """What a message became in the other vhost, which answers each with `outcome`."""
+    before = len(stage.relayed)
+    stage.deliver(stage.pipelines[0] if stage.pipelines else stage.pipeline(), body)
+    stage.catch_up()
+    made = stage.relayed[before:]
+    for output in made:
+        stage.answer(output, outcome)
+    return made
+
+
+@pytest.mark.parametrize("nacked", KINDS)
+@pytest.mark.parametrize("here, there", ((HERE, THERE), (THERE, HERE)))
+def test_after_a_retry_the_input_still_waits_for_its_record(here: Side, there: Side, nacked: OutputKind) -> None:
+    stage = Stage(rules_between(here, there))
+    body = listed("1", vehicle("a", "DEPART")) if here is HERE else engine_leaves("1")
+    first = sent(stage, body, Outcome.NACKED if nacked is OutputKind.RELAY else Outcome.CONFIRMED)
+    for record in stage.pipelines[0].outputs.drain():
+        stage.finish(record, Outcome.NACKED)
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    for output in stage.relayed[len(first) :]:
+        stage.answer(output, Outcome.CONFIRMED)
+    assert stage.acked == [] and stage.last.exchange == names.CASES
+    stage.confirm(len(stage.published))
+    assert stage.acked_tags() == [1]
+
+
+def test_vehicles_that_did_not_reach_their_recipient_are_told_by_the_next_message() -> None:
+    stage = Stage(rules_between(THERE, HERE))
+    sent(stage, engine_leaves("1"), Outcome.RETURNED)
+    assert stage.last.code == 501
+    stage.confirm_all()
+    assert len(sent(stage, engine_leaves("2"))) == 2
+
+
+def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
+    first = vehicle("a", "DEPART")
+    for body in (listed("1", first), changed("2", first, "ARRIVEE", 1), changed("2", first, "PEC", 2)):
+        sent(stage, body)
+        stage.confirm_all()
+    assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
+
+
+def test_no_record_is_longer_than_the_broker_takes() -> None:
+    stage, first = Stage(replace(rules_between(HERE, THERE), max_message_bytes=1 << 20)), vehicle("a", "DEPART")
+    assert sent(stage, listed("long", first | {"freetext": ["x" * 220_000]})) == [] and stage.last.code == 600
+    changes = (changed(str(minute), first, "ARRIVEE", minute) for minute in range(1, 7))
+    for body in (listed("0", first | {"freetext": ["x" * 208_000]}), *changes):
+        stage.confirm_all()
+        assert len(sent(stage, body)) == 1
+        assert stage.last.exchange == names.CASES and len(stage.last.body) <= 1 << 20
+
+
+def test_vehicles_from_the_queue_of_unbound_keys_go_out_one_after_the_other(stage: Stage) -> None:
+    """They wait there during a resharding."""
+    pipeline, first = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE), vehicle("a", "DEPART")
+    stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
+    stage.catch_up()
+    for number in (1, 2):
+        assert len(stage.relayed) == number
+        stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
+        stage.confirm_all()
+    assert statuses(stage.relayed[1]) == ["ARRIVEE"] and stage.acked_tags() == [1, 2] and settled(stage)
 
 
 def test_vehicles_wait_while_what_others_told_cannot_be_read_and_cases_pass(stage: Stage) -> None:
