@@ -29,11 +29,15 @@ def codes(
     """Another code. With `others`, a code that the table does not have becomes text behind that label. `beside` is a
     field of the same object that tells equal codes apart: the table has them with its value."""
     parents, leaf = way[:-1], way[-1]
+    only_by_table = others is None and beside is None
 
     def rule(element: Element, context: Context) -> None:
-        holder = reached(element, parents)
-        value = holder.get(leaf) if holder is not None else None
-        if type(value) is not str or holder is None:
+        holder: Any = element
+        for parent in parents:  # `reached` without its call: most rules of a message are of this verb
+            if type(holder := holder.get(parent)) is not dict:
+                return
+        value = holder.get(leaf)
+        if type(value) is not str or (only_by_table and value not in table):
             return
         code = table.get(f"{value} {holder.get(beside)}") if beside is not None else None
         code = code or table.get(value)
@@ -96,12 +100,9 @@ def check(
     (`….00`), or what is `instead`."""
     parents, leaf = way[:-1], way[-1]
 
-    def fits(item: Element, element: Element, context: Context) -> bool:
-        code = item.get(field) or ""
-        if known(code):
-            return True
+    def replaced(item: Element, element: Element, context: Context) -> bool:
         context.lost[name] = None
-        general = f"{code.rpartition('.')[0]}.00"
+        general = f"{(item.get(field) or '').rpartition('.')[0]}.00"
         if instead is not None and known(general):
             item[field] = general
             return True
@@ -111,16 +112,19 @@ def check(
 
     def rule(element: Element, context: Context) -> None:
         holder = reached(element, parents)
-        found = holder.get(leaf) if holder is not None else None
-        if not found or holder is None:
+        if holder is None or not (found := holder.get(leaf)):
             return
-        if type(found) is dict:
-            if not fits(found, element, context):
-                taken(element, way)
+        items = (found,) if type(found) is dict else found
+        for item in items:
+            if not known(item.get(field) or ""):
+                break
+        else:
             return
-        holder[leaf] = [item for item in found if fits(item, element, context)]
-        if not holder[leaf]:
+        kept = [item for item in items if known(item.get(field) or "") or replaced(item, element, context)]
+        if not kept:
             taken(element, way)
+        elif items is found:
+            holder[leaf] = kept
 
     return rule
 
@@ -130,9 +134,8 @@ def each(way: Way, rules: Sequence[Rule]) -> Rule:
     parents, leaf = way[:-1], way[-1]
 
     def rule(element: Element, context: Context) -> None:
-        holder = reached(element, parents)
-        found = holder.get(leaf) if holder is not None else None
-        if not found:
+        holder = reached(element, parents) if parents else element
+        if holder is None or not (found := holder.get(leaf)):
             return
         for item in (found,) if type(found) is dict else found:
             for inner in rules:
