@@ -1,7 +1,7 @@
 """AMQP header tables as bytes: one client's headers apart from those of the hub and of the broker.
 
-Law: headers of the hub that a client wrote are never believed, and CC, BCC, x-death*, x-first-death*, x-last-death* and
-x-delivery-count never travel on.
+Law: headers of the hub that a client wrote are never believed, and CC, BCC, x-death*, x-first-death*, x-last-death*,
+x-delivery-count and x-stream-offset never travel on.
 """
 
 from collections.abc import Iterator
@@ -27,7 +27,7 @@ TIME: Final = ord("T")
 NESTED: Final = frozenset(b"AF")
 
 _DEATH_PREFIXES: Final = (b"x-death", b"x-first-death", b"x-last-death")
-_NEVER_FORWARDED: Final = frozenset((b"CC", b"BCC", b"x-delivery-count"))
+_NEVER_FORWARDED: Final = frozenset((b"CC", b"BCC", b"x-delivery-count", b"x-stream-offset"))
 _HUB_PREFIX: Final = HUB_HEADER_PREFIX.encode("ascii")
 
 MAX_HEADER_BYTES: Final = 16 * 1024

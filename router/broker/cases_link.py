@@ -14,7 +14,9 @@ from pamqp.commands import Basic
 from pamqp.common import FieldValue
 from yarl import URL
 
+from router.amqp.properties import parse
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors
+from router.broker.transport import raw_properties
 from router.core.fleets import Fleets
 from router.errors import BrokerError
 from router.names import CASES
@@ -24,7 +26,8 @@ MISSING: Final = f"the broker has no stream {CASES} yet: run `hubex topology app
 
 
 class CasesLink(PersistentLink):
-    """Keeps `fleets` up to date. After a lost connection it goes on where it was."""
+    """Keeps `fleets` up to date. After a lost connection it goes on where it was: older records of other
+    workers, read again, would replace this worker's own."""
 
     def __init__(
         self,
@@ -80,8 +83,7 @@ class CasesLink(PersistentLink):
         return channel
 
     async def _taken(self, message: DeliveredMessage) -> None:
-        headers = message.header.properties.headers or {}
-        offset = headers.get("x-stream-offset")
+        offset = parse(raw_properties(message)).value("x-stream-offset")
         if isinstance(offset, int):
             self._next_offset = offset + 1
         try:

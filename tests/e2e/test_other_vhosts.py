@@ -1,14 +1,22 @@
 """A SAMU that speaks v1, one that speaks v3 and a fire service write to each other as if they spoke the same."""
 
+import asyncio
 import json
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from pamqp.commands import Basic
 
 from deploy.local import LocalCluster
+from router import names
+from router.broker.cases_link import CasesLink
+from router.broker.connection import amqp_url, cancelled
+from router.conversions.vehicles import Fleet
 from router.core.directory import Client, Format
+from router.core.fleets import Fleets
 from tests.support.hub import MIB, Hub
 from tests.support.messages import Body, inner
 from tests.support.party import Party
@@ -157,3 +165,24 @@ def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
     change = {"caseId": case, "resourceId": vehicle["resourceId"], "state": {**state, "status": "ARRIVEE"}}
     new.send(holding(new, sdis, {"resourcesStatus": change}))
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == "ARRIVEE"
+
+
+def test_a_lost_connection_brings_back_no_older_state_of_vehicles(hub: Hub, cluster: LocalCluster) -> None:
+    older, newer, fleets = Fleet(left_out=("older",)), Fleet(left_out=("newer",)), Fleets("this worker")
+    with hub.admin() as amqp:
+        record = Fleets("the worker before").record("case", older, time.time())
+        amqp.publish(names.CASES, "", record, Basic.Properties(delivery_mode=2))
+        assert amqp.confirm()
+    login = cluster.address, cluster.amqp_port, OLD, cluster.admin_user, cluster.admin_password
+    url = amqp_url(*login, tls=False, heartbeat_seconds=30, name="cases")
+
+    async def read_on_two_connections() -> None:
+        link = CasesLink(url, lambda: None, fleets, print)
+        for known in (older, newer):
+            reading = asyncio.create_task(link.run())
+            caught_up = await link.catch_up(30.0)
+            await cancelled(reading)
+            assert caught_up and fleets.get("case") == known
+            fleets.keep(fleets.record("case", newer, time.time()))
+
+    asyncio.run(read_on_two_connections())
