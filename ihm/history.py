@@ -16,7 +16,7 @@ from typing import Final
 
 from msgspec import Struct, json
 
-from admin.trace.state import State, answer_to, state_of
+from admin.trace.state import State, answer_to, most_complete, state_of
 from admin.watch.database import Transaction, open_database
 from router.core.message_ids import redacted
 from router.observe.log_reader import LogLine, in_order
@@ -34,6 +34,7 @@ CREATE TABLE IF NOT EXISTS message (
     lines TEXT NOT NULL, answers TEXT NOT NULL, PRIMARY KEY (vhost, id, publisher)
 );
 CREATE UNIQUE INDEX IF NOT EXISTS message_changed ON message (changed);
+CREATE INDEX IF NOT EXISTS message_id ON message (id);
 CREATE INDEX IF NOT EXISTS message_at ON message (at);
 CREATE INDEX IF NOT EXISTS message_about ON message (about) WHERE about != '';
 CREATE TABLE IF NOT EXISTS body (
@@ -108,24 +109,32 @@ class History:
         """What the hub told of messages, all or nothing. `number` is how far `source` was heard. Raises
         sqlite3.Error."""
         own: dict[Key, list[LogLine]] = {}
-        answers: dict[tuple[str, str], list[LogLine]] = {}
+        later: list[LogLine] = []
         for line in lines:
-            if line.distribution_id:
-                own.setdefault((line.vhost, line.distribution_id, line.client), []).append(line)
-            if line.references and line.action == "forwarded":
-                answers.setdefault((line.vhost, line.references), []).append(line)
+            for vhost in {line.vhost, line.inbox_vhost or line.vhost} if line.distribution_id else ():
+                own.setdefault((vhost, line.distribution_id, line.client), []).append(line)
+            if line.dead_in or (line.references and line.action == "forwarded"):
+                later.append(line)
         with self._transaction():
-            answered = {key for about in answers for key in self._with_id(*about)}
-            for key in own.keys() | answered:
-                self._add(key, own.get(key, []), answers.get(key[:2], []))
+            for key, told in own.items():
+                self._add(key, told, [])
+            for line in later:
+                self._add_from_inbox(line)
             if source:
                 self._database.execute("INSERT OR REPLACE INTO heard VALUES (?, ?)", (source, number))
 
-    def _with_id(self, vhost: str, identifier: str) -> list[Key]:
+    def _add_from_inbox(self, line: LogLine) -> None:
+        """An answer or a dead letter. The message that it is about may have come from another vhost."""
         found = self._database.execute(
-            "SELECT vhost, id, publisher FROM message WHERE vhost = ? AND id = ?", (vhost, identifier)
+            "SELECT vhost, id, publisher FROM message WHERE id = :id AND (vhost = :vhost OR EXISTS ("
+            """ SELECT 1 FROM json_each(lines) WHERE json_extract(value, '$."hubex.inbox_vhost"') = :vhost))""",
+            {"vhost": line.vhost, "id": line.distribution_id if line.dead_in else line.references},
         )
-        return found.fetchall()
+        for vhost, identifier, publisher in found.fetchall():
+            if not line.dead_in:
+                self._add((vhost, identifier, publisher), [], [line])
+            elif publisher == line.client and vhost != line.vhost:
+                self._add((vhost, identifier, publisher), [line], [])
 
     def heard(self, source: str) -> int:
         """How far `source` was heard; 0 before the first time."""
@@ -163,7 +172,7 @@ class History:
         if not lines:
             return  # an answer to a message that nobody here heard of
         lines = in_order([*{_mark(line): line for line in lines}.values()])
-        best = max(lines, key=lambda line: (bool(line.recipient), bool(line.use_case)))
+        best = most_complete(lines)
         last = lines[-1]
         state = state_of(last, answer_to(best, answers))
         self._database.execute(

@@ -93,6 +93,8 @@ def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output |
     if properties is None:
         return "its properties cannot be read"
     client_id = delivery.publisher
+    if delivery.home:
+        return f"it is a converted copy: {client_id} must send the message again in vhost {delivery.home}"
     if directory.owners.get(client_id) is None:
         return f"{client_id} is no client of the hub: `hubex clients add`, then replay"
     queue = names.shard_queue(shard_of(client_id, shards))

@@ -32,12 +32,12 @@ def with_inboxes(messages: Iterable[Message], api: Management, now: datetime) ->
             return False
 
     def read(message: Message) -> bool:
-        last = message.stages[-1]
+        last, vhost = message.stages[-1], message.inbox_vhost or message.vhost
         return (
             message.state == IN_INBOX
             and now - last.at > FIGURES_OLD
-            and is_empty(message.vhost, last.queue)
-            and is_empty(message.vhost, DEAD_INBOX)
+            and is_empty(vhost, last.queue)
+            and is_empty(vhost, DEAD_INBOX)
         )
 
     return [msgspec.structs.replace(each, state=DRAINED) if read(each) else each for each in messages]

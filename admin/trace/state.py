@@ -46,13 +46,18 @@ def state_of(last: LogLine, answer: LogLine | None) -> State:
     return _AFTER.get(last.action, State.UNKNOWN)
 
 
+def most_complete(lines: Iterable[LogLine]) -> LogLine:
+    """Of the lines about one message. Those of parked and dead messages may lack fields."""
+    return max(lines, key=lambda line: (bool(line.recipient), bool(line.use_case), bool(line.inbox_vhost)))
+
+
 def answer_to(message: LogLine, answers: Iterable[LogLine]) -> LogLine | None:
     """The answer that counts: from the message's recipient to its sender, for somebody else's proves nothing. (A
     partner hub speaks for others.) "Received" may come first, and an error afterwards."""
     own = [
         answer
         for answer in answers
-        if answer.vhost == message.vhost
+        if answer.vhost == (message.inbox_vhost or message.vhost)
         and message.recipient in (answer.sender, answer.client)
         and answer.recipient in (message.sender, message.client)
     ]

@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.trace.state import State, answer_to, state_of
+from admin.trace.state import State, answer_to, most_complete, state_of
 from client.messages import printable
 from router import names
 from router.core.message_ids import ERROR_STEP
@@ -40,6 +40,8 @@ class Message(Struct, frozen=True, kw_only=True, omit_defaults=True):
     state: str
     outcome: State
     vhost: str = ""
+    inbox_vhost: str = ""
+    """Its recipient's, if that is another one."""
     sender: str = ""
     recipient: str = ""
     kind: str = ""
@@ -95,14 +97,14 @@ def stages(lines: Iterable[LogLine]) -> list[Stage]:
 
 
 def _message(identifier: str, lines: list[LogLine], answers: list[LogLine]) -> Message:
-    # Lines of parked and dead messages may lack these fields: take the most complete line.
-    best = max(lines, key=lambda line: (bool(line.recipient), bool(line.use_case)))
+    best = most_complete(lines)
     answer = answer_to(best, answers)
     return Message(
         distribution_id=identifier,
         state=_state(lines[-1], answer),
         outcome=state_of(lines[-1], answer),
         vhost=best.vhost,
+        inbox_vhost=best.inbox_vhost,
         sender=best.sender,
         recipient=best.recipient,
         kind=best.kind,
@@ -209,7 +211,7 @@ def message_text(told: Message) -> str:
     facts = (
         ("", f"{told.kind} {told.use_case}".strip()),
         ("", parties),
-        ("vhost", told.vhost),
+        ("vhost", " > ".join(filter(None, (told.vhost, told.inbox_vhost)))),
         ("case", told.case_id),
         ("message", told.message_id),
         ("about", told.about),

@@ -119,7 +119,8 @@ class Store:
                 inbox_kind = KIND_OF_DISTRIBUTION.get(event.kind)
                 at = event.at.timestamp()
                 if event.stage == "forwarded" and inbox_kind == MESSAGE:
-                    database.execute(_SENT, (vhost, event.distribution_id, event.sender, event.recipient, at))
+                    waits_in = event.inbox_vhost or vhost  # its answer comes from there
+                    database.execute(_SENT, (waits_in, event.distribution_id, event.sender, event.recipient, at))
                 elif event.stage == "forwarded" and inbox_kind in (ACK, INFO) and event.references:
                     ending = _ending(event) if inbox_kind == ACK else "error"
                     # A partner hub may answer for its members.

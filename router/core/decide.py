@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from router import names
+from router.conversions.context import own_id
 from router.core.assignment import shard_of
 from router.core.decisions import (
     POISON_PARK_COUNT,
@@ -212,9 +213,9 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
     content = bytes(envelope.content)
     identifier, sender = envelope.distributionID, envelope.senderID
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
-    reference, own_id, about = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID), answers.about
-    if own_id == identifier:
-        own_id = ""
+    reference, message_id, about = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID), answers.about
+    if message_id == identifier:
+        message_id = ""
     if not look_like_ids(identifier + about):
         identifier, about = redacted(identifier), redacted(about)
     known = rules.directory.by_id  # some of its ids may have characters that others have not
@@ -225,7 +226,7 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
         envelope.distributionKind,
         use_case,
         about,
-        own_id,
+        message_id,
         first_id(content, CASE_ID),
         reference,
         answers.refused,
@@ -308,6 +309,8 @@ def _from_dead_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
     client, client_id = _reported_to(delivery, rules)
     form = written_in(delivery.properties, client) or Format.JSON
     found = read_envelope(delivery.body, form, rules.pack)
+    if found and delivery.home:  # its sender knows it by its own id
+        found[0].distributionID = own_id(found[0].distributionID)
     facts = _facts(found[0] if found else None, rules)
     if is_error_report(delivery.body):
         return Discard("dead_report", client_id, facts)

@@ -123,6 +123,7 @@ class Forwarded(MessageEvent):
     - `not_persistent`: the sender, a partner hub, published it transient; the hub made it persistent.
     - `converted`: the format ("json", "xml") that it was converted to; or, when its recipient is on another vhost, the
       models of both; absent when it was not.
+    - `inbox_vhost`: that other vhost. The answer and a dead letter are logged there.
     - `lost`: the fields that the recipient's models do not have, or not so exactly.
     - `warnings`: the number of codes outside their nomenclature.
     - `properties_left_out`: the number of AMQP properties and headers that were not forwarded, because some recipients
@@ -142,6 +143,7 @@ class Forwarded(MessageEvent):
     properties_left_out: int = 0
     ack_refused: bool = False
     ack_step: str = ""
+    inbox_vhost: str = ""
 
 
 RECEIVED: Final = _constants(Received)

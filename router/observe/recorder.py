@@ -117,9 +117,10 @@ class Recorder:
         if delivery.possible_duplicate:
             self._marked.n += 1
         if isinstance(decision, Forward):
-            converted, lost = decision.converted_to.value if decision.converted_to is not None else "", ""
+            converted = decision.converted_to.value if decision.converted_to is not None else ""
+            lost = inbox_vhost = ""
         else:
-            converted, lost = decision.conversion, ", ".join(decision.lost)
+            converted, lost, inbox_vhost = decision.conversion, ", ".join(decision.lost), decision.vhost
         if converted:
             self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
@@ -157,9 +158,10 @@ class Recorder:
             lost,
             len(decision.warnings),
             0 if delivery.properties is None or delivery.properties.fits else fitting(delivery.properties)[1],
+            facts.ack_refused,
+            facts.ack_step,
+            inbox_vhost,
         )
-        if facts.references:
-            event.ack_refused, event.ack_step = facts.ack_refused, facts.ack_step
         self._write(event)
 
     def _warned(self, warning: Fault) -> None:

@@ -50,6 +50,7 @@ class StageEvent(msgspec.Struct, omit_defaults=True, gc=False):
     converted: str = ""
     dead_in: str = ""
     lost: str = ""
+    inbox_vhost: str = ""
 
 
 STAGES: Final[dict[type[MessageEvent], str]] = {
@@ -102,6 +103,7 @@ def encoded(stage: str, events: Iterable[MessageEvent]) -> bytes:
                 event.converted if forwarded else "",  # type: ignore[attr-defined]
                 event.dead_in if refused else "",  # type: ignore[attr-defined]
                 event.lost if forwarded else "",  # type: ignore[attr-defined]
+                event.inbox_vhost if forwarded else "",  # type: ignore[attr-defined]
             )
             for event in events
         ]

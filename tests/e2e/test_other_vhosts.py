@@ -153,6 +153,27 @@ def test_what_comes_back_reaches_its_sender_in_its_own_vhost(hub: Hub) -> None:
     new.reported(500, case["distributionID"], "rejected")
 
 
+def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> None:
+    new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
+    case = holding(new, sdis, SAMPLES["RS-EDA"])
+    new.send(case)
+    sdis.send(
+        holding(sdis, new, {"reference": {"distributionID": taken(sdis)[0]["distributionID"], "refused": True}}, "Ack")
+    )
+    taken(new, "ack")
+    hub.wait_event("forwarded", references=case["distributionID"])
+    assert "delivered and refused by its recipient" in hub.hubex("trace", case["distributionID"]).stdout
+
+    engine = SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0]
+    engines = holding(sdis, new, {"resourcesInfoCisu": {"caseId": f"{CASE}3", "resource": [engine]}})
+    sdis.send(engines)
+    taken(new)
+    new.take("message", settle="reject")  # the second of the two messages that it became
+    sdis.reported(500, engines["distributionID"], "rejected")
+    hub.wait_event("refused", distribution_id=engines["distributionID"])
+    assert "not delivered: rejected" in hub.hubex("trace", engines["distributionID"]).stdout
+
+
 def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     state = {"datetime": AT.format(0), "status": "DEPART"}

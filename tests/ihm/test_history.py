@@ -96,3 +96,15 @@ def test_the_oldest_go_when_there_are_too_many_bytes(
     history.trim(0.0)
     kept = [identifier for identifier in ids if history.message("v", SENDER, identifier)]
     assert 100 < len(kept) < 1000 and kept == ids[-len(kept) :]
+
+
+@pytest.mark.parametrize("state", (State.ACKNOWLEDGED, State.REFUSED))
+def test_both_sides_see_what_became_of_a_converted_message(history: History, state: State) -> None:
+    sent = f"{SENDER}_1"
+    history.take([line(sent, "received"), line(sent, "forwarded", inbox_vhost="w")])
+    back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": sent, "inbox_vhost": "v"}
+    answer = line(f"{RECIPIENT}_ack", "forwarded", RECIPIENT, 2.0, vhost="w", **back)
+    dead = line(sent, "refused", at=2.0, vhost="w", dead_in=f"{RECIPIENT}.in.message")
+    history.take([answer if state is State.ACKNOWLEDGED else dead])
+    for vhost, client in (("v", SENDER), ("w", RECIPIENT)):
+        assert [(message.id, message.state) for message in history.messages(vhost, client)] == [(sent, state)]

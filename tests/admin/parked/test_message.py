@@ -149,6 +149,11 @@ def test_what_nobody_sent_stays_parked() -> None:
     assert isinstance(why, str) and why.startswith("fr.health.z is no client")
 
 
+def test_a_converted_copy_is_not_replayed_in_its_recipients_vhost() -> None:
+    why = replay_of(held(HUB | {"x-hub-vhost": "w"}), DIRECTORY, SHARDS)
+    assert isinstance(why, str) and why.endswith("must send the message again in vhost w")
+
+
 def test_what_a_removed_client_sent_is_replayed() -> None:
     removed = Directory([], "v", [Client("fr.health.a")])
     assert isinstance(replay_of(held(HUB), removed, SHARDS), Output)

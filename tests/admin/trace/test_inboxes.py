@@ -4,6 +4,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from admin.trace.inboxes import DRAINED, FIGURES_OLD, with_inboxes
 from admin.trace.story import IN_INBOX, gathered, told
@@ -56,3 +57,9 @@ def test_an_inbox_is_asked_once_and_not_for_what_is_known() -> None:
     answered = told(gathered(Remembered(*passed("a_1"), *acknowledged("a_1")), "a_1"))
     away = Api({})
     assert with_inboxes(answered[:1], away, LATER) == answered[:1] and away.asked == 0
+
+
+def test_the_inbox_of_a_converted_message_is_looked_for_in_its_recipients_vhost() -> None:
+    received, forwarded = passed("a_1", vhost="w")
+    messages = told(gathered(Remembered(received, replace(forwarded, inbox_vhost="v")), "a_1"))
+    assert with_inboxes(messages, Api({INBOX: 0, DEAD_INBOX: 0}), LATER)[0].state == DRAINED

@@ -217,3 +217,11 @@ def test_its_files_are_its_owners_only(tmp_path: Path) -> None:
     store.take("v", [sent(1)])
     modes = {file.name: file.stat().st_mode & 0o777 for file in tmp_path.iterdir()}
     assert len(modes) == 3 and set(modes.values()) == {0o600}, modes
+
+
+@pytest.mark.parametrize("end", [about(1, 1.0), dead(1, 1.0)])
+def test_a_converted_message_waits_in_its_recipients_vhost(store: Store, end: StageEvent) -> None:
+    store.take("w", [sent(1, inbox_vhost="v")])
+    assert (waiting(store), store.waiting("w", T0).messages) == (1, 0)
+    store.take("v", [end])
+    assert waiting(store) == 0
