@@ -251,7 +251,7 @@ def _refused_sender(
     elif sender != client.id:
         if not rules.directory.carries(client, sender):
             return Code.SENDER_INCONSISTENCY, cause("sender_carried", senders=client.carried)
-        if sender in rules.directory.by_id:
+        if sender in rules.directory.by_id or any(sender in other.directory.by_id for other in rules.other_vhosts):
             return Code.SENDER_INCONSISTENCY, cause("sender_taken", sender=cut(sender))
     return None
 

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from router import names
 from router.amqp.properties import parse
 from router.conversions.convert import PERIMETERS, Side
+from router.core.assignment import shard_of
 from router.core.decisions import OtherVhost, Relay, Rules
 from router.core.delivery import Role
 from router.core.directory import Client, Directory, Ordering
@@ -333,6 +334,14 @@ def test_who_is_behind_a_partner_hub_of_another_vhost_is_reached_through_it(stag
     stage.deliver(stage.pipelines[0], whole(SAMPLES["RS-EDA"], SAMU.id, "fr.fire.sdis99", f"{SAMU.id}_1"))
     (output,) = stage.relayed
     assert (output.vhost, output.queue, list(use_case_in(output.body))) == ("there", FIRE.inboxes[0], ["createCase"])
+
+
+def test_a_partner_hub_does_not_speak_for_a_client_of_another_vhost() -> None:
+    between, partner = rules_between(HERE, HERE), replace(FIRE, id="fr.fire.hub", speaks_for=("fr.fire",))
+    stage = Stage(replace(between, directory=Directory((partner, SAMU), "v")))
+    body = whole(SAMPLES["RC-EDA"], FIRE.id, SAMU.id, f"{FIRE.id}_1")
+    stage.deliver(stage.pipeline(shard_of(partner.id, between.shards)), body, key=partner.publish_keys[0])
+    assert stage.last.code == 200 and FIRE.id in stage.last.error["errorCause"]
 
 
 def test_no_more_of_a_patient_arrives_than_the_perimeter_allows(stage: Stage) -> None:
