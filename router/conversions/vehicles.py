@@ -63,14 +63,14 @@ def _fingerprint(identifier: str, body: Element) -> str:
     return blake2b(msgspec.json.encode((identifier, body)), digest_size=12).hexdigest()
 
 
-def spread(body: Element, identifier: str, known: Fleet | None) -> tuple[list[tuple[str, Element]], Fleet | None]:
+def spread(body: Element, identifier: str, known: Fleet | None) -> tuple[list[tuple[str, Element]], Fleet]:
     """An RC-RI whose vehicles have the fields of RS-RI, as use cases: RS-RI when other vehicles are there than before,
-    and an RS-SR for each vehicle that is new or has another status. The state is None when there is no message."""
+    and an RS-SR for each vehicle that is new or has another status."""
     by = _fingerprint(identifier, body)
     states = {vehicle["resourceId"]: vehicle["state"][0] for vehicle in body["resource"]}
     statuses = {vehicle: state["status"] for vehicle, state in states.items()}
     told = known.told if known is not None else ()
-    again = next((at for at, each in enumerate(told) if each.by == by), None)
+    again = next((at for at in range(len(told))[-REMEMBERED:] if told[at].by == by), None)
     earlier = told if again is None else told[:again]
     before = earlier[-1].statuses if earlier else None
     messages: list[tuple[str, Element]] = []
@@ -80,9 +80,9 @@ def spread(body: Element, identifier: str, known: Fleet | None) -> tuple[list[tu
         if before is None or before.get(vehicle) != status:
             change = {"caseId": body["caseId"], "resourceId": vehicle, "state": dict(states[vehicle])}
             messages.append(("resourcesStatus", change))
-    if not messages:
-        return messages, None
-    return messages, known if again is not None else Fleet(told=(*told, Told(by, statuses))[-REMEMBERED:])
+    if again is None:
+        told = (*told[-REMEMBERED:], Told(by, statuses))  # one more: what the oldest is compared with
+    return messages, Fleet(told=told)
 
 
 def gather(body: Element, identifier: str, known: Fleet | None) -> tuple[Element | None, Fleet | None]:

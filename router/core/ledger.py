@@ -26,6 +26,8 @@ class UnsettledInputs:
         """The next delivery; tags only grow within a channel."""
         self.held = 0
         """How many wait for another attempt or behind such a message: nothing is published for them."""
+        self.urgent = False
+        """Whether an input is settled that may not wait for those before it: its client's next one goes out now."""
 
     def __len__(self) -> int:
         """How many are being decided on or published."""
@@ -47,17 +49,18 @@ class UnsettledInputs:
 
     def take_acks(self) -> list[tuple[int, bool]]:
         """What is settled and not acknowledged yet, as tags and `multiple`: one cumulative tag for the settled prefix,
-        or single tags while something is held."""
+        and single tags while something is held or urgent."""
         waiting, tag = self._waiting, 0
-        if self.held:
-            tags = [(delivery.tag, False) for delivery in waiting if delivery.settled]
+        while not self.held and waiting and waiting[0].settled:
+            tag = waiting.popleft().tag
+        tags = [(tag, True)] if tag else []
+        if self.held or self.urgent:
+            self.urgent = False
+            tags += [(delivery.tag, False) for delivery in waiting if delivery.settled]
             left = [delivery for delivery in waiting if not delivery.settled]
             waiting.clear()
             waiting.extend(left)
-            return tags
-        while waiting and waiting[0].settled:
-            tag = waiting.popleft().tag
-        return [(tag, True)] if tag else []
+        return tags
 
 
 TARGETS_KEPT: Final = 2048

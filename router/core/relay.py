@@ -6,7 +6,7 @@ policy judges the message as sent (`decide`) and as delivered.
 
 from typing import Final
 
-import msgspec
+import orjson
 
 from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing
@@ -14,19 +14,20 @@ from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause, cause_of_converted, conversion_code
 from router.core.formats import NotConvertible, converted
-from router.core.message_ids import CASE_ID, first_id
 from router.core.perimeter import kept_inside
 from router.names import HEALTH_PREFIX, NO_REFERENCE
 
-ABOUT_VEHICLES: Final = frozenset(("RS-RI", "RS-SR", "RC-RI"))
+ABOUT_VEHICLES: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus", "RC-RI": "resourcesInfoCisu"}
+"""Models, and their root elements."""
 
 
 def fleet_key(convert: Convert) -> str:
     """By whom, for whom and in which case vehicles are told of; "" when the conversion needs no earlier message."""
-    conversion, envelope = convert.other.conversion, convert.reading.envelope
-    if not conversion.changes_perimeter or convert.reading.use_cases[0] not in ABOUT_VEHICLES:
+    reading = convert.reading
+    if not convert.other.conversion.changes_perimeter or (root := ABOUT_VEHICLES.get(reading.use_cases[0])) is None:
         return ""
-    return f"{envelope.senderID} {envelope.recipient} {first_id(bytes(envelope.content), CASE_ID)}"
+    message = orjson.loads(reading.text)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+    return f"{reading.envelope.senderID} {reading.envelope.recipient} {message.get(root, {}).get('caseId')}"
 
 
 def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refuse:
@@ -39,7 +40,7 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
         made = other.conversion.convert(convert.reading.text, fleet)
         if made.fleet is not None:
             # The broker closes a channel that publishes a longer record.
-            if made.fleet.most_bytes() + len(msgspec.json.encode(fleet_key(convert))) > rules.max_message_bytes:
+            if made.fleet.most_bytes() + len(orjson.dumps(fleet_key(convert))) > rules.max_message_bytes:
                 raise NotConvertible(cause("vehicles_too_large"))
         for text in made.messages:
             found = read_json(text, other.pack, cause_of_converted)

@@ -269,8 +269,10 @@ class Pipeline(PipelineState):
         shared.unsettled_bytes -= len(delivery.body)
         delivery.body, delivery.decision = b"", None  # it may wait long for those before it to be acknowledged
         shared.outbox.to_acknowledge[self.inputs] = self.consume_number
-        if delivery.sequence is not None and (follower := self.order.settled(delivery.sequence)) is not None:
-            self.ready.append(follower)
+        if delivery.sequence is not None:
+            self.inputs.urgent = True
+            if (follower := self.order.settled(delivery.sequence)) is not None:
+                self.ready.append(follower)
         if self.prefetch == 1 and not delivery.redelivered and not self.pending:
             self._resubscribe(self._full_prefetch)  # past the redelivered messages, so past the poison
 

@@ -40,9 +40,9 @@ def converted(way: Conversion, messages: list[bytes], fleet: Fleet | None = None
     return made, fleet
 
 
-@pytest.mark.parametrize("again", (1, 2, 3))
+@pytest.mark.parametrize("again", (1, 2, 3, 4))
 def test_messages_that_come_again_become_the_same(again: int) -> None:
-    way, messages = conversion(THERE, HERE), lists("DEPART", "ARRIVEE", "PEC", "RETOUR")
+    way, messages = conversion(THERE, HERE), lists("DECISION", "DECLENCHE", "DEPART", "ARRIVEE", "PEC", "RETOUR")
     once, fleet = converted(way, messages)
     before, _ = converted(way, messages[:-again])
     assert converted(way, messages[-again:], fleet) == (once[len(before) :], fleet)
@@ -86,3 +86,10 @@ def test_a_vehicle_that_is_left_out_is_told() -> None:
     of_the_army = {"resourceId": "a", "vehicleType": "FDO-MILI", "state": [state("DEPART", 1)]}
     found = conversion(HERE, THERE).convert(whole({"resourcesInfo": {"caseId": "c", "resource": [of_the_army]}}))
     assert (found.messages, found.lost) == ((), ("resource",))
+
+
+def test_a_list_with_nothing_new_stays_so_when_it_comes_again_after_the_next() -> None:
+    way, (first, last) = conversion(THERE, HERE), lists("DEPART", "ARRIVEE")
+    same = first.replace(f"{SDIS}_1".encode(), f"{SDIS}_same".encode())
+    _, fleet = converted(way, [first, same, last])
+    assert converted(way, [same], fleet) == ([], fleet)

@@ -235,6 +235,24 @@ def test_vehicles_that_did_not_reach_their_recipient_are_told_by_the_next_messag
     assert len(sent(stage, engine_leaves("2"))) == 2
 
 
+def test_vehicles_are_acknowledged_although_an_earlier_input_is_not_settled(stage: Stage) -> None:
+    """Otherwise a crash brings back more of them than a record remembers."""
+    stage.deliver(stage.pipelines[0], a_case("0"))
+    sent(stage, listed("1", vehicle("a", "DEPART")))
+    stage.confirm_all()
+    assert stage.acked == [(1, 2, False)]
+    stage.answer(stage.relayed[0], Outcome.CONFIRMED)
+    assert stage.acked_tags() == [2, 1] and settled(stage)
+
+
+@pytest.mark.parametrize("middle", ("x" * 300, "\\u0078"), ids=("long", "escaped"))
+def test_each_case_has_vehicles_of_its_own_however_its_id_is_written(middle: str) -> None:
+    stage = Stage(rules_between(THERE, HERE))
+    for number in "12":
+        assert len(sent(stage, engine_leaves(number).replace(CASE.encode(), f"{CASE}{middle}{number}".encode()))) == 2
+        stage.confirm_all()
+
+
 def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
     first = vehicle("a", "DEPART")
     for body in (listed("1", first), changed("2", first, "ARRIVEE", 1), changed("2", first, "PEC", 2)):
