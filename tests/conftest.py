@@ -62,6 +62,7 @@ LEFT_TO_FULL = {
     "e2e/test_mesh.py": "two linked hubs",
     "e2e/test_bench.py": "benches",
     "e2e/test_clients_commands.py": "commands for clients",
+    "e2e/test_topology.py": "commands for clients",
     "e2e/test_cut_commands.py": "commands cut short",
     "e2e/test_directory_changes.py": "commands cut short",
     "e2e/test_failures.py": "full disks and inboxes",

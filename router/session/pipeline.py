@@ -267,12 +267,12 @@ class Pipeline(PipelineState):
         delivery.settled = True
         shared.observer.settled(delivery, shared.clock() - delivery.received_at)
         shared.unsettled_bytes -= len(delivery.body)
-        delivery.body, delivery.decision = b"", None  # it may wait long for those before it to be acknowledged
         shared.outbox.to_acknowledge[self.inputs] = self.consume_number
         if delivery.sequence is not None:
-            self.inputs.urgent = True
+            self.inputs.urgent |= type(delivery.decision) is not Forward  # docs/delivery.md#vehicles
             if (follower := self.order.settled(delivery.sequence)) is not None:
                 self.ready.append(follower)
+        delivery.body, delivery.decision = b"", None  # it may wait long for those before it to be acknowledged
         if self.prefetch == 1 and not delivery.redelivered and not self.pending:
             self._resubscribe(self._full_prefetch)  # past the redelivered messages, so past the poison
 

@@ -154,6 +154,7 @@ def test_what_comes_back_reaches_its_sender_in_its_own_vhost(hub: Hub) -> None:
 
 
 def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> None:
+    source = "--config", str(hub.config), "--log", str(hub.log)
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     case = holding(new, sdis, SAMPLES["RS-EDA"])
     new.send(case)
@@ -162,7 +163,7 @@ def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> No
     )
     taken(new, "ack")
     hub.wait_event("forwarded", references=case["distributionID"])
-    assert "delivered and refused by its recipient" in hub.hubex("trace", case["distributionID"]).stdout
+    assert "delivered and refused by its recipient" in hub.hubex("trace", case["distributionID"], *source).stdout
 
     engine = SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0]
     engines = holding(sdis, new, {"resourcesInfoCisu": {"caseId": f"{CASE}3", "resource": [engine]}})
@@ -171,7 +172,7 @@ def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> No
     new.take("message", settle="reject")  # the second of the two messages that it became
     sdis.reported(500, engines["distributionID"], "rejected")
     hub.wait_event("refused", distribution_id=engines["distributionID"])
-    assert "not delivered: rejected" in hub.hubex("trace", engines["distributionID"]).stdout
+    assert "not delivered: rejected" in hub.hubex("trace", engines["distributionID"], *source).stdout
 
 
 def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
@@ -190,10 +191,9 @@ def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
 
 def test_a_lost_connection_brings_back_no_older_state_of_vehicles(hub: Hub, cluster: LocalCluster) -> None:
     older, newer, fleets = Fleet(left_out=("older",)), Fleet(left_out=("newer",)), Fleets("this worker")
-    with hub.admin() as amqp:
-        record = Fleets("the worker before").record("case", older, time.time())
-        amqp.publish(names.CASES, "", record, Basic.Properties(delivery_mode=2))
-        assert amqp.confirm()
+    record = Fleets("the worker before").record("case", older, time.time())
+    hub.admin.publish(names.CASES, "", record, Basic.Properties(delivery_mode=2))
+    assert hub.admin.confirm()
     login = cluster.address, cluster.amqp_port, OLD, cluster.admin_user, cluster.admin_password
     url = amqp_url(*login, tls=False, heartbeat_seconds=30, name="cases")
 

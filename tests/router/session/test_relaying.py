@@ -280,7 +280,7 @@ def test_vehicles_from_the_queue_of_unbound_keys_go_out_one_after_the_other(stag
         assert len(stage.relayed) == number
         stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
         stage.confirm_all()
-    assert statuses(stage.relayed[1]) == ["ARRIVEE"] and stage.acked_tags() == [1, 2] and settled(stage)
+    assert statuses(stage.relayed[1]) == ["ARRIVEE"] and stage.acked_tags(pipeline) == [1, 2] and settled(stage)
 
 
 def test_vehicles_wait_while_what_others_told_cannot_be_read_and_cases_pass(stage: Stage) -> None:
@@ -355,7 +355,7 @@ def test_who_is_behind_a_partner_hub_of_another_vhost_is_reached_through_it(stag
 
 
 def test_a_partner_hub_does_not_speak_for_a_client_of_another_vhost() -> None:
-    between, partner = rules_between(HERE, HERE), replace(FIRE, id="fr.fire.hub", speaks_for=("fr.fire",))
+    between, partner = rules_between(HERE, HERE), replace(FIRE, id="fr.fire.partner", speaks_for=("fr.fire",))
     stage = Stage(replace(between, directory=Directory((partner, SAMU), "v")))
     body = whole(SAMPLES["RC-EDA"], FIRE.id, SAMU.id, f"{FIRE.id}_1")
     stage.deliver(stage.pipeline(shard_of(partner.id, between.shards)), body, key=partner.publish_keys[0])
