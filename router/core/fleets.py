@@ -5,6 +5,8 @@ at a time writes about a sender, and knows what it wrote before the stream tells
 records. A mark is an empty record: whoever reads its own has read all that was there before.
 """
 
+import zlib
+from contextlib import suppress
 from typing import Final
 
 import msgspec
@@ -25,8 +27,14 @@ class Record(Struct, frozen=True):
     fleet: Raw = _MARK
 
 
-_decode: Final = msgspec.json.Decoder(Record).decode
 _decode_fleet: Final = msgspec.json.Decoder(Fleet).decode
+
+
+def _decode(body: bytes) -> Record:
+    """Compressed or, as marks are, plain. Raises msgspec.DecodeError."""
+    with suppress(zlib.error):
+        body = zlib.decompress(body)
+    return msgspec.json.decode(body, type=Record)
 
 
 class Fleets:
@@ -47,8 +55,10 @@ class Fleets:
         return None if found is None else _decode_fleet(found.fleet)
 
     def record(self, key: str, fleet: Fleet, now: float) -> bytes:
-        """The message for the stream. This process does not know it before `keep`."""
-        return msgspec.json.encode(Record(self.by, now, key, Raw(msgspec.json.encode(fleet))))
+        """The message for the stream. This process does not know it before `keep`.
+
+        Compressed: it has nearly the same vehicles five times, and the stream is limited in bytes."""
+        return zlib.compress(msgspec.json.encode(Record(self.by, now, key, Raw(msgspec.json.encode(fleet)))))
 
     def keep(self, record: bytes) -> None:
         """Remember a record of this process, once the recipient's inbox has the messages that it tells of."""

@@ -106,7 +106,7 @@ def relay(delivery: Delivery, decision: Relay, vhost: str, now: float) -> list[O
 def record(delivery: Delivery, body: bytes) -> Output:
     """To the stream of what recipients know."""
     return Output(
-        OutputKind.RECORD, delivery, names.CASES, names.CASES, *numbered(own("application/json"), b"", None), body
+        OutputKind.RECORD, delivery, names.CASES, names.CASES, *numbered(own("application/zlib"), b"", None), body
     )
 
 

@@ -2,6 +2,7 @@
 
 import gc
 import json
+import zlib
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.core.sharing import Policy, Sharing, SharingRule
 from router.core.strict import AGAIN_SECONDS, AWAY_SECONDS
+from router.topology.desired import CASES_MAX_BYTES
 from tests.router.conversions.making import conversion, use_case_in, whole
 from tests.router.core.making import FIRE, FLAT, SAMU, SAMU2, pack, rules
 from tests.router.session.stage import Stage
@@ -268,7 +270,15 @@ def test_no_record_is_longer_than_the_broker_takes() -> None:
     for body in (listed("0", first | {"freetext": ["x" * 208_000]}), *changes):
         stage.confirm_all()
         assert len(sent(stage, body)) == 1
-        assert stage.last.exchange == names.CASES and len(stage.last.body) <= 1 << 20
+        assert stage.last.exchange == names.CASES and len(zlib.decompress(stage.last.body)) <= 1 << 20
+
+
+def test_the_stream_has_room_for_twenty_thousand_records(stage: Stage) -> None:
+    three = [vehicle(name, "DEPART") for name in "abc"]
+    for body in (listed("0", *three), *(changed(str(at), three[at % 3], "ARRIVEE", at) for at in range(1, 7))):
+        sent(stage, body)
+        stage.confirm_all()
+    assert stage.last.exchange == names.CASES and 20_000 * len(stage.last.body) <= CASES_MAX_BYTES
 
 
 def test_vehicles_from_the_queue_of_unbound_keys_go_out_one_after_the_other(stage: Stage) -> None:
