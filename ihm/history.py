@@ -117,11 +117,17 @@ class History:
                 later.append(line)
         with self._transaction():
             for key, told in own.items():
-                self._add(key, told, [])
+                self._add(key, told, self._answers_to(key[1]) if any(line.inbox_vhost for line in told) else [])
             for line in later:
                 self._add_from_inbox(line)
             if source:
                 self._database.execute("INSERT OR REPLACE INTO heard VALUES (?, ?)", (source, number))
+
+    def _answers_to(self, identifier: str) -> list[LogLine]:
+        """Those that are stored. The events of another vhost may bring an answer before its message."""
+        rows = self._database.execute("SELECT lines FROM message WHERE about = ? AND about != ''", (identifier,))
+        lines = [line for (text,) in rows for line in json.decode(text, type=list[LogLine])]
+        return [line for line in lines if line.action == "forwarded" and line.references == identifier]
 
     def _add_from_inbox(self, line: LogLine) -> None:
         """An answer or a dead letter. The message that it is about may have come from another vhost."""

@@ -1,6 +1,6 @@
 """How far a message is, by the last line about it and by its recipient's answer. Pure."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import StrEnum
 
 from router.core.message_ids import ERROR_STEP
@@ -46,9 +46,11 @@ def state_of(last: LogLine, answer: LogLine | None) -> State:
     return _AFTER.get(last.action, State.UNKNOWN)
 
 
-def most_complete(lines: Iterable[LogLine]) -> LogLine:
+def most_complete(lines: Sequence[LogLine]) -> LogLine:
     """Of the lines about one message. Those of parked and dead messages may lack fields."""
-    return max(lines, key=lambda line: (bool(line.recipient), bool(line.use_case), bool(line.inbox_vhost)))
+    best = max(lines, key=lambda line: (bool(line.recipient), bool(line.use_case)))
+    # A sender may have used the id again, for somebody else.
+    return next((line for line in lines if line.inbox_vhost and line.recipient == best.recipient), best)
 
 
 def answer_to(message: LogLine, answers: Iterable[LogLine]) -> LogLine | None:

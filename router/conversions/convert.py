@@ -45,8 +45,8 @@ class Side(Struct, frozen=True):
 
 class Converted(Struct, frozen=True):
     """The messages as JSON, in the order in which they go out; none when nothing changed for the recipient. `lost`: the
-    fields that they do not have as they were. `fleet`: what is to be recorded of the vehicles, if anything. A message
-    that comes again has it again, because its first record may not be stored."""
+    fields that they do not have as they were. `fleet`: what is to be recorded of the vehicles, if anything. It is set
+    for a repeated message too: the first record may not have been stored."""
 
     messages: tuple[bytes, ...]
     lost: tuple[str, ...]

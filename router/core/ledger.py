@@ -27,7 +27,7 @@ class UnsettledInputs:
         self.held = 0
         """How many wait for another attempt or behind such a message: nothing is published for them."""
         self.urgent = False
-        """Whether an input is settled that may not wait for those before it: its client's next one goes out now."""
+        """Whether a settled input must be acknowledged now, ahead of earlier unsettled ones."""
 
     def __len__(self) -> int:
         """How many are being decided on or published."""

@@ -39,7 +39,7 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
         if made.fleet is not None:
-            # The broker closes a channel that publishes a longer record.
+            # The broker closes a channel that publishes a longer record. Measured before compression, to be safe.
             if made.fleet.most_bytes() + len(orjson.dumps(fleet_key(convert))) > rules.max_message_bytes:
                 raise NotConvertible(cause("vehicles_too_large"))
         for text in made.messages:

@@ -12,10 +12,11 @@ together with the followers that it has then, in their order.
 from collections import deque
 from typing import Final
 
-from router.core.decisions import Convert, Relay, Wait
+from router.core.decisions import Convert, Discard, Relay, Wait
 from router.core.delivery import Delivery
 from router.core.directory import Directory
 from router.core.ledger import UnsettledInputs
+from router.names import REASON_NOTHING_NEW
 
 AGAIN_SECONDS: Final = 1.0
 """Between two attempts: the first retry delay."""
@@ -43,6 +44,14 @@ class ClientSequence:
         """Whether the head waits for another attempt."""
         return self.again_at is not None
 
+    @property
+    def is_relayed(self) -> bool:
+        """Whether the head is for another vhost, also when it became a record alone."""
+        decision = self.head.decision
+        if isinstance(decision, Discard):
+            return decision.reason == REASON_NOTHING_NEW
+        return isinstance(decision, Convert | Relay)
+
     def fail(self, now: float) -> bool:
         """The head could not be delivered. False when it has been tried for long enough."""
         if self.failing_since is None:
@@ -54,7 +63,7 @@ class ClientSequence:
 
     def may_be_parked(self, now: float) -> bool:
         """Whether the first message may be parked to make room for other clients."""
-        if not isinstance(self.head.decision, Convert | Relay):
+        if not self.is_relayed:
             return True
         return self.failing_since is not None and now - self.failing_since >= AWAY_SECONDS
 
@@ -104,7 +113,7 @@ class StrictOrder:
         the first message of a client in strict order that was unknown before."""
         found: list[Delivery] = []
         for sequence in [each for each in self.clients.values() if each.client_id in directory.owners]:
-            if isinstance(sequence.head.decision, Convert | Relay):
+            if sequence.is_relayed:
                 continue
             if sequence.client_id not in directory.strict_ids:
                 del self.clients[sequence.client_id]

@@ -165,9 +165,7 @@ class Pipeline(PipelineState):
     def _retry(self, delivery: Delivery, reason: str, wall: float) -> None:
         """Publish the input to the next retry queue, or park it after the last one. In strict order it is held here."""
         sequence, rules = delivery.sequence, self._shared.rules
-        if sequence is not None and (
-            sequence.client_id in rules.directory.strict_ids or isinstance(delivery.decision, Convert | Relay)
-        ):
+        if sequence is not None and (sequence.client_id in rules.directory.strict_ids or sequence.is_relayed):
             self._hold(delivery, reason)
         elif (output := outputs.retry(delivery, reason, wall)) is None:
             self._park(delivery, reason, wall)

@@ -108,3 +108,16 @@ def test_both_sides_see_what_became_of_a_converted_message(history: History, sta
     history.take([answer if state is State.ACKNOWLEDGED else dead])
     for vhost, client in (("v", SENDER), ("w", RECIPIENT)):
         assert [(message.id, message.state) for message in history.messages(vhost, client)] == [(sent, state)]
+
+
+def test_an_answer_from_another_vhost_may_be_heard_before_its_message(history: History) -> None:
+    back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "sent", "inbox_vhost": "v"}
+    history.take([line("answer", "forwarded", RECIPIENT, 2.0, vhost="w", **back)])
+    history.take([line("sent", "forwarded", inbox_vhost="w")])
+    assert [message.state for message in history.messages("v", SENDER)] == [State.ACKNOWLEDGED]
+
+
+def test_an_id_that_is_used_again_for_another_vhost_leaves_the_first_case_in_its_row(history: History) -> None:
+    history.take([line("sent", "forwarded", case_id="first")])
+    history.take([line("sent", "forwarded", at=2.0, case_id="second", recipient=STRANGER, inbox_vhost="w")])
+    assert [message.case_id for message in history.messages("v", RECIPIENT)] == ["first"]

@@ -358,6 +358,21 @@ def test_nothing_new_is_settled_without_an_output() -> None:
     assert len(stage.relayed) == 2 and stage.acked_tags() == [1, 2] and settled(stage)
 
 
+def test_nothing_new_keeps_its_place_when_its_record_is_nacked() -> None:
+    """Back from a retry queue, it would tell an old status after newer ones."""
+    stage = Stage(rules_between(THERE, HERE))
+    sent(stage, engine_leaves("1"))
+    stage.confirm_all()
+    sent(stage, engine_leaves("2"))
+    (record,) = stage.pipelines[0].outputs.drain()
+    stage.finish(record, Outcome.NACKED)
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    assert [each.exchange for each in stage.published] == [names.CASES] * 3
+    stage.confirm(3)
+    assert stage.acked_tags() == [1, 2]
+
+
 def test_who_is_behind_a_partner_hub_of_another_vhost_is_reached_through_it(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], whole(SAMPLES["RS-EDA"], SAMU.id, "fr.fire.sdis99", f"{SAMU.id}_1"))
     (output,) = stage.relayed
