@@ -33,6 +33,7 @@ class Verdict(Struct, frozen=True, kw_only=True):
     delivered_unconfirmed: int
     reported: int
     """Publishes that came back to their sender as an error report at least once."""
+    reported_unconfirmed: int = 0
     reports_by_code: dict[int, int]
     parked: int
     """Publishes that were found parked at the end."""
@@ -229,6 +230,8 @@ def _facts(publish: _Publish) -> Iterable[tuple[str, int]]:
             yield "delivered_unconfirmed", 1
     if publish.refusals or publish.reports_500:
         yield "reported", 1
+        if not publish.confirmed:
+            yield "reported_unconfirmed", 1
     if publish.refusals and publish.inbox not in ("", REFUSED):
         yield "wrongly_refused", len(publish.refusals)
     if publish.parked:

@@ -369,3 +369,13 @@ def test_the_module_is_pure() -> None:
         elif isinstance(node, ast.ImportFrom):
             imported.add(node.module or "")
     assert imported <= {"collections", "collections.abc", "typing", "msgspec"}
+
+
+def test_a_publish_may_be_reported_although_its_confirm_never_came() -> None:
+    ledger = Ledger()
+    for number in (1, 2):
+        ledger.published("a", number)
+        ledger.reported("a", number, 501, False)
+    ledger.confirmed("a", 1)
+    verdict = ledger.verdict()
+    assert (verdict.reported, verdict.reported_unconfirmed, verdict.ok) == (2, 1, True)

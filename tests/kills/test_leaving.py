@@ -46,6 +46,6 @@ def test_what_clients_had_sent_when_they_were_removed_arrives(make_hub: Callable
     # What was sent to them, before and afterwards, came back; what they had sent arrived.
     codes = verdict.reports_by_code
     assert codes.get(501, 0) and codes.keys() <= {500, 501}, codes
-    refused = sum(codes.values())
+    refused = sum(codes.values()) - verdict.reported_unconfirmed  # a removal cuts off confirms, too
     assert (verdict.lost, verdict.parked) == (0, 0), verdict
     assert verdict.delivered - verdict.delivered_unconfirmed + refused == verdict.confirmed
