@@ -8,25 +8,20 @@ import contextlib
 import os
 import re
 import signal
-import time
 from collections import Counter
 from collections.abc import Callable
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from bench.chaos.faults import Act, Fault, Victim, victims_among
 from bench.chaos.router import RouterUnderTest
 from bench.hub import BenchHub
-from bench.processes import POLL_SECONDS
 from deploy.local import LocalCluster
 from deploy.local.balancer import Balancer
 from deploy.local.node import Node
-from router.broker.management import Unreachable
 from router.names import HUB_PREFIXES
 
 HANDLED: Final = re.compile("minority/secondary status detected|pause until the [*]entire[*] cluster recovers")
 """What RabbitMQ 3.10 to 4.x logs when `pause_minority` acts."""
-API_SECONDS: Final = 60.0
-"""For an answer of the management API, which may time out several times after a fault."""
 
 
 class Aim(NamedTuple):
@@ -68,7 +63,7 @@ class Victims:
         return min(found, key=lambda each: len(each[1]))
 
     def aim(self, fault: Fault) -> Aim:
-        """Find the victim. Raises ManagementError, and ProcessLookupError when it is not there."""
+        """Find the victim. Raises LocalClusterError, and ProcessLookupError when it is not there."""
         act, router = fault.kind.act, self._router
         match fault.kind.victim:
             case Victim.WORKER:
@@ -104,24 +99,10 @@ class Victims:
 
         return Aim(alone.name, cut, network.heal, handled)
 
-    def _queues(self) -> list[dict[str, Any]]:
-        """By the management API, which for a while after a fault waits in vain for the node that was struck."""
-        deadline = time.monotonic() + API_SECONDS
-        while True:
-            try:
-                found: list[dict[str, Any]] = self._hub.api.get("queues", self._hub.vhost)
-                return found
-            except Unreachable:
-                if time.monotonic() > deadline:
-                    raise
-            time.sleep(POLL_SECONDS)
-
     def _ranked(self) -> list[Node]:
         """Sorted by how many of the hub's queues each leads."""
-        queues = self._queues()
-        leads = Counter(
-            queue.get("leader") or queue["node"] for queue in queues if queue["name"].startswith(HUB_PREFIXES)
-        )
+        leaders = self._cluster.leaders(self._hub.vhost)
+        leads = Counter(node for queue, node in leaders.items() if queue.startswith(HUB_PREFIXES))
         return sorted(self._cluster.nodes, key=lambda node: leads[node.name])
 
 

@@ -225,6 +225,16 @@ class LocalCluster(Access):
         rows = self.ctl("list_queues", "--silent", "-p", vhost, "name", "messages").splitlines()
         return {name: int(depth) if depth.isdigit() else None for name, depth in (row.split("\t") for row in rows)}
 
+    def leaders(self, vhost: str) -> dict[str, str]:
+        """Quorum queue -> the node that leads it, from the first node's own table. The management API's list of queues
+        took longer than its timeout on three busy nodes, also without statistics (measured on 3.10.8)."""
+        listed = self.ctl(
+            "eval",
+            '[io:format("~s\\t~s~n", [element(4, amqqueue:get_name(Q)), Node])'
+            f' || Q <- rabbit_amqqueue:list(<<"{vhost}">>), {{_, Node}} <- [amqqueue:get_pid(Q)]], ok.',
+        )
+        return dict(row.split("\t") for row in listed.splitlines() if "\t" in row)
+
     # ---- one node --------------------------------------------------------------------------------
 
     def node(self, which: str) -> Node:
