@@ -1,6 +1,6 @@
 // A client's messages: the list, kept up to date by the stream, and beside it the message that the address names.
 
-import { html, nothing, render } from "/vendor/lit-html.js";
+import { html, nothing, render, repeat } from "/vendor/lit-html.js";
 import { follow, get, Refused } from "./api.js";
 import { detail } from "./detail.js";
 import { said } from "./hub.js";
@@ -83,7 +83,9 @@ export async function show(main, { client, rest, of }) {
     const until = Math.min(shown.length, first + Math.ceil((rows.clientHeight || 800) / ROW_PIXELS) + 2 * SPARE_ROWS);
     list.style.paddingTop = `${first * ROW_PIXELS}px`;
     list.style.height = `${shown.length * ROW_PIXELS}px`;
-    render(shown.length ? shown.slice(first, until).map(row) : html`<li class="tools quiet">${text(words ? "noMatch" : "none")}</li>`, list);
+    // By id: when a new message arrives, the link that has the focus must stay the link of its message.
+    const seen = repeat(shown.slice(first, until), (message) => message.id, row);
+    render(shown.length ? seen : html`<li class="tools quiet">${text(words ? "noMatch" : "none")}</li>`, list);
     if (until > shown.length - SPARE_ROWS && !matching) older();
   }
   function notice() {
@@ -126,6 +128,7 @@ export async function show(main, { client, rest, of }) {
       if (id === chosen) detail(opened, found, { client, address, of, close: () => open(null), showCase });
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
+      if (id !== chosen) return;
       render(html`<button class="back" @click=${() => open(null)}>${text("back")}</button><p class="bad">${error.message}</p>`, opened);
     }
   }

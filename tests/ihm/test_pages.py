@@ -4,7 +4,7 @@ import contextlib
 import re
 
 import pytest
-from playwright.sync_api import Browser, BrowserContext, Error, Page, expect
+from playwright.sync_api import Browser, BrowserContext, Error, Locator, Page, Route, expect
 
 from router.settings.config import load_config
 from tests.ihm.conftest import NEW, REAL, Site
@@ -42,8 +42,8 @@ def follow(page: Page, name: str) -> None:
     page.keyboard.press("Enter")
 
 
-def row(page: Page, words: str) -> object:
-    return page.locator(".rows li", has_text=words)
+def row(page: Page, identifier: str) -> Locator:
+    return page.locator(f'.rows a[title="{identifier}"]')
 
 
 def send_story(page: Page, story: str = "L'alerte") -> str:
@@ -100,9 +100,9 @@ def test_a_message_and_its_acknowledgement_by_keyboard(site: Site, browser: Brow
         samu.goto(f"{site.url}/c/{A}/")
         sdis.bring_to_front()
         identifier = send_story(sdis)
-        expect(sdis.locator(".rows li .delivered").first).to_be_visible()
+        expect(row(sdis, identifier).locator(".delivered").first).to_be_visible()
         samu.bring_to_front()
-        expect(samu.locator(".rows li")).to_contain_text(["RC-EDA"])
+        expect(row(samu, identifier)).to_contain_text("RC-EDA")
         samu.keyboard.press("ArrowDown")
         expect(samu).to_have_url(re.compile(re.escape(identifier)))
         follow(samu, "Acquitter")
@@ -151,11 +151,11 @@ def test_an_xml_client_writes_and_reads_xml(site: Site, browser: Browser) -> Non
     with window(browser) as context:
         page = enter(context, site.invite(B, A))
         written = send_story(page)
-        expect(page.locator(".rows li .delivered").first).to_be_visible()
+        expect(row(page, written).locator(".delivered").first).to_be_visible()
         page.get_by_role("tab", name="XML").click()
         expect(page.locator(".reading pre")).to_contain_text("edxlDistribution")
         read = say(page, A, B)
-        page.locator(f'.rows a[title="{read}"]').click()
+        row(page, read).click()
         expect(page.locator(".reading pre")).to_contain_text(read)
         for identifier in (written, read):
             kept = page.request.get(f"{site.url}/api/c/{B}/messages/{identifier}").json()
@@ -226,12 +226,45 @@ def test_codes_and_fields_are_found_by_label(site: Site, browser: Browser) -> No
         expect(page.locator("legend", has_text="Compléments")).to_be_visible()
 
 
+def test_a_new_row_leaves_the_focus_on_its_message(site: Site, browser: Browser) -> None:
+    """Otherwise Enter, or a click that has begun, opens another message than the chosen one."""
+    with window(browser) as context:
+        page = enter(context, site.invite(S, A))
+        chosen = say(page, S, A)
+        row(page, chosen).focus()
+        expect(row(page, say(page, S, A))).to_be_visible()
+        page.keyboard.press("Enter")
+        expect(page.locator(".detail p.code")).to_have_text(chosen)
+
+
+COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
+  () => detail.querySelector(":scope > .bad") && console.error("a refusal replaced the message")
+).observe(detail, {childList: true})"""
+"""Also of one that is shown for a moment: the message's next event would draw over it."""
+
+
+def test_a_late_refusal_leaves_the_open_message(site: Site, browser: Browser) -> None:
+    with window(browser, "404") as context:
+        page = enter(context, site.invite(S, A))
+        chosen = say(page, S, A)
+        held: list[Route] = []
+        page.route("**/messages/gone", lambda route: held.append(route))
+        page.goto(f"{site.url}/c/{S}/m/gone")
+        row(page, chosen).click()
+        expect(page.locator(".detail p.code")).to_have_text(chosen)
+        page.locator(".detail").evaluate(COMPLAIN_OF_A_REFUSAL)
+        with page.expect_request_finished(lambda request: request.url.endswith("/gone")):
+            held[0].continue_()
+        expect(row(page, say(page, S, A))).to_be_visible()  # by now the page has read the refusal
+
+
 def test_a_case_a_search_and_the_other_language(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
-        of_case, _ = say(page, S, A), say(page, S, A)
+        of_case = say(page, S, A)
+        expect(row(page, say(page, S, A))).to_be_visible()  # from here on no row moves
         rows, search = page.locator(".rows li a"), page.get_by_role("searchbox")
-        page.locator(f'.rows a[title="{of_case}"]').click()
+        row(page, of_case).click()
         for width in (1280, 390):
             page.set_viewport_size({"width": width, "height": 780})
             page.locator(".detail button.code").click()
@@ -268,7 +301,7 @@ def test_after_a_restart_the_history_is_there(site: Site, browser: Browser) -> N
     with window(browser, "ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_EMPTY_RESPONSE") as context:
         page = enter(context, site.invite(S, A))
         identifier = send_story(page)
-        expect(page.locator(".rows li .delivered").first).to_be_visible()
+        expect(row(page, identifier).locator(".delivered").first).to_be_visible()
         site.stop("ihm")
         try:
             expect(page.locator(".list > .tools")).to_contain_text("Le serveur ne répond pas")
@@ -302,7 +335,7 @@ def test_eight_tabs_at_once(site: Site, browser: Browser) -> None:
         identifier = send_story(first)
         for page in pages[1:]:
             hide(page, False)
-            expect(page.locator(f'.rows a[title="{identifier}"]')).to_be_visible()
+            expect(row(page, identifier)).to_be_visible()
             hide(page, True)
 
 

@@ -12,7 +12,7 @@ from playwright.sync_api import Browser, BrowserContext, Error, expect, sync_pla
 ROOT: Final = Path(__file__).parents[2]
 ARTEFACTS: Final = Path(os.environ.get("HUBEX_ARTEFACTS", ROOT / ".hubex" / "artefacts"))
 """Where screenshots are kept, to be looked at."""
-PATIENCE_MS: Final = float(os.environ.get("PAT", 60_000))
+PATIENCE_MS: Final = 60_000
 ARGUMENTS: Final = ("--no-sandbox", "--no-proxy-server")  # the tests may run as root
 
 expect.set_options(timeout=PATIENCE_MS)
