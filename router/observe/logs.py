@@ -69,7 +69,7 @@ class EventLog:
         self._pending: list[Event] = []
         self.event: Callable[[Event], None] = self._pending.append  # called for each message
         # Each of these counters is written by one thread only, so no lock is needed.
-        self._chunks: deque[bytes] = deque()
+        self._chunks: deque[tuple[bytes, int]] = deque()  # with its number of lines: counting them again is slow
         self._handed_bytes = self._handed_lines = 0
         self._done_bytes = self._done_lines = 0
         self._overflow_lines = 0
@@ -110,7 +110,7 @@ class EventLog:
         else:
             self._handed_bytes += size_bytes
             self._handed_lines += len(pending)
-            self._chunks.append(chunk)
+            self._chunks.append((chunk, len(pending)))
         if not self._wake.is_set():
             self._wake.set()
 
@@ -180,20 +180,20 @@ class EventLog:
     def _write_some(self) -> OSError | None:
         """Write up to CHUNK_BYTES of the backlog. Lines that cannot be written are lost and counted."""
         chunks: list[bytes] = []
-        size_bytes = 0
+        size_bytes = lines = 0
         while self._chunks and size_bytes < CHUNK_BYTES:
-            chunks.append(self._chunks.popleft())
-            size_bytes += len(chunks[-1])
+            chunk, chunk_lines = self._chunks.popleft()
+            chunks.append(chunk)
+            size_bytes += len(chunk)
+            lines += chunk_lines
         if not chunks:
             return None
         if (now := time.monotonic()) >= self._rotation_check_at:
             self._sink.follow()
             self._rotation_check_at = now + ROTATION_CHECK_SECONDS
-        data = b"".join(chunks)
-        written, failure = self._sink.write(data)
-        lines = data.count(b"\n")
-        self._failed_lines += lines - written
-        if written:
+        lost, failure = self._sink.write(b"".join(chunks))
+        self._failed_lines += lost
+        if lost < lines:
             self.written_at = time.time()
         self._done_lines += lines
         self._done_bytes += size_bytes

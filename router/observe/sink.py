@@ -45,12 +45,12 @@ class Sink:
         self._can_take_back = False
 
     def write(self, chunk: bytes) -> tuple[int, OSError | None]:
-        """Write whole lines. Returns the number of written lines, and the error if there was one. Raises nothing."""
+        """Write whole lines. Returns the number of lost lines, and the error if there was one. Raises nothing."""
         try:
             if self._fd < 0:
                 self._connect()
         except OSError as error:
-            return 0, error
+            return chunk.count(b"\n"), error
         locked = self._lock(fcntl.LOCK_EX)
         done, failure = 0, None
         while done < len(chunk) and failure is None:
@@ -62,7 +62,7 @@ class Sink:
                 done, failure = self._take_back(chunk, done, locked), error
         if locked:
             self._lock(fcntl.LOCK_UN)
-        return chunk.count(b"\n", 0, done), failure
+        return chunk.count(b"\n", done), failure
 
     def close(self) -> None:
         """Close the file, but not standard output. The next write opens it again."""

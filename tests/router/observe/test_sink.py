@@ -12,9 +12,9 @@ def test_lines_are_appended(tmp_path: Path) -> None:
     target = tmp_path / "log"
     target.write_bytes(b"old\n")
     sink = Sink(str(target))
-    assert sink.write(b"a\nb\n") == (2, None)
+    assert sink.write(b"a\nb\n") == (0, None)
     sink.close()
-    assert sink.write(b"c\n") == (1, None)
+    assert sink.write(b"c\n") == (0, None)
     sink.close()
     assert target.read_bytes() == b"old\na\nb\nc\n"
     assert target.stat().st_mode & 0o007 == 0o004  # it was there; a new one is not for everybody:
@@ -26,16 +26,16 @@ def test_lines_are_appended(tmp_path: Path) -> None:
 
 def test_a_full_device_is_an_answer_not_an_error() -> None:
     sink = Sink("/dev/full")
-    written, failure = sink.write(b"a\nb\n")
+    lost, failure = sink.write(b"a\nb\n")
     sink.close()
-    assert written == 0 and failure is not None and failure.strerror == "No space left on device"
+    assert lost == 2 and failure is not None and failure.strerror == "No space left on device"
 
 
 def test_a_missing_folder_is_an_answer_too(tmp_path: Path) -> None:
     sink = Sink(str(tmp_path / "later" / "log"))
-    assert sink.write(b"a\n")[0] == 0
+    assert sink.write(b"a\n")[0] == 1
     (tmp_path / "later").mkdir()
-    assert sink.write(b"b\n") == (1, None)
+    assert sink.write(b"b\n") == (0, None)
     sink.close()
 
 
@@ -72,8 +72,8 @@ import resource, sys
 from router.observe.sink import Sink
 resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))  # as a disk that is full after 1000 bytes
 sink = Sink(sys.argv[1])
-written, failure = sink.write(b"".join(b"%098d\\n" % n for n in range(15)))
-print(written, type(failure).__name__)
+lost, failure = sink.write(b"".join(b"%098d\\n" % n for n in range(15)))
+print(lost, type(failure).__name__)
 print(*sink.write(b"x" * 98 + b"\\n"))
 """
 
@@ -83,8 +83,8 @@ def test_a_disk_that_fills_up_within_a_chunk_leaves_no_torn_line(tmp_path: Path)
     told = subprocess.run(
         [sys.executable, "-c", FILLING_DISK, str(target)], capture_output=True, text=True, check=True, cwd=Path.cwd()
     ).stdout.splitlines()
-    assert told[0] == "10 OSError"
-    assert told[1].startswith("0 ")
+    assert told[0] == "5 OSError"
+    assert told[1].startswith("1 ")
     assert target.read_bytes() == b"".join(b"%098d\n" % n for n in range(10))
 
 
@@ -100,7 +100,7 @@ print(Sink("-").write(b"".join(b"%0999d\\n" % n for n in range(500))), file=sys.
     os.close(writing)
     with os.fdopen(reading, "rb") as pipe:
         data = pipe.read()
-    assert writer.communicate()[1] == b"(500, None)\n"
+    assert writer.communicate()[1] == b"(0, None)\n"
     assert data == b"".join(b"%0999d\n" % n for n in range(500))
 
 
