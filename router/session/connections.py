@@ -155,9 +155,7 @@ class Connections:
             case ReadInputs(reading):
                 self._consuming.pause_reading(not reading)
             case Alarm(blocked, seconds):
-                self.life.blocked = blocked
-                if blocked:
-                    self.life.broke(Failure.BLOCKED)
+                self.life.alarm(blocked)
                 self._alarm(blocked, seconds)
 
     # ---- probes ----------------------------------------------------------------------------------

@@ -1,6 +1,8 @@
 """One life of a session's two connections: it begins with them, and ends with the first failure that needs new ones."""
 
 import asyncio
+import math
+import time
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
@@ -18,6 +20,7 @@ class Life:
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self.blocked = False
         """Whether a resource alarm blocks publishers."""
+        self._unblocked_at = -math.inf
         self._broken = broken
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -34,6 +37,14 @@ class Life:
         if SCOPES[failure] is Scope.SESSION:
             self.end(why)
         return True
+
+    def alarm(self, blocked: bool) -> None:
+        """The broker begins or stops to block publishers."""
+        self.blocked = blocked
+        if blocked:
+            self.broke(Failure.BLOCKED)
+        else:
+            self._unblocked_at = time.monotonic()
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """A task that ends with this life. If it fails, this life ends."""
@@ -56,11 +67,12 @@ class Life:
         """What the publishing connection answers; BrokerError(`silent`) when nothing comes in time.
 
         While the broker blocks publishers the wait goes on: an alarm ends by itself, a reconnect would not end it.
+        The broker reads the request only after the alarm, and then has at least `timeout_seconds` to answer.
         """
         answer = asyncio.get_running_loop().create_task(work)
         try:
             while not (await asyncio.wait({answer}, timeout=timeout_seconds))[0]:
-                if not self.blocked:
+                if not self.blocked and time.monotonic() - self._unblocked_at >= timeout_seconds:
                     self.broke(Failure.SILENT, silent)
                     raise BrokerError(silent)
             return await answer
