@@ -83,7 +83,7 @@ export async function show(main, { client, rest, of }) {
     const until = Math.min(shown.length, first + Math.ceil((rows.clientHeight || 800) / ROW_PIXELS) + 2 * SPARE_ROWS);
     list.style.paddingTop = `${first * ROW_PIXELS}px`;
     list.style.height = `${shown.length * ROW_PIXELS}px`;
-    // By id: when a new message arrives, the link that has the focus must stay the link of its message.
+    // Rows are keyed by id, so that the focus stays on the same message when a new one arrives.
     const seen = repeat(shown.slice(first, until), (message) => message.id, row);
     render(shown.length ? seen : html`<li class="tools quiet">${text(words ? "noMatch" : "none")}</li>`, list);
     if (until > shown.length - SPARE_ROWS && !matching) older();

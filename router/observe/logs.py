@@ -69,7 +69,7 @@ class EventLog:
         self._pending: list[Event] = []
         self.event: Callable[[Event], None] = self._pending.append  # called for each message
         # Each of these counters is written by one thread only, so no lock is needed.
-        self._chunks: deque[tuple[bytes, int]] = deque()  # with its number of lines: counting them again is slow
+        self._chunks: deque[tuple[bytes, int]] = deque()  # (data, line count): counting newlines is slow
         self._handed_bytes = self._handed_lines = 0
         self._done_bytes = self._done_lines = 0
         self._overflow_lines = 0

@@ -39,7 +39,7 @@ class Life:
         return True
 
     def alarm(self, blocked: bool) -> None:
-        """The broker begins or stops to block publishers."""
+        """Record `connection.blocked` or `connection.unblocked`."""
         self.blocked = blocked
         if blocked:
             self.broke(Failure.BLOCKED)

@@ -240,7 +240,7 @@ def test_a_new_row_leaves_the_focus_on_its_message(site: Site, browser: Browser)
 COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
   () => detail.querySelector(":scope > .bad") && console.error("a refusal replaced the message")
 ).observe(detail, {childList: true})"""
-"""Also of one that is shown for a moment: the message's next event would draw over it."""
+"""Logs a console error, which fails the test, even if the page shows the refusal only for a moment."""
 
 
 def test_a_late_refusal_leaves_the_open_message(site: Site, browser: Browser) -> None:

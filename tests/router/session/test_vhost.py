@@ -13,6 +13,7 @@ from router.broker.queue_consumers import nobody_tells
 from router.core.assignment import Assignment, QueueConsumers, shard_number
 from router.core.delivery import Role
 from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Outcome, Scope
+from router.errors import BrokerError
 from router.session import vhost
 from router.session.channels import Channels
 from router.session.connections import Connections, Settings
@@ -116,6 +117,25 @@ def test_a_task_that_fails_ends_the_life() -> None:
     async def play(life: Life) -> None:
         life.spawn(fail())
         assert await life.ended == "ZeroDivisionError"
+
+    run(play)
+
+
+@pytest.mark.parametrize("alarm_seconds", [0.1, 0.3])
+def test_after_an_alarm_the_broker_has_a_whole_timeout_to_answer(alarm_seconds: float) -> None:
+    timeout_seconds = 0.2
+
+    async def play(life: Life) -> None:
+        clock = asyncio.get_running_loop().time
+        waiting = asyncio.create_task(life.answer(asyncio.Event().wait(), timeout_seconds, "silent"))
+        life.alarm(True)
+        await asyncio.sleep(alarm_seconds)
+        unblocked_at = clock()
+        life.alarm(False)
+        with pytest.raises(BrokerError):
+            await waiting
+        assert clock() - unblocked_at >= timeout_seconds
+        assert life.ended.result() == "silent"
 
     run(play)
 
