@@ -2,6 +2,8 @@
 
 XML is mapped to the JSON text of the same message, so that one set of checks serves both formats. The fast path only
 accepts; what it does not accept goes to the pack's list of faults, whose verdict stands.
+
+The checks of what the envelope says (sender, recipient, `distributionID`, expiry) are in `decide.py`.
 """
 
 import re
