@@ -99,12 +99,15 @@ class Chaos(Found, frozen=True, kw_only=True):
             least = f"{OFFERED_SHARE_MIN:.0%} of {self.most_rate:.0f}"
             yield f"offered {self.offered_rate:.0f} messages/s, less than {least}"
         struck = {each.kind.name for each in self.strikes if each.enough}
+        tried = {each.kind.name for each in self.strikes}
         possible = {kind.name for kind in self.kinds}
         for kind in KINDS:
             if kind.victim not in victims_among(self.nodes):
                 continue
             if kind.name not in possible:
                 yield f"{kind.name}: left out"
+            elif kind.name not in tried:
+                yield f"{kind.name}: the run ended before it"
             elif kind.name not in struck:
                 yield f"{kind.name}: never with {IN_HAND_MIN} messages in the hub's hands"
         for each in self.strikes:

@@ -315,8 +315,9 @@ async def broker_errors() -> AsyncIterator[None]:
     """
     try:
         yield
-    # StopAsyncIteration: aiormq raises it when the connection is cut while it is being opened.
-    except (AMQPError, OSError, TimeoutError, RuntimeError, StopAsyncIteration) as error:
+    except StopAsyncIteration as error:
+        raise BrokerError("connection closed while it was being opened") from error
+    except (AMQPError, OSError, TimeoutError, RuntimeError) as error:
         raise BrokerError(repr(error)[:MAX_WHY_CHARACTERS]) from error
     except asyncio.CancelledError:
         if is_cancelled():

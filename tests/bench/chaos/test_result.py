@@ -75,6 +75,10 @@ def test_a_fault_that_met_an_idle_hub_does_not_count_until_it_is_repeated(idle: 
     assert any("(too few)" in cell for cell in timeline_row(weak))
 
 
+def test_a_fault_that_the_run_did_not_reach_is_not_blamed_on_an_idle_hub() -> None:
+    assert chaos(strikes=EACH[1:]).unshown == ("kill -9 worker: the run ended before it",)
+
+
 def test_less_than_has_to_be_shown_is_said_and_breaks_nothing() -> None:
     """What a run proves must not depend on who reads its first lines."""
     no_wires = {"kinds": tuple(kind for kind in KINDS if kind is not NODES), "strikes": EACH[:10] + EACH[11:]}
