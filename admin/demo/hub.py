@@ -16,6 +16,7 @@ from msgspec import Struct
 from admin.demo.files import MESSAGE, PAIR, VHOSTS, small_topology, write_message
 from client.connect import ClientError
 from deploy.local import LocalCluster, Shape, processes
+from deploy.local.broker_command import find_broker
 from deploy.local.hubex_process import HUBEX, HubexProcess
 from deploy.local.ports import taken
 from router.broker.management import management_of
@@ -122,7 +123,7 @@ class DemoHub:
         self._end_processes()
         self.cluster = self._cluster()
         if not self.cluster.status().serving:
-            self._say("Le broker privé démarre… / the private broker starts…")
+            self._say(f"Le broker privé démarre… / the private broker starts… (RabbitMQ {find_broker().version()})")
             self._started.touch()
         self.cluster.up()
         self._write_files()

@@ -1,50 +1,134 @@
-"""Where the tools of RabbitMQ are, and how they are called.
+"""Which RabbitMQ a local broker runs, and how its tools are called.
 
-Debian's wrappers in /usr/sbin are never used: they change to the user and the folders of the system's own broker.
+The first of these is taken: what HUBEX_RABBITMQ names, the pinned version in the user's cache, the machine's own, and
+apt's in the user's cache. `broker_install` fills the cache. Debian's wrappers in /usr/sbin are never used: they change
+to the user and the folders of the system's own broker.
 """
 
+import hashlib
 import os
+import re
 import shlex
-import sys
-from collections.abc import Mapping
+import subprocess
+from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
-from typing import Final, NoReturn
+from typing import Final, NamedTuple
 
 VARIABLE: Final = "HUBEX_RABBITMQ"
-"""A command prefix, the folder of the tools, or both in this order: `chroot /srv/trixie`, `/opt/rabbitmq/sbin`,
-`chroot /srv/rabbitmq-4.1 /opt/rabbitmq/sbin`. The default folder is Debian's."""
+"""A command prefix, the folder of the tools, or both in this order: `env TZ=UTC`, `/opt/rabbitmq/sbin`,
+`chroot /srv/rabbitmq-4.1 /opt/rabbitmq/sbin`. In a chroot the default folder is Debian's."""
 
-DEBIAN: Final = "/usr/lib/rabbitmq/bin"
-FOLDERS: Final = (DEBIAN, "/opt/rabbitmq/sbin", "/usr/local/opt/rabbitmq/sbin")
+DEBIAN: Final = Path("/usr/lib/rabbitmq/bin")
+MACHINE_FOLDERS: Final = (DEBIAN, Path("/opt/rabbitmq/sbin"), Path("/usr/local/opt/rabbitmq/sbin"))
+LOCK: Final = Path(__file__).parents[1] / "rabbitmq" / "conda.lock"
+COMPLETE: Final = "complete"
+"""The file that an installation in the cache gets last."""
 
 
 class BrokerNotFound(Exception):
-    """There is no RabbitMQ here. The text says what to install."""
+    """There is no RabbitMQ here. The text says what to do."""
 
 
-def broker_command(tool: str, environ: Mapping[str, str] = os.environ) -> list[str]:
-    """The command line that starts `tool` (rabbitmq-server, rabbitmqctl, ...), without arguments.
+class Package(NamedTuple):
+    """A line of the lock file."""
 
-    Raises BrokerNotFound.
-    """
-    if words := shlex.split(environ.get(VARIABLE, "")):
-        # All packages and archives of RabbitMQ use these names. The folder may be inside a chroot.
-        folder = words.pop() if PurePosixPath(words[-1]).name in ("bin", "sbin") else DEBIAN
-        return [*words, str(PurePosixPath(folder, tool))]
-    for folder in FOLDERS:
-        if os.access(Path(folder, tool), os.X_OK):
-            return [f"{folder}/{tool}"]
+    platform: str
+    name: str
+    version: str
+    build: str
+    sha256: str
+
+
+def pinned_packages() -> list[Package]:
+    return [Package(*line.split()) for line in LOCK.read_text().splitlines() if not line.startswith("#")]
+
+
+def pinned_version() -> str:
+    """Return the version of RabbitMQ that the hub ships with and is tested on."""
+    return next(package.version for package in pinned_packages() if package.name == "rabbitmq-server")
+
+
+def cache() -> Path:
+    """Return hubex's folder in the user's cache. As XDG asks, a relative XDG_CACHE_HOME is ignored."""
+    named = Path(os.environ.get("XDG_CACHE_HOME", ""))
+    return (named if named.is_absolute() else Path.home() / ".cache") / "hubex"
+
+
+def pinned_folder() -> Path:
+    """Return where the pinned packages are installed. Checkouts with other lock files get other folders."""
+    digest = hashlib.sha256("".join(package.sha256 for package in pinned_packages()).encode()).hexdigest()
+    return cache() / f"rabbitmq-{pinned_version()}-{digest[:8]}"
+
+
+def apt_folder() -> Path:
+    """Return where apt's packages are unpacked."""
+    return cache() / "rabbitmq-apt"
+
+
+@dataclass(frozen=True)
+class Broker:
+    """An installed RabbitMQ: the folder of its tools, which may be inside a chroot, and the words before a command."""
+
+    tools: Path
+    prefix: tuple[str, ...] = ()
+
+    def command(self, program: str) -> list[str]:
+        """Return the command line of a program of RabbitMQ (rabbitmqctl, ...) or of its Erlang (erl, epmd)."""
+        # Conda, Debian and the official image all keep Erlang there. Any other is found on the PATH.
+        erlang = self.tools.parent.parent / "erlang" / "bin"
+        path = f"PATH={erlang}:{os.environ.get('PATH', os.defpath)}"
+        return ["env", path, *self.prefix, str(self.tools / program) if program.startswith("rabbitmq") else program]
+
+    def version(self) -> str:
+        """Return its version, like "4.2.5", without starting Erlang. Raises BrokerNotFound."""
+        script = 'ls "$(dirname "$(readlink -f "$0")")/../plugins"'
+        plugins = _output([*self.prefix, "sh", "-c", script, str(self.tools / "rabbitmq-server")])
+        if found := re.search(r"^rabbit_common-(\d+\.\d+\.\d+)", plugins, re.MULTILINE):
+            return found[1]
+        raise BrokerNotFound(f"there is no RabbitMQ in {shlex.join([*self.prefix, str(self.tools)])}: see {VARIABLE}")
+
+
+def find_broker() -> Broker:
+    """Return the RabbitMQ that local brokers run. Raises BrokerNotFound."""
+    if named := named_broker():
+        return named
+    folders = [
+        *_if_complete(pinned_folder(), "lib/rabbitmq/sbin"),
+        *MACHINE_FOLDERS,
+        *_if_complete(apt_folder(), "usr/lib/rabbitmq/bin"),
+    ]
+    for folder in folders:
+        if os.access(folder / "rabbitmq-server", os.X_OK):
+            return Broker(folder, _words())
     raise BrokerNotFound(
-        f"RabbitMQ is not installed (apt-get install --no-install-recommends rabbitmq-server; "
-        f"or name its command prefix or the folder of its tools in {VARIABLE})"
+        "RabbitMQ is not installed. The ./hubex of a checkout installs it; or install\n"
+        f"the package rabbitmq-server, or name the folder of its tools in {VARIABLE}."
     )
 
 
-def check() -> NoReturn:
-    """For the launcher `hubex`: exit code 0, or 1 and a line that says what is missing."""
+def named_broker() -> Broker | None:
+    """Return the RabbitMQ that HUBEX_RABBITMQ names. A prefix that stays in this file system names none."""
+    words = _words()
+    if not words:
+        return None
+    # All packages and archives of RabbitMQ use these names.
+    if PurePosixPath(words[-1]).name in ("bin", "sbin"):
+        return Broker(Path(words[-1]), words[:-1])
+    root = ["stat", "-c", "%d:%i", "/"]
+    return None if _output([*words, *root]) == _output(root) else Broker(DEBIAN, words)
+
+
+def _words() -> tuple[str, ...]:
+    return tuple(shlex.split(os.environ.get(VARIABLE, "")))
+
+
+def _if_complete(installation: Path, tools: str) -> list[Path]:
+    return [installation / tools] if os.path.exists(installation / COMPLETE) else []
+
+
+def _output(command: list[str]) -> str:
+    """Return what a command prints; nothing if it cannot be started."""
     try:
-        broker_command("rabbitmq-server")
-    except BrokerNotFound as missing:
-        print(missing)
-        sys.exit(1)
-    sys.exit(0)
+        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True).stdout
+    except OSError:
+        return ""

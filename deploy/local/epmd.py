@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from deploy.local import processes
+from deploy.local.broker_command import find_broker
 from deploy.local.ports import Ports
 from deploy.local.processes import LocalClusterError, Process, Service, wait_free
 
@@ -52,7 +53,8 @@ class Epmd(Service):
             return
         self.kill9()
         wait_free((address, self.port) for address in self.addresses)
-        command = [*self._enter, EPMD, "-port", str(self.port), "-address", ",".join(self.addresses)]
+        epmd = find_broker().command(EPMD)
+        command = [*self._enter, *epmd, "-port", str(self.port), "-address", ",".join(self.addresses)]
         log = self._folder / "epmd.log"
         processes.spawn(command, self._environment, folder=self._folder, log=log)
         deadline = time.monotonic() + self.stop_seconds

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from deploy.local import broker_files, processes
-from deploy.local.broker_command import broker_command
+from deploy.local.broker_command import find_broker
 from deploy.local.broker_files import install
 from deploy.local.credentials import ADMIN, MONITOR, ROUTER, Certificates, Passwords
 from deploy.local.epmd import EPMD, registered_names
@@ -185,7 +185,7 @@ class Node(Service):
     def tool(self, tool: str, *arguments: str) -> str:
         """The output of rabbitmqctl or one of its kind. Raises LocalClusterError with the tool's complaint."""
         return output_of(
-            [*self._enter, *broker_command(tool), *arguments],
+            [*self._enter, *find_broker().command(tool), *arguments],
             " ".join((tool, *arguments[:1])),
             TOOL_SECONDS,
             env={**self._environment, processes.ROLE: f"{tool}@{self.address}"},
@@ -204,7 +204,7 @@ class Node(Service):
         wait_free((self.address, port) for port in self.ports.of_node)
         environment = {**self._environment, processes.ROLE: self.name}
         log = self.folder / "log" / "console.log"
-        command = [*self._enter, *broker_command("rabbitmq-server")]
+        command = [*self._enter, *find_broker().command("rabbitmq-server")]
         processes.spawn(command, environment, folder=self.folder, log=log)
 
     @property

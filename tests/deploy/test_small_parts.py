@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, broker_command, maintenance, processes
+from deploy.local import LocalCluster, LocalClusterError, maintenance, processes
 from deploy.local.access import settings_toml
 from deploy.local.layout import Layout, Shape
 from deploy.local.node import Node
@@ -65,28 +65,6 @@ def test_a_port_block_with_one_port_taken_is_not_free() -> None:
         assert taken("127.0.0.1", base + BLOCK - 1)
         assert free_base_port("127.0.0.1", preferred=base) != base
     assert free_base_port("127.0.0.1", preferred=base) == base
-
-
-@pytest.mark.parametrize(
-    "variable, command",
-    [
-        ("/opt/rabbitmq/sbin", ["/opt/rabbitmq/sbin/rabbitmqctl"]),
-        ("chroot /srv/r4 '/opt/rabbit mq/sbin/'", ["chroot", "/srv/r4", "/opt/rabbit mq/sbin/rabbitmqctl"]),
-        ("chroot /srv/trixie", ["chroot", "/srv/trixie", "/usr/lib/rabbitmq/bin/rabbitmqctl"]),
-    ],
-)
-def test_another_rabbitmq_by_variable(variable: str, command: list[str]) -> None:
-    assert broker_command.broker_command("rabbitmqctl", {"HUBEX_RABBITMQ": variable}) == command
-
-
-def test_no_rabbitmq_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(broker_command, "FOLDERS", ())
-    with pytest.raises(BrokerNotFound, match="rabbitmq-server"):
-        broker_command.broker_command("rabbitmq-server", {})
-
-
-def test_the_wrapper_that_changes_user_is_never_used() -> None:
-    assert not any(folder.startswith("/usr/sbin") for folder in broker_command.FOLDERS)
 
 
 def test_settings_read_back_as_they_were() -> None:

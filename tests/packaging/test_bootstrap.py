@@ -20,7 +20,7 @@ case "$*" in
 *version_info*) [ -z "$OLD" ] ;;
 *python_version*) echo 3.9.2 ;;
 "-m venv"*) mkdir -p "$4/bin" && cp "$0" "$4/bin/python" ;;
-*broker_command*) [ -z "$NO_BROKER" ] || { echo "RabbitMQ is not installed"; exit 1; } ;;
+*broker_install*) [ -z "$NO_BROKER" ] || { echo "hubex: RabbitMQ is not installed" >&2; exit 1; } ;;
 *"--no-build-isolation"*) for here; do :; done; cp "$CONSOLE" "$here/.venv/bin/hubex" ;;
 esac
 """
@@ -215,19 +215,17 @@ def test_help_installs_no_package(run: Run, calls: Path, words: str) -> None:
 
 def test_an_installation_touches_no_service(run: Run, calls: Path, tmp_path: Path) -> None:
     """Not by what packages call, nor afterwards; whoever calls the same tools elsewhere reaches them."""
-    run("bench", "chaos", NO_BROKER="1", stubs=INSTALLING, SCRIPTS=SCRIPTS, TMPDIR=str(tmp_path))
+    run("bench", "chaos", stubs=INSTALLING, SCRIPTS=SCRIPTS, TMPDIR=str(tmp_path))
     said = calls.read_text()
-    for package in ("rabbitmq-server", "iproute2"):
-        (line,) = (line for line in said.splitlines() if line.startswith("apt-get") and f" {package}" in line)
-        # Nor is a running service given another version, or removed for a package's sake.
-        assert "--no-upgrade --no-remove" in line
+    (line,) = (line for line in said.splitlines() if line.startswith("apt-get") and " iproute2" in line)
+    # Nor is a running service given another version, or removed for a package's sake.
+    assert "--no-upgrade --no-remove" in line
     assert "touched" not in said
     assert not list(tmp_path.glob("tmp.*")), "its own tools are gone"
 
 
 def test_without_root_or_sudo_nothing_is_installed(run: Run, calls: Path) -> None:
     stubs = {"apt-get": APT, "id": "#!/bin/sh\necho 1000\n", "sudo": "#!/bin/sh\nexit 1\n"}
-    done = run("demo", NO_BROKER="1", stubs=stubs)
-    assert done.returncode == 2
+    done = run("bench", "chaos", stubs=stubs)
     assert "apt-get" not in calls.read_text()
-    assert done.stderr.splitlines()[-1] == "hubex: RabbitMQ is not installed"
+    assert "ip (iproute2) is missing" in done.stderr

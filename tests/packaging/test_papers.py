@@ -42,6 +42,7 @@ def test_everything_that_the_project_asks_for_is_locked() -> None:
     assert _names(PROJECT["dependencies"]) <= set(_entries("requirements.lock"))
     assert _names(PROJECT["optional-dependencies"]["dev"]) <= set(_entries("requirements-dev.lock"))
     assert _names(PROJECT["optional-dependencies"]["fuzz"]) == set(_entries("requirements-fuzz.lock"))
+    assert _names(PROJECT["optional-dependencies"]["broker"]) == set(_entries("requirements-broker.lock"))
 
 
 def test_the_licence_is_apache_2() -> None:

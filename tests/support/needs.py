@@ -13,7 +13,7 @@ import pytest
 
 from deploy.local import BrokerNotFound, LocalClusterError
 from deploy.local.balancer import haproxy
-from deploy.local.broker_command import broker_command
+from deploy.local.broker_command import find_broker
 from deploy.local.network import check_namespaces
 
 ROOT: Final = Path(__file__).parents[2]
@@ -36,12 +36,12 @@ class Need(NamedTuple):
 
     what: str
     packages: str
-    """Debian's, a lock file, or a module of Go with its version."""
+    """Debian's, a lock file, or a module of Go with its version. Empty for what `./hubex` itself installs."""
     is_there: Callable[[], bool]
 
 
-RABBITMQ: Final = Need("RabbitMQ", "rabbitmq-server", lambda: _finds(broker_command, "rabbitmq-server"))
-ERLANG: Final = Need("RabbitMQ's Erlang", "rabbitmq-server", lambda: _has("erl"))
+RABBITMQ: Final = Need("RabbitMQ", "", lambda: _finds(find_broker))
+RABBITMQ_4: Final = Need("RabbitMQ 4", "", lambda: not find_broker().version().startswith("3."))
 HAPROXY: Final = Need("the balancer HAProxy", "haproxy", lambda: _finds(haproxy))
 NETWORK_TOOLS: Final = Need("the command ip", "iproute2", lambda: _has("ip"))
 MONITORING: Final = Need(
@@ -79,6 +79,8 @@ def configure(config: pytest.Config) -> None:
 
 def need(wanted: Need) -> None:
     """Back when it is there. Otherwise the test is skipped; without a broker it fails, as most would be skipped."""
+    if wanted in (RABBITMQ, RABBITMQ_4):
+        return _need_broker(wanted)
     if wanted.is_there():
         return
     if wanted.packages.endswith(".lock"):
@@ -96,10 +98,14 @@ def need(wanted: Need) -> None:
             subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
         if wanted.is_there():
             return
-    missing = f"{wanted.what} is missing: `./hubex test` installs it where it may, or by hand: {by_hand}"
-    if wanted is RABBITMQ:
-        pytest.fail(missing, pytrace=False)
-    pytest.skip(missing)
+    pytest.skip(f"{wanted.what} is missing: `./hubex test` installs it where it may, or by hand: {by_hand}")
+
+
+def _need_broker(wanted: Need) -> None:
+    if not RABBITMQ.is_there():
+        pytest.fail("RabbitMQ is missing: `./hubex test` installs it, or says why it cannot", pytrace=False)
+    if not wanted.is_there():
+        pytest.skip(f"needs {wanted.what}, and this is {find_broker().version()}")
 
 
 def installed(command: list[str], what: str) -> None:

@@ -14,9 +14,10 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from deploy.local.broker_command import find_broker
 from deploy.pki.check import check
 from deploy.pki.making import Signer, Use, key_pem, new_certificate, new_key, new_signer, pem
-from tests.support.needs import ERLANG, need
+from tests.support.needs import RABBITMQ, need
 
 NOW = datetime.now(UTC).replace(microsecond=0)
 DAY = timedelta(days=1)
@@ -117,7 +118,7 @@ end, lists:seq(0, COUNT - 1)), halt().
 @pytest.fixture(scope="module")
 def taken(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, bool]]:
     """What Erlang says of each chain."""
-    need(ERLANG)
+    need(RABBITMQ)
     folder = tmp_path_factory.mktemp("tls")
     key = new_key()
     server = new_certificate(new_signer("x", NOW, DAY), key, Use.SERVER, "x", ("127.0.0.1",), NOW, DAY)
@@ -126,7 +127,8 @@ def taken(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, bool]]
         (folder / f"{number}.ca").write_bytes(pem(*(each.certificate for each in trusted)))
         (folder / f"{number}.pem").write_bytes(pem(*(each.certificate for each in shown)) + key_pem(shown[0].key))
     code = LISTEN.replace("COUNT", str(len(CHAINS)))
-    with subprocess.Popen(["erl", "-noshell", "-eval", code], cwd=folder, stdout=subprocess.PIPE, text=True) as erlang:
+    command = [*find_broker().command("erl"), "-noshell", "-eval", code]
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as erlang:
         try:
             assert erlang.stdout is not None
             said = {}

@@ -1,0 +1,171 @@
+"""Installs RabbitMQ into the user's cache, without root. The launcher `./hubex` runs this module.
+
+It installs the pinned packages of conda-forge. Where that fails, the machine's RabbitMQ serves, or else apt's. One
+installer works at a time, and a folder counts only once it is marked complete: the next run redoes an interrupted one.
+"""
+
+import asyncio
+import importlib
+import os
+import platform
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+from deploy.local.broker_command import (
+    COMPLETE,
+    BrokerNotFound,
+    apt_folder,
+    cache,
+    find_broker,
+    named_broker,
+    pinned_folder,
+    pinned_packages,
+    pinned_version,
+)
+from router.settings.files import locked
+
+RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements-broker.lock"
+UNPACK_APT: Final = Path(__file__).with_name("apt_unpack.sh")
+ANSWER_SECONDS: Final = 15
+"""For a registry's first answer. A firewall that drops packets costs this much, once."""
+DOWNLOAD_SECONDS: Final = 900
+SLOW_SECONDS: Final = 3.0
+RETRY_SECONDS: Final = 3600.0
+"""After a download that was slow to fail, commands do without it for this long. A quick failure costs nothing."""
+
+
+class InstallError(Exception):
+    """An installation failed. The text says why."""
+
+
+def main() -> int:
+    """Make sure that there is a RabbitMQ, and say so if it is not the pinned one. Return the exit code."""
+    try:
+        if not named_broker() and not os.path.exists(pinned_folder() / COMPLETE):
+            _install()
+    except BrokerNotFound as missing:
+        _say(str(missing))
+        return 1
+    except KeyboardInterrupt:
+        return 130
+    return 0
+
+
+def _install() -> None:
+    """Install the pinned RabbitMQ or find another. Raises BrokerNotFound."""
+    try:
+        _fill(pinned_folder(), _install_pinned)
+        return
+    except InstallError as error:
+        why = str(error)
+    try:
+        find_broker()
+    except BrokerNotFound as missing:
+        try:
+            _fill(apt_folder(), _unpack_apt)
+        except InstallError as error:
+            _failure_note().unlink(missing_ok=True)  # Without any broker, the next command must try again.
+            raise BrokerNotFound(f"from conda-forge: {why}\nfrom apt: {error}\n{missing}") from None
+    _say(f"using RabbitMQ {find_broker().version()}, not {pinned_version()}: {why}")
+
+
+def _fill(folder: Path, install: Callable[[Path, Path], None]) -> None:
+    """Call `install(folder, scratch)` unless the folder is complete. Raises InstallError."""
+    if any(character.isspace() for character in str(folder)):
+        raise InstallError("XDG_CACHE_HOME must have no space")  # RabbitMQ's scripts split their own path.
+    scratch = cache() / "scratch"
+    try:
+        cache().mkdir(parents=True, exist_ok=True)
+        with locked(cache()):
+            if (folder / COMPLETE).exists():
+                return
+            for leftover in (folder, scratch):
+                shutil.rmtree(leftover, ignore_errors=True)
+            scratch.mkdir()
+            try:
+                # In place, not by a rename: the packages' files get the folder's path written into them.
+                install(folder, scratch)
+            finally:
+                shutil.rmtree(scratch, ignore_errors=True)
+            (folder / COMPLETE).touch()
+    except OSError as error:
+        raise InstallError(f"{cache()}: {error.strerror}") from None
+
+
+def _install_pinned(folder: Path, scratch: Path) -> None:
+    if (sys.platform, platform.machine(), platform.libc_ver()[0]) != ("linux", "x86_64", "glibc"):
+        raise InstallError("that is for x86-64 Linux with glibc")
+    note = _failure_note()
+    failed = InstallError(f"no download ({str(note).replace(str(Path.home()), '~', 1)})")
+    if note.exists() and note.stat().st_mtime > time.time():
+        raise failed
+    started = time.monotonic()
+    try:
+        _install_rattler()
+        started = time.monotonic()
+        asyncio.run(_download(folder, scratch))
+    except Exception as error:  # rattler's errors have no common class.
+        pause_seconds = RETRY_SECONDS if time.monotonic() - started > SLOW_SECONDS else 0
+        note.write_text(f"{error}\n\nhubex tries again within an hour, or as soon as this file is deleted.\n")
+        os.utime(note, (time.time() + pause_seconds,) * 2)
+        raise failed from None
+    note.unlink(missing_ok=True)
+
+
+def _failure_note() -> Path:
+    """Return the file that says why the last download failed. Its time is that of the next attempt."""
+    return cache() / "failed"
+
+
+def _install_rattler() -> None:
+    if find_spec("rattler"):
+        return
+    options = f"--no-deps --no-compile --quiet --no-input --retries 1 --timeout {ANSWER_SECONDS} --require-hashes"
+    _run([sys.executable, "-m", "pip", "install", *options.split(), "-r", str(RATTLER_LOCK)])
+    importlib.invalidate_caches()
+
+
+async def _download(folder: Path, scratch: Path) -> None:
+    """Download the pinned packages, check their hashes and install them. None of their scripts is run."""
+    rattler = importlib.import_module("rattler")  # Only a machine that lacks the broker has it.
+    channel = rattler.Channel("conda-forge").base_url
+    records = []
+    for package in pinned_packages():
+        file = f"{package.name}-{package.version}-{package.build}.conda"
+        build, sha256 = rattler.BuildString(package.build), bytes.fromhex(package.sha256)
+        record = rattler.PackageRecord(package.name, package.version, build, 0, package.platform, sha256=sha256)
+        records.append(rattler.RepoDataRecord(record, file, f"{channel}{package.platform}/{file}", channel))
+    # The installer retries for long. The first package is tiny, and shows at once whether the channel answers.
+    streaming = importlib.import_module("rattler.package_streaming")
+    await streaming.download_bytes(rattler.Client(timeout=ANSWER_SECONDS), records[0].url)
+    _say(f"installing RabbitMQ {pinned_version()} into {cache()} (once)")
+    client = rattler.Client(timeout=DOWNLOAD_SECONDS)
+    await rattler.install(records, folder, cache_dir=scratch, client=client, execute_link_scripts=False)
+
+
+def _unpack_apt(folder: Path, scratch: Path) -> None:
+    if not shutil.which("apt-get"):
+        raise InstallError("this machine has no apt-get")
+    _say(f"unpacking apt's RabbitMQ into {cache()} (once)")
+    _run(["sh", str(UNPACK_APT), str(folder), str(scratch)])
+
+
+def _run(command: list[str]) -> None:
+    """Run a command quietly. Raises InstallError with its last complaint."""
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if done.returncode:
+        raise InstallError(done.stderr.strip().rpartition("\n")[2])
+
+
+def _say(text: str) -> None:
+    print(f"hubex: {text}", file=sys.stderr, flush=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
