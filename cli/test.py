@@ -9,8 +9,8 @@ import typer
 from cli.parts.fail import fail
 from deploy.local.places import checkout
 
-LANES: Final = ("-n", "2", "--dist", "loadscope", "--no-loadscope-reorder")
-"""Two cores; which tests share a lane, and which go first, is tests/conftest.py's to say."""
+LANES: Final = ("-n", "2", "--dist", "loadfile", "--no-loadscope-reorder")
+"""Two processes. A file stays in one, and the short unit tests come last to fill the gaps."""
 NIGHTLY: Final = ("--nightly", "-o", "faulthandler_timeout=1800")
 """By night a test that takes a quarter of an hour does not hang."""
 

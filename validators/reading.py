@@ -13,7 +13,7 @@ from validators.faults import ContentFaults, Fault
 
 MAX_VALUES: Final = 32_768
 """JSON values, or XML elements, of one body. Each may cost up to 3 µs (read, explained, judged, named, written in the
-other format): some 200 ms in all (tests/fuzz/test_cost.py)."""
+other format): some 200 ms in all (tests/unit/fuzz/test_cost.py)."""
 CROWDED: Final = Fault("$", "values", str(MAX_VALUES), "more")
 COMPRESSED: Final = {b"\x1f\x8b": "gzip", b"\x78\x01": "deflate", b"\x78\x9c": "deflate", b"\x78\xda": "deflate"}
 WIDE: Final = "UTF-16"

@@ -14,7 +14,7 @@ from router import names
 from router.core.directory import Client, Format
 from tests.support.messages import Body, encoded, message
 from tests.support.repeated import doubled, places
-from tests.validators.generate import mutated
+from tests.unit.validators.generate import mutated
 from validators import Pack
 
 _KINDS = ("Report", "Update", "Cancel", "Ack", "Error")

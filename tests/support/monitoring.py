@@ -20,9 +20,9 @@ import yaml
 
 from deploy.local.ports import free_base_port
 from router.settings.http_client import opener
-from tests.observability.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load
 from tests.support.mailbox import Mailbox
 from tests.support.waiting import wait_until
+from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load
 
 HURRY: Final = "1s"
 PAGE_SECONDS: Final = 30.0

@@ -28,3 +28,6 @@ class Shell:
         out, err = self._capsys.readouterr()
         code = ended.value.code
         return (code if isinstance(code, int) else 0 if code is None else 1), out.splitlines(), err
+
+
+NOWHERE = '[broker]\nport = 1\n[management]\nurl = "http://127.0.0.1:1"\n'

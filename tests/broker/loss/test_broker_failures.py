@@ -1,0 +1,161 @@
+"""What breaks while the broker lives, each by its row in router/core/outcomes.py: a consumer cancelled, a channel
+closed, a heartbeat missed. (A blocked connection and a silent confirm are in test_silence.)"""
+
+import os
+import re
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from bench.chaos.router import RouterUnderTest
+from bench.load import LoadRun
+from bench.processes import wait_until
+from deploy.local import LocalCluster
+from deploy.local.hubex_process import HubexProcess
+from router.core.assignment import shard_of
+from router.core.outcomes import Failure
+from router.names import DEAD_SHARD, shard_queue
+from tests.support.loss import Hub, broken
+
+CLIENTS = 8
+RATE = 200.0
+WORKERS = 2
+PATIENCE_SECONDS = 40.0
+
+
+@contextmanager
+def told(cluster: LocalCluster, **values: int) -> Iterator[None]:
+    """The broker's settings, changed for what begins from now on."""
+
+    def tell(name: str, value: int) -> int:
+        """Returns what it was."""
+        expression = (
+            f"Old = application:get_env(rabbit, {name}), ok = application:set_env(rabbit, {name}, {value}), Old."
+        )
+        answer = re.search(r"\{ok,\s*(\d+)\}", said := cluster.ctl("eval", expression))
+        assert answer, said
+        return int(answer[1])
+
+    before = {name: tell(name, value) for name, value in values.items()}
+    try:
+        yield
+    finally:
+        for name, value in before.items():
+            tell(name, value)
+
+
+@contextmanager
+def cut(router: RouterUnderTest) -> Iterator[None]:
+    """Nothing passes between the router and the broker, and neither is told."""
+    os.kill(router.relay_pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(router.relay_pid, signal.SIGCONT)
+
+
+def taken_back(cluster: LocalCluster) -> int:
+    """How many channels the broker has closed by now because of `consumer_timeout`, as its log says; its API lists them
+    until the client has answered."""
+    return (cluster.nodes[0].folder / "log" / "node.log").read_bytes().count(b"has timed out waiting for")
+
+
+def goes_on(load: LoadRun) -> None:
+    before = load.progress()
+    load.wait_received(before.received + before.reported + 200, 60.0)
+
+
+def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
+    assert wait_until(lambda: broken(router, failure) >= count, PATIENCE_SECONDS), failure
+
+
+def test_what_the_broker_cancels_or_closes_begins_anew_on_its_connections(make_hub: Callable[[int], Hub]) -> None:
+    """First a consumer: its queue is deleted. Then channels: the broker takes deliveries back that are held longer than
+    `consumer_timeout`, half an hour, here a second."""
+    hub = make_hub(CLIENTS)
+    api, vhost = hub.bench.api, hub.bench.vhost
+
+    def consumed() -> bool:
+        """By its owner and its stand-by. Those of a queue that is gone are told on, without a channel."""
+        there = [one for one in api.get("consumers", vhost) if one["queue"]["name"] == DEAD_SHARD]
+        return len([one for one in there if one["channel_details"]]) == WORKERS
+
+    with (
+        told(hub.bench.cluster, consumer_timeout=1000, channel_tick_interval=1000),
+        RouterUnderTest(hub.bench, hub.folder) as under_test,
+        hub.load(rate=RATE) as load,
+    ):
+        under_test.start()
+        router = under_test.running
+        router.wait_ready()
+        assert wait_until(consumed, PATIENCE_SECONDS)
+        load.start()
+        load.wait_received(200)
+        # Nobody sends to it, so nothing is lost with it.
+        api.delete("queues", vhost, DEAD_SHARD)
+        wait_broken(router, Failure.CONSUMER_CANCELLED, WORKERS)
+        # Until it is there again, subscribing to it closes a channel.
+        wait_broken(router, Failure.CHANNEL_CLOSED)
+        hub.bench.apply()
+        assert wait_until(consumed, PATIENCE_SECONDS), "it is consumed again"
+        assert router.gauge("hubex_possible_duplicates_total") == (0.0,), "no other queue was touched"
+        closed, before = broken(router, Failure.CHANNEL_CLOSED), taken_back(hub.bench.cluster)
+        with cut(under_test):
+            assert wait_until(lambda: taken_back(hub.bench.cluster) > before, PATIENCE_SECONDS)
+        wait_broken(router, Failure.CHANNEL_CLOSED, closed + 1)
+        goes_on(load)
+        assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
+        verdict = load.finish(hub.idle)
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    assert verdict.delivered == verdict.confirmed and verdict.reported == 0
+    assert verdict.marked_duplicates > 0, "what was held came again"
+
+
+def test_a_heartbeat_missed_begins_the_session_anew(make_hub: Callable[[int], Hub]) -> None:
+    hub = make_hub(CLIENTS)
+    with RouterUnderTest(hub.bench, hub.folder, heartbeat_seconds=5) as under_test, hub.load(rate=RATE) as load:
+        under_test.start()
+        router = under_test.running
+        router.wait_ready()
+        load.start()
+        load.wait_received(200)
+        with cut(under_test):
+            wait_broken(router, Failure.HEARTBEAT_MISSED, WORKERS)
+            assert not router.ready()
+        router.wait_ready(PATIENCE_SECONDS)
+        goes_on(load)
+        verdict = load.finish(hub.idle)
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    assert verdict.delivered == verdict.confirmed and verdict.reported == 0
+
+
+def starve(cluster: LocalCluster, vhost: str, queue: str) -> None:
+    """The queue believes that each of its consumers has all that it may hold, as after acknowledgements that the broker
+    lost itself: it delivers nothing more on these channels."""
+    said = cluster.ctl(
+        "eval",
+        f'{{ok, Q}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"{vhost}">>, queue, <<"{queue}">>)),'
+        "Ids = [{element(2, C), element(1, C)} || C <- rabbit_amqqueue:consumers(Q)],"
+        "[element(1, ra:process_command(amqqueue:get_pid(Q), rabbit_fifo:make_credit(Id, 0, 0, false))) || Id <- Ids].",
+    )
+    assert said.count("ok") == WORKERS, said
+
+
+def test_a_queue_that_the_broker_no_longer_delivers_is_subscribed_to_again(make_hub: Callable[[int], Hub]) -> None:
+    """Seen on 3.10.8 after a node was frozen for 15 s: 300 messages acknowledged, none of it known to the queue."""
+    hub = make_hub(CLIENTS)
+    with hub.run() as router, hub.load(rate=RATE, count=100) as before, hub.load(rate=RATE) as load:
+        router.wait_ready()
+        before.start()
+        assert before.finish(hub.idle).ok
+        queue = shard_queue(shard_of(hub.clients[0].id, hub.bench.config.topology.shards))
+        starve(hub.bench.cluster, hub.bench.vhost, queue)
+        load.start()
+        wait_broken(router, Failure.DELIVERIES_STOPPED)
+        verdict = load.finish(hub.idle)
+        assert broken(router, Failure.DELIVERIES_STOPPED) == 1, "no other queue, and not its stand-by"
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    assert verdict.delivered == verdict.confirmed and verdict.reported == 0

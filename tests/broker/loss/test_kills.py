@@ -1,0 +1,32 @@
+"""kill -9 of the broker under load: nothing lost, every copy marked, order kept. (Workers
+are killed in test_ledger_controls.)"""
+
+import time
+from collections.abc import Callable
+
+from tests.support.loss import Hub
+from tests.support.scale import Scale
+
+CLIENTS = 20
+RATE = 1000.0
+
+
+def test_killed_broker(make_hub: Callable[[int], Hub], scale: Scale) -> None:
+    """The only node. The short form's second and third kills are those of two nodes of three, in `test_cluster`."""
+    hub = make_hub(CLIENTS)
+    kills = scale(1, 10)
+    with hub.run() as router, hub.load(rate=RATE) as load:
+        router.wait_ready()
+        load.start()
+        load.wait_received(500)
+        for _ in range(kills):
+            hub.bench.cluster.nodes[0].kill9()
+            time.sleep(0.5)
+            hub.bench.cluster.up()
+            before = load.progress()
+            load.wait_received(before.received + before.reported + 2000, 90.0)
+        router.wait_ready()
+        verdict = load.finish(hub.idle)
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    assert verdict.confirmed >= kills * 2000

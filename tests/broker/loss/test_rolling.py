@@ -1,0 +1,58 @@
+"""All replicas of the router replaced and its topology changed, under load: no client notices. The nodes too,
+one after the other, are in test_cluster, in the nightly form."""
+
+from collections.abc import Callable
+from contextlib import ExitStack
+
+from bench.hub import make_clients
+from bench.journal import RecordKind, records
+from bench.load import LoadRun
+from router.settings.directory_file import write_directory
+from router.topology.file import apply
+from tests.support.log_lines import plain
+from tests.support.loss import Hub
+from tests.support.waiting import wait_until
+
+CLIENTS = 12
+RATE = 300.0
+WORKERS = 2
+
+
+def more(load: LoadRun) -> None:
+    before = load.progress()
+    load.wait_received(before.received + before.reported + 300, 60.0)
+
+
+def versions(hub: Hub, name: str) -> int:
+    """How many versions of the directory the workers of a replica have used."""
+    lines = map(plain, hub.log_lines(name))
+    return sum(line["event"] == "notice" and line["name"] == "directory_used" for line in lines)
+
+
+def test_replicas_replaced_one_by_one_and_a_client_added(make_hub: Callable[[int], Hub]) -> None:
+    hub = make_hub(CLIENTS)
+    with ExitStack() as stack, hub.load(rate=RATE) as load:
+        old = [stack.enter_context(hub.replica(name)) for name in ("first", "second")]
+        for replica in old:
+            replica.wait_ready()
+        load.start()
+        more(load)
+        new = []
+        for replica, name in zip(old, ("third", "fourth"), strict=True):
+            assert replica.stop() == 0
+            more(load)
+            new.append(stack.enter_context(hub.replica(name)))
+            new[-1].wait_ready()
+            more(load)
+        clients = make_clients(CLIENTS + 1)
+        write_directory(hub.bench.config.directory.file, clients)
+        assert apply(hub.bench.config, hub.bench.api, say=lambda _: None).operations
+        wait_until("both know", lambda: [versions(hub, name) for name in ("third", "fourth")] == [2 * WORKERS] * 2)
+        more(load)
+        verdict = load.finish(hub.idle)
+        assert [replica.stop() for replica in new] == [0, 0]
+    assert verdict.ok, verdict.faults
+    assert verdict.in_order and verdict.marked_duplicates == 0, "each was drained: nothing was redelivered"
+    assert (verdict.delivered, verdict.reported, verdict.parked) == (verdict.confirmed, 0, 0), verdict
+    assert (verdict.resent, verdict.unconfirmed) == (0, 0), "no sender saw an error or had to reconnect"
+    assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))

@@ -1,0 +1,70 @@
+"""Silence and alarms: a broker that stands still, and one that blocks its publishers."""
+
+import time
+from collections.abc import Callable
+
+from router.broker.connection import RPC_TIMEOUT_SECONDS
+from router.core.outcomes import Failure
+from router.session.connections import PROBE_SECONDS
+from tests.support.log_lines import plain
+from tests.support.loss import CONFIRM_TIMEOUT_SECONDS, Hub, broken, impatient, readiness, wait_readiness
+
+CLIENTS = 12
+RATE = 500.0
+
+
+def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
+    """Confirms do not come: the hub cuts, says that it is not ready, and goes on by itself when they may come again."""
+    hub = impatient(make_hub(CLIENTS))
+    with hub.run() as router, hub.load(rate=RATE) as load:
+        router.wait_ready()
+        load.start()
+        load.wait_received(1000)
+        hub.bench.cluster.nodes[0].sigstop()
+        try:
+            wait_readiness(hub, 503)
+            time.sleep(2 * CONFIRM_TIMEOUT_SECONDS)
+        finally:
+            hub.bench.cluster.nodes[0].sigcont()
+        wait_readiness(hub, 200, 60.0)
+        before = load.progress()
+        load.wait_received(before.received + before.reported + 2000, 90.0)
+        # Which of the timers ends first is the machine's affair: a confirm, the probe, the heartbeat.
+        assert broken(router, Failure.SILENT) + broken(router, Failure.HEARTBEAT_MISSED) >= 1
+        verdict = load.finish(hub.idle)
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    lines = [plain(line) for line in hub.log_lines()]
+    why = {line["text"] for line in lines if line["event"] == "notice" and line["name"] == "session_down"}
+    assert any("confirm did not come" in text or "not confirmed" in text or "heartbeat" in text for text in why), why
+
+
+def test_a_broker_that_blocks_its_publishers(make_hub: Callable[[int], Hub]) -> None:
+    """While blocked: not ready and says why, no reconnect, timers stand still; work resumes when the alarm ends."""
+    hub = impatient(make_hub(CLIENTS))
+    with hub.run() as router, hub.load(rate=RATE) as load:
+        router.wait_ready()
+        load.start()
+        load.wait_received(1000)
+        hub.bench.cluster.ctl("set_vm_memory_high_watermark", "absolute", "1MiB")
+        try:
+            assert "alarm" in wait_readiness(hub, 503)
+            # Longer than every confirm's patience, and than a probe that begins meanwhile could wait for its channel.
+            time.sleep(max(2 * CONFIRM_TIMEOUT_SECONDS, PROBE_SECONDS + RPC_TIMEOUT_SECONDS + 1))
+            assert readiness(hub)[0] == 503
+        finally:
+            hub.bench.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
+        wait_readiness(hub, 200)
+        before = load.progress()
+        load.wait_received(before.received + before.reported + 2000, 60.0)
+        assert router.gauge("hubex_blocked_seconds_total")[0] >= 2 * CONFIRM_TIMEOUT_SECONDS
+        assert router.gauge("hubex_connection_failures_total") == (0.0,)
+        assert broken(router, Failure.BLOCKED) >= 1
+        assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
+        verdict = load.finish(hub.idle)
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    assert verdict.marked_duplicates == 0, "an alarm is no reason to reconnect, so nothing was redelivered"
+    notices = [plain(line) for line in hub.log_lines() if b'"hubex.notice"' in line]
+    down = [notice["text"] for notice in notices if notice["name"] == "session_down"]
+    assert set(down) == {"blocked by a resource alarm of the broker"}, down

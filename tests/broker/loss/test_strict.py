@@ -1,0 +1,105 @@
+"""One of twenty clients in strict order has a full inbox before it, and its worker is killed."""
+
+import re
+import time
+from collections.abc import Callable
+
+from bench.journal import records
+from bench.latency import measure
+from bench.load import LoadRun
+from deploy.local.hubex_process import HubexProcess
+from router import names
+from router.core.assignment import shard_of
+from router.core.directory import Client, Ordering
+from tests.support.log_lines import plain
+from tests.support.loss import Hub, kill9, workers_of
+from tests.support.scale import Scale
+from tests.support.waiting import wait_until
+
+OTHERS = 19
+RATE = 200.0
+ROOM = 5
+
+
+def held(router: HubexProcess) -> float:
+    """Messages in strict order that wait in their shards, as the metrics say."""
+    found = re.findall(rb"^hubex_held_messages\{[^}]*\} (\S+)$", router.metrics(), re.MULTILINE)
+    return sum(map(float, found))
+
+
+def limit(hub: Hub, queue: str) -> Callable[[], None]:
+    """Give an inbox room for a few messages; how to take the limit away again."""
+    api, vhost = hub.bench.api, hub.bench.vhost
+    definition = api.get("policies", vhost, "hub-inbox")["definition"] | {"max-length": ROOM}
+    pattern = f"^{re.escape(queue)}$"
+    body = {"pattern": pattern, "apply-to": "queues", "priority": 1000, "definition": definition}
+    api.put("policies", vhost, "test-full", body=body)
+    return lambda: api.delete("policies", vhost, "test-full")
+
+
+def forwarded(hub: Hub, sender: Client) -> int:
+    """Messages of this sender that are in their inbox."""
+    lines = map(plain, hub.log_lines())
+    return sum(line["event"] == "forwarded" and line["sender"] == sender.id for line in lines)
+
+
+def p99_ms(load: LoadRun, begin: int, end: int) -> float:
+    """Of what was due from `begin` to `end` (ns); once its inboxes are read to their end."""
+    sent, read = (list(records(journal)) for journal in load.journals)
+    return measure(sent, read, load.formats, begin, end)["json"].percentiles_ms["99"]
+
+
+def more(load: LoadRun, seconds: float) -> None:
+    """What arrives in so much time at the rate."""
+    before = load.progress().received
+    load.wait_received(before + int(RATE * seconds), 60.0 + 2 * seconds)
+
+
+def owner_index(hub: Hub, sender: Client) -> int:
+    """The index of the worker whose shard the sender's messages pass."""
+    queue = names.shard_queue(shard_of(sender.id, hub.bench.config.topology.shards))
+    wait_until("the broker tells who consumes", lambda: queue in hub.consumers())
+    return int(hub.consumers()[queue].rpartition("-")[2])
+
+
+def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(
+    make_hub: Callable[..., Hub], scale: Scale, nightly: bool, figure: Callable[[str], None]
+) -> None:
+    """The others' messages take as long as before: judged by night, over two minutes with the kill in them."""
+    hub = make_hub(OTHERS + 2, ordering=Ordering.STRICT)
+    sender, recipient, *others = hub.clients
+    with (
+        hub.run() as router,
+        LoadRun(hub.bench.target, [(sender, recipient)], hub.folder, rate=RATE / OTHERS, read_live=False) as load,
+        hub.load(others, rate=RATE) as beside,
+    ):
+        router.wait_ready()
+        beside.start()
+        more(beside, 1)
+        calm = time.monotonic_ns()
+        more(beside, scale(2, 60))
+        unlimited = limit(hub, recipient.inbox("message"))
+        load.start()
+        wait_until("messages are held before the full inbox", lambda: held(router) > 1)
+        full, before = time.monotonic_ns(), forwarded(hub, sender)
+        kill9(workers_of(router)[owner_index(hub, sender)])
+        wait_until("the next worker holds them", lambda: held(router) > 1)
+        more(beside, scale(5, 120))
+        freed = time.monotonic_ns()
+        assert forwarded(hub, sender) - before <= ROOM, "its inbox is full"
+        unlimited()
+        wait_until("what was held has gone", lambda: held(router) == 0)
+        load.wait_confirmed(load.progress().confirmed + 2 * ROOM)
+        assert load.stop_sending()
+        verdicts = beside.finish(hub.idle), load.finish()
+        assert router.stop() == 0
+    for verdict in verdicts:
+        assert verdict.ok, verdict.faults
+        assert verdict.in_order
+    assert verdicts[0].delivered == verdicts[0].confirmed
+    # A worker that finds a shard without an owner takes one message at a time from it, and then holds none
+    # (router/core/strict.py): they are parked, and their sender is told.
+    assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
+    p99 = p99_ms(beside, calm, full), p99_ms(beside, full, freed)
+    figure(f"p99 of the others: {p99[0]:.1f} ms before, {p99[1]:.1f} ms with one inbox full and a worker killed")
+    assert not nightly or p99[1] <= 2 * p99[0], p99

@@ -1,0 +1,200 @@
+"""Where is my message: any of a thousand is found with its acknowledgement."""
+
+import json
+import resource
+import signal
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from admin.trace.inboxes import DRAINED
+from deploy.local import LocalCluster
+from router.core.directory import Client, Format
+from tests.support.collector import Collector
+from tests.support.elasticsearch import Elasticsearch
+from tests.support.hub import FENCE, PATIENCE_SECONDS, A, Hub, S, started, wait_until
+from tests.support.log_lines import read
+from tests.support.messages import inner
+
+MESSAGES = 1000
+LOG_ALONE = {"HUBEX_MANAGEMENT__PASSWORD_FILE": ""}
+"""Nobody can ask the inboxes, which are emptied while the tests look: the same question has the same answer."""
+CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
+
+
+@pytest.fixture(scope="module")
+def collector() -> Iterator[Collector]:
+    with Collector() as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collector: Collector) -> Iterator[Hub]:
+    folder = tmp_path_factory.mktemp("hub")
+    with Hub(cluster, folder, CLIENTS, vhost="trace", otlp={"url": collector.url}) as running:
+        running.apply()
+        running.start()
+        yield running
+        running.remove()
+
+
+@pytest.fixture(scope="module")
+def sent(hub: Hub) -> None:
+    """A thousand messages of S to A, each acknowledged by A; one more that is refused."""
+    s, a = hub.party(S), hub.party(A)
+    for number in range(1, MESSAGES + 1):
+        s.publish(s.message(a, identifier=f"{S}_{number}"))
+    assert s.amqp.confirm()
+    for number, arrived in enumerate(a.take_many("message", MESSAGES), 1):
+        about = json.loads(arrived.body)["distributionID"]
+        a.publish(a.message(s, "Ack", identifier=f"{A}_{number}", about=about))
+    assert a.amqp.confirm()
+    s.take_many("ack", MESSAGES)
+    refused = s.message(a, identifier=f"{S}_{MESSAGES + 1}")
+    del inner(refused)["createCase"]["qualification"]
+    s.send(refused)
+    s.reported(300, f"{S}_{MESSAGES + 1}")
+    wait_until("the lines are written", lambda: len(hub.events("forwarded")) == 2 * MESSAGES and hub.events("refused"))
+
+
+def traced(hub: Hub, identifier: str, *options: str) -> list[dict[str, Any]]:
+    done = hub.hubex("trace", identifier, "--json", "--config", str(hub.config), *options, **LOG_ALONE)
+    assert done.returncode == 0, done.stderr
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+@pytest.mark.parametrize("number", [1, MESSAGES // 2, MESSAGES])
+def test_any_message_is_found_with_its_acknowledgement(hub: Hub, sent: None, number: int) -> None:
+    identifier = f"{S}_{number}"
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    message, answer = traced(hub, identifier)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    # Of the command alone: what neighbours take from it on the same cores is not its own.
+    assert after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime < 1.0
+    assert message["distribution_id"] == identifier
+    assert message["state"] == f"delivered and acknowledged ({answer['distribution_id']})"
+    assert [stage["what"] for stage in message["stages"]] == ["received and checked", "forwarded and confirmed"]
+    assert message["stages"][1]["queue"] == hub.party(A).inbox("message") and message["stages"][1]["duration_ms"] > 0
+    assert answer["about"] == identifier and answer["stages"][1]["queue"] == hub.party(S).inbox("ack")
+    by_case = traced(hub, message["case_id"])
+    assert message in by_case and answer in by_case
+
+
+def test_a_refused_message_and_an_id_that_nobody_knows(hub: Hub, sent: None) -> None:
+    (message,) = traced(hub, f"{S}_{MESSAGES + 1}")
+    assert message["state"] == "refused 300 INVALID_MESSAGE"
+    assert message["stages"][-1]["queue"] == hub.party(S).inbox("info")
+    unknown = hub.hubex("trace", "fr.health.nobody_1", "--config", str(hub.config))
+    alone, nothing = unknown.stderr.splitlines()
+    assert (unknown.returncode, nothing) == (1, "hubex: no log line has fr.health.nobody_1")
+    assert alone.startswith("hubex: this machine only: `hubex watch` does not answer at ")
+
+
+def test_expired_in_its_inbox(hub: Hub, sent: None) -> None:
+    a, s = hub.party(A), hub.party(S)
+    late = s.message(a, expires_in_seconds=1.0)
+    s.send(late)
+    s.reported(500, late["distributionID"])
+    hub.wait_event("refused", distribution_id=late["distributionID"])
+    hub.wait_metric("hubex_dead_letters_total", 1, queue=a.inbox("message"))
+    assert hub.metric("hubex_sender_messages_total", sender=S, outcome="dead_letter") == 1
+    (message,) = traced(hub, late["distributionID"])
+    assert message["state"] == f"not delivered: expired in {a.inbox('message')}, its sender was told (500)"
+    assert [stage["what"] for stage in message["stages"]][2:] == [
+        "came back from its inbox",
+        "refused, report confirmed",
+    ]
+
+
+def test_following_goes_on_with_what_the_event_stream_tells(hub: Hub, sent: None) -> None:
+    a, s = hub.party(A), hub.party(S)
+    payload = s.send(s.message(a))
+    a.receives(payload)
+    identifier = json.loads(payload)["distributionID"]
+    hub.wait_event("forwarded", distribution_id=identifier)
+    with started("trace", identifier, "--follow", "--json", "--config", str(hub.config)) as command:
+        assert command.stdout is not None and command.stderr is not None
+        assert "this machine only" in command.stderr.readline()
+        assert command.stderr.readline() == f"hubex: following {identifier}\n"
+        assert json.loads(command.stdout.readline())["state"] == "in inbox, nothing has shown that it was read"
+        hub.wait_metric("hubex_events_listened", 2)
+        stranger = s.send(s.message(a))
+        a.receives(stranger)
+        ack = json.loads(a.send(a.message(s, "Ack", about=identifier)))["distributionID"]
+        s.take("ack")
+        taken, forwarded = (json.loads(command.stdout.readline()) for _ in range(2))
+        assert (taken["distribution_id"], taken["what"]) == (ack, "received and checked")
+        assert (forwarded["distribution_id"], forwarded["queue"]) == (ack, s.inbox("ack"))
+        assert forwarded["duration_ms"] > 0 and "/worker-" in forwarded["replica"]
+        queues = [queue["name"] for queue in hub.management.get("queues", hub.vhost)]
+        assert [name for name in queues if name.startswith("hub.events.trace.")]
+        command.send_signal(signal.SIGINT)
+        assert command.wait(PATIENCE_SECONDS) == 130
+        assert command.stdout.read() == "" and "Traceback" not in command.stderr.read()
+
+
+def test_following_is_refused_in_words_when_nothing_can_be_heard(hub: Hub, sent: None) -> None:
+    config = ("--config", str(hub.config))
+    done = hub.hubex("trace", f"{S}_1", "--follow", *config, HUBEX_WATCH__PASSWORD_FILE="", HUBEX_WATCH__PASSWORD="no")
+    assert done.returncode == 2 and done.stdout == ""
+    assert "\nhubex: trace: the broker at " in done.stderr and "refuses the login" in done.stderr
+
+
+def test_the_same_from_elasticsearch(hub: Hub, sent: None, tmp_path: Any) -> None:
+    local = traced(hub, f"{S}_7")
+    store = Elasticsearch()
+    lines = [json.loads(line) for line in hub.log.read_bytes().splitlines()]
+    store.documents += [("hubex-logs-2026.01.02", line) for line in lines]
+    store.start()
+    try:
+        done = hub.hubex(
+            "trace", f"{S}_7", "--json", "--config", str(hub.config),
+            HUBEX_ELASTICSEARCH__URL=store.url, HUBEX_ELASTICSEARCH__API_KEY="the-key", **LOG_ALONE,
+        )  # fmt: skip
+    finally:
+        store.stop()
+    assert [json.loads(line) for line in done.stdout.splitlines()] == local, done.stderr
+    assert store.headers["authorization"] == "ApiKey the-key"
+    away = hub.hubex("trace", "x", "--config", str(hub.config), HUBEX_ELASTICSEARCH__URL=store.url)
+    assert away.returncode == 2 and away.stderr.startswith("hubex: elasticsearch: no answer")
+
+
+def test_the_trace_context_of_a_client_is_passed_on_and_its_message_is_a_span(
+    hub: Hub, sent: None, collector: Collector
+) -> None:
+    a, s = hub.party(A), hub.party(S)
+    trace_id, parent_id = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+    context = {"traceparent": f"00-{trace_id}-{parent_id}-01", "tracestate": "editor=00f067aa0ba902b7"}
+    body = s.message(a)
+    payload = s.send(body, headers=context)
+    assert context.items() <= a.receives(payload).headers.items()
+
+    def exported() -> list[dict[str, Any]]:
+        return [span for span in collector.spans() if span["traceId"] == trace_id]
+
+    (span,) = wait_until("its span", exported)
+    assert (span["name"], span["parentSpanId"], span["status"]) == ("hub forward", parent_id, {"code": 1})
+    facts = {fact["key"]: fact["value"]["stringValue"] for fact in span["attributes"]}
+    assert facts["messaging.message.id"] == body["distributionID"] and facts["hubex.recipient"] == A
+    assert 0 < int(span["endTimeUnixNano"]) - int(span["startTimeUnixNano"]) < 60e9
+
+
+def test_spans_that_are_lost_would_be_told(hub: Hub) -> None:
+    assert "\nhubex_spans_lost_total 0.0\n" in hub.get("/metrics")[1]
+
+
+def test_no_value_of_a_payload_is_in_a_line(hub: Hub, sent: None) -> None:
+    text = hub.log.read_bytes()
+    assert len(read(text)) > 2 * MESSAGES
+    for value in ("Marché couvert", "Saint-Lô", "Chute de faible hauteur", "Accès difficile", "Cas d’essai"):
+        assert value.encode() not in text and json.dumps(value)[1:-1].encode() not in text
+
+
+def test_what_nobody_answers_is_delivered_once_its_inbox_was_emptied(hub: Hub, sent: None) -> None:
+    """An acknowledgement, say: S has taken them all. Last, because the broker's figures must be younger than it."""
+
+    def said() -> str:
+        return hub.hubex("trace", f"{A}_1", "--config", str(hub.config)).stdout
+
+    wait_until("the broker tells that the inbox is empty", lambda: DRAINED in said())

@@ -1,0 +1,254 @@
+"""Two replicas and one watch: whoever asks is told the same of every message, whichever replica had it."""
+
+import json
+import tomllib
+import urllib.error
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from admin.watch.reading import IndexLogs
+from deploy.local import LocalCluster
+from deploy.local.access import settings_toml
+from deploy.local.hubex_process import HubexProcess
+from router.core.directory import Client, Format
+from router.observe.hub_index import Heard
+from router.settings.config import load_config
+from tests.support.amqp import Properties
+from tests.support.hub import FENCE, A, Hub, S, wait_until
+from tests.support.ihm import Site
+from tests.support.listening import free_port
+from tests.support.log_lines import read
+from tests.support.messages import encoded, inner
+from tests.support.pages import Guest, page
+from tests.support.policies import Policies
+from tests.support.watch import Watch
+
+MESSAGES = 1000
+SENDERS = tuple(f"fr.health.samu{number:03d}" for number in range(1, 9))
+CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE), *map(Client, SENDERS))
+REFUSED, RETRIED = 50, 5
+
+
+class Replica:
+    """The second one, with a log of its own."""
+
+    def __init__(self, hub: Hub) -> None:
+        table = tomllib.loads(hub.config.read_text())
+        self.log, self.config, self.port = hub.folder / "second.log", hub.folder / "second.toml", free_port()
+        table["log"]["target"] = str(self.log)
+        table["http"]["port"] = self.port
+        self.config.write_text(settings_toml(table))
+        self.process = HubexProcess(self.config, hub.folder, self.port)
+
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="index") as running:
+        running.apply()
+        running.start()
+        yield running
+        running.remove()
+
+
+@pytest.fixture(scope="module")
+def second(hub: Hub) -> Iterator[Replica]:
+    replica = Replica(hub)
+    with replica.process as running:
+        running.wait_ready()
+        yield replica
+
+
+@pytest.fixture(scope="module")
+def watch(hub: Hub, second: Replica) -> Iterator[Watch]:
+    watch = Watch(hub)
+    watch.start()
+    hub.wait_metric("hubex_events_listened", 2)
+    wait_until("the second replica knows it", lambda: second.process.gauge("hubex_events_listened") == (2,))
+    yield watch
+    watch.kill()
+
+
+@pytest.fixture(scope="module")
+def operator(hub: Hub, watch: Watch) -> Iterator[Guest]:
+    """On the page "Exploitation"."""
+    site = Site(hub)
+    try:
+        site.start("ihm")
+        yield Guest(site.invite(operator=True))
+    finally:
+        site.end()
+
+
+def logged(hub: Hub, second: Replica) -> list[dict[str, Any]]:
+    """Every line about a message, of both replicas."""
+    lines = [line for log in (hub.log, second.log) for line in read(log.read_bytes())]
+    return [line for line in lines if line["event"] not in ("notice", "")]
+
+
+def marks(events: list[Heard]) -> Counter[tuple[str, str]]:
+    return Counter((heard.event.stage, heard.event.distribution_id) for heard in events)
+
+
+def everything(index: IndexLogs) -> list[Heard]:
+    """As a program does that follows the hub from the beginning."""
+    found: list[Heard] = []
+    after = 0
+    while (answer := index.following(after, 0)).events:
+        found += answer.events
+        after = answer.last
+    return found
+
+
+def same_as_the_logs(hub: Hub, second: Replica) -> Counter[tuple[str, str]]:
+    """Once the index has what both logs have: each event once."""
+    index = IndexLogs(load_config(hub.config, {}).watch)
+
+    def is_same() -> bool:
+        lines = Counter((line["event"], line.get("distribution_id", "")) for line in logged(hub, second))
+        return bool(lines) and marks(everything(index)) == lines
+
+    wait_until("none is missing, none is there twice", is_same)
+    return marks(everything(index))
+
+
+@pytest.fixture(scope="module")
+def sent(hub: Hub, second: Replica, watch: Watch) -> list[str]:
+    """A thousand messages of eight clients to S; some refused, some retried, one parked, the first one acknowledged."""
+    s, parties = hub.party(S), [hub.party(sender) for sender in SENDERS]
+    ids = [f"{SENDERS[number % 8]}_{number}" for number in range(MESSAGES)]
+    for number, identifier in enumerate(ids[:-RETRIED]):
+        body = parties[number % 8].message(s, identifier=identifier)
+        if number < REFUSED:
+            del inner(body)["createCase"]["qualification"]
+        parties[number % 8].publish(body)
+    assert all(party.amqp.confirm() for party in parties)
+    s.take_many("message", MESSAGES - REFUSED - RETRIED)
+
+    with Policies(hub) as policies:
+        policies.change(s.inbox("message"), "hub-inbox", **{"max-length": 1})
+        for number, identifier in enumerate(ids[-RETRIED:], MESSAGES - RETRIED):
+            parties[number % 8].send(parties[number % 8].message(s, identifier=identifier))
+        wait_until("some are retried", lambda: any(line["event"] == "retried" for line in logged(hub, second)))
+    s.take_many("message", RETRIED)
+
+    a = hub.party(A)
+    persistent = Properties(content_type="application/json", delivery_mode=2)
+    hub.admin.publish(
+        "hubsante", "fr.fire.nobody.out.message", encoded(a.message(A, identifier=f"{A}_parked")), persistent
+    )
+    assert hub.admin.confirm()
+    s.send(s.message(parties[REFUSED % 8], "Ack", about=ids[REFUSED]))
+    parties[REFUSED % 8].take("ack")
+
+    def is_logged() -> bool:
+        """What a recipient has read may not be in the log yet."""
+        events = Counter(line["event"] for line in logged(hub, second))
+        return events["forwarded"] > MESSAGES - REFUSED and events["parked"] > 0
+
+    wait_until("the logs have all of it", is_logged)
+    return ids
+
+
+def traced(hub: Hub, config: Any, identifier: str, **environment: str) -> list[dict[str, Any]]:
+    done = hub.hubex(
+        "trace", identifier, "--json", "--config", str(config), HUBEX_MANAGEMENT__PASSWORD_FILE="", **environment
+    )
+    assert done.returncode == 0 and done.stderr == "", done.stderr
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def test_each_event_of_both_replicas_is_there_once(hub: Hub, second: Replica, sent: list[str]) -> None:
+    found = same_as_the_logs(hub, second)
+    stages = Counter(stage for stage, _ in found.elements())
+    assert stages["refused"] == REFUSED and stages["retried"] >= 1 and stages["parked"] == 1
+    assert stages["forwarded"] == MESSAGES - REFUSED + 1
+    for log in (hub.log, second.log):
+        assert any(line["event"] == "forwarded" for line in read(log.read_bytes())), "both had a share"
+
+
+def test_a_trace_is_the_same_on_both_machines(hub: Hub, second: Replica, sent: list[str]) -> None:
+    states = []
+    for identifier in (sent[0], sent[REFUSED], f"{A}_parked"):
+        first = traced(hub, hub.config, identifier)
+        assert first == traced(hub, second.config, identifier)
+        assert first[0]["distribution_id"] == identifier
+        states.append(first[0]["state"])
+    assert states[0] == "refused 300 INVALID_MESSAGE" and "parked" in states[2]
+    assert states[1].startswith("delivered and acknowledged")
+
+
+def test_who_has_no_id_finds_it_by_its_parties(hub: Hub, sent: list[str]) -> None:
+    search = ("trace", "--from", SENDERS[0], "--to", S, "--since", "2h", "--config", str(hub.config))
+    done = hub.hubex(*search)
+    assert done.returncode == 0, done.stderr
+    assert [each for each in sent if each.startswith(f"{SENDERS[0]}_") and each not in done.stdout] == []
+    assert SENDERS[1] not in done.stdout and "refused 300" in done.stdout
+    assert max(map(len, done.stdout.splitlines())) <= 80
+    nobody = hub.hubex("trace", "--from", "fr.health.nobody", "--config", str(hub.config))
+    assert (nobody.returncode, nobody.stdout) == (1, "")
+
+
+def test_the_operators_page_tells_of_each_message_what_a_trace_tells(
+    hub: Hub, second: Replica, operator: Guest, sent: list[str]
+) -> None:
+    same_as_the_logs(hub, second)
+    page = json.loads(operator.ask(f"/api/operations?to={S}&since=7200"))
+    told = page["messages"][::-1]
+    for config in (hub.config, second.config):
+        done = hub.hubex("trace", "--to", S, "--since", "2h", "--json", "--config", str(config))
+        assert [json.loads(line) for line in done.stdout.splitlines()] == told
+    assert {message["distribution_id"] for message in told} == set(sent) and page["notes"] == []
+    outcomes = Counter(message["outcome"] for message in told)
+    assert outcomes == {"refused": REFUSED, "acknowledged": 1, "delivered": MESSAGES - REFUSED - 1}
+
+
+def test_the_command_for_what_is_parked_shows_it(hub: Hub, operator: Guest, sent: list[str]) -> None:
+    (message,) = json.loads(operator.ask(f"/api/operations?id={A}_parked"))["messages"]
+    shown = hub.hubex(*message["command"].split()[1:], "--config", str(hub.config))
+    assert shown.returncode == 0 and f"{A}_parked" in shown.stdout and "unknown_key" in shown.stdout, shown
+
+
+def test_the_overview_is_the_same_on_both_machines(hub: Hub, second: Replica, sent: list[str]) -> None:
+    same_as_the_logs(hub, second)
+    first, other = (json.loads(page(port, "/overview.json")[1]) for port in (hub.http_port, second.port))
+    assert first["hub_since"] and first["hub_since"] == other["hub_since"]
+    assert first["counters"] == other["counters"] and first["latency"] == other["latency"]
+    assert first["counters"]["refused"] == {"300": REFUSED}
+    assert first["counters"]["forwarded"] == {"": MESSAGES - REFUSED + 1}
+
+
+def test_a_watch_that_is_killed_misses_nothing_and_keeps_nothing_twice(
+    hub: Hub, second: Replica, watch: Watch, sent: list[str]
+) -> None:
+    s, parties = hub.party(S), [hub.party(sender) for sender in SENDERS]
+    for number in range(600):
+        parties[number % 8].publish(parties[number % 8].message(s))
+        if number % 200 == 100:
+            watch.kill()
+        if number % 200 == 150:
+            watch.start()
+    assert all(party.amqp.confirm() for party in parties)
+    s.take_many("message", 600)
+    same_as_the_logs(hub, second)
+    assert hub.metric("hubex_events_dropped_total") == 0
+
+
+def test_without_a_watch_each_machine_tells_what_it_knows_and_says_so(
+    hub: Hub, second: Replica, watch: Watch, operator: Guest, sent: list[str]
+) -> None:
+    watch.kill()
+    found = [hub.hubex("trace", sent[1], "--config", str(config)) for config in (hub.config, second.config)]
+    assert sorted(done.returncode for done in found) == [0, 1], "one replica had it"
+    assert all("this machine only: `hubex watch` does not answer" in done.stderr for done in found)
+    by_page = json.loads(operator.ask(f"/api/operations?id={sent[1]}"))
+    assert by_page["notes"][0].startswith("this machine only: `hubex watch` does not answer")
+    assert bool(by_page["messages"]) == bool(found[0].stdout)
+    with pytest.raises(urllib.error.HTTPError) as listing:
+        operator.ask("/api/operations")
+    assert listing.value.code == 502 and "This machine only" in listing.value.read().decode()
+    listed = hub.hubex("trace", "--from", A, "--config", str(hub.config))
+    assert listed.returncode == 2 and "`hubex watch` does not answer" in listed.stderr
+    wait_until("the page says so", lambda: json.loads(hub.get("/overview.json")[1])["hub_since"] is None)

@@ -1,0 +1,197 @@
+"""A SAMU that speaks v1, one that speaks v3 and a fire service write to each other as if they spoke the same."""
+
+import asyncio
+import json
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from pamqp.commands import Basic
+
+from deploy.local import LocalCluster
+from router import names
+from router.broker.cases_link import CasesLink
+from router.broker.connection import amqp_url, cancelled
+from router.conversions.vehicles import Fleet
+from router.core.directory import Client, Format
+from router.core.fleets import Fleets
+from tests.support.conversions import HEADER, SAMPLES, holding
+from tests.support.hub import MIB, Hub
+from tests.support.messages import Body, inner
+from tests.support.party import Party
+
+OLD, NEW, FIRE = "conversion-v1", "conversion-v3", "conversion-15-18"
+SAMU_OLD = Client("fr.health.samu140", vhosts=(OLD,))
+SAMU_NEW = Client("fr.health.samu500", vhosts=(NEW,))
+SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))
+CASE = "fr.health.samu500.C1"
+AT = "2026-01-12T08:{:02d}:00+01:00"
+ABOUT_PATIENTS = ("Alice", "Normand", "2011-05-11", "P13Y", "T58", "Asthmatique", "patient.DRFR")
+"""What the RS-EDA of the samples says of patients alone."""
+
+
+@pytest.fixture(scope="module")
+def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    others = ({"name": NEW, "pack": "v3"}, {"name": FIRE, "pack": "v3", "perimeter": "15-18"})
+    room = {"disk_budget_bytes": 4096 * MIB}
+    clients = (SAMU_OLD, SAMU_NEW, SDIS)
+    folder = tmp_path_factory.mktemp("hub")
+    with Hub(cluster, folder, clients, vhost=OLD, pack="v1", other_vhosts=others, topology=room) as made:
+        made.apply()
+        made.start()
+        yield made
+        assert made.stop() == 0, made.tail()
+        assert made.events("notice", level="error") == []
+        made.remove()
+
+
+@pytest.fixture
+def hub(running: Hub) -> Iterator[Hub]:
+    yield running
+    print(running.tail())
+
+
+def taken(party: Party, kind: str = "message") -> tuple[Body, Body, dict[str, Any]]:
+    """The next message, valid in its recipient's models: the whole, its use case, its AMQP headers."""
+    arrived = party.take(kind)
+    assert party._pack.check_message(arrived.body) == ()
+    whole = json.loads(arrived.body)
+    return whole, {name: value for name, value in inner(whole).items() if name not in HEADER}, arrived.headers
+
+
+def acknowledges(recipient: Party, whole: Body, sender: Party) -> str:
+    """The distributionID that the sender gets an acknowledgement about."""
+    recipient.send(holding(recipient, sender, {"reference": {"distributionID": whole["distributionID"]}}, "Ack"))
+    return str(taken(sender, "ack")[1]["reference"]["distributionID"])
+
+
+def test_a_case_reaches_each_in_its_own_models(hub: Hub) -> None:
+    old, new, sdis = (hub.party(client.id) for client in (SAMU_OLD, SAMU_NEW, SDIS))
+    for recipient, root, way in (
+        (old, "createCaseHealth", "v3 15-15 > v1 15-15"),
+        (sdis, "createCase", "v3 15-15 > v3 15-18"),
+    ):
+        case = holding(new, recipient, SAMPLES["RS-EDA"])
+        new.send(case)
+        whole, use_case, headers = taken(recipient)
+        assert (whole["distributionID"], list(use_case)) == (case["distributionID"], [root])
+        assert headers["x-hub-conversion"].startswith(way)
+        assert acknowledges(recipient, whole, new) == case["distributionID"]
+    told = json.dumps((whole, headers), ensure_ascii=False, default=str)
+    assert "patient" in hub.wait_event("forwarded", recipient=SDIS.id)["lost"]
+    logged = hub.log.read_text("utf-8")
+    assert [text for text in ABOUT_PATIENTS if text in told or text in logged] == []
+    for recipient in (old, new):
+        sdis.send(holding(sdis, recipient, SAMPLES["RC-EDA"]))
+        assert list(taken(recipient)[1]) == ["createCaseHealth"]
+
+
+def test_whoever_speaks_the_oldest_version_is_answered_like_all_others(hub: Hub) -> None:
+    old, new, sdis = (hub.party(client.id) for client in (SAMU_OLD, SAMU_NEW, SDIS))
+    new.send(holding(new, old, SAMPLES["RS-EDA"]))
+    in_its_words = taken(old)[1]
+    for recipient, root in ((new, "createCaseHealth"), (sdis, "createCase")):
+        case = holding(old, recipient, in_its_words)
+        old.send(case)
+        whole, use_case, _ = taken(recipient)
+        assert (whole["distributionID"], list(use_case)) == (case["distributionID"], [root])
+        assert acknowledges(recipient, whole, old) == case["distributionID"]
+    change = {"caseId": CASE, "resourceId": f"{SAMU_OLD.id}.resource.1", "status": "DEPART"}
+    unannounced = holding(old, sdis, {"resourcesStatus": {**change, "datetime": AT.format(0)}})
+    old.send(unannounced)
+    old.reported(501, unannounced["distributionID"], "RS-RI")
+
+
+def test_each_change_of_a_vehicle_arrives_once(hub: Hub) -> None:
+    new, old, sdis = (hub.party(client.id) for client in (SAMU_NEW, SAMU_OLD, SDIS))
+    state = {"datetime": AT.format(0), "status": "DEPART"}
+    vehicle = {**SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0], "vehicleType": "SMUR.VLM", "state": [state]}
+    unknown = {"caseId": CASE, "resourceId": vehicle["resourceId"], "state": state}
+    refused = holding(new, sdis, {"resourcesStatus": unknown})
+    new.send(refused)
+    new.reported(600, refused["distributionID"], "RS-RI")
+    new.send(holding(new, sdis, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle]}}))
+    assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"] == state
+    for minute, status in enumerate(("ARRIVEE", "PEC", "RETOUR"), 1):
+        change = {**unknown, "state": {"datetime": AT.format(minute), "status": status}}
+        new.send(holding(new, sdis, {"resourcesStatus": change}))
+        assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == status
+
+    engine = {**SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0], "state": state}
+    sent = holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}})
+    sdis.send(sent)
+    assert list(taken(old)[1]) == ["resourcesInfo"]
+    whole, use_case, _ = taken(old)
+    assert use_case["resourcesStatus"]["status"] == "DEPART"
+    assert whole["distributionID"] != sent["distributionID"]
+    assert acknowledges(old, whole, sdis) == sent["distributionID"]
+    sdis.send(holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}}))
+    hub.wait_event("discarded", reason="nothing_new")
+    engine["state"] = {"datetime": AT.format(5), "status": "ARRIVEE"}
+    sdis.send(holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}}))
+    assert taken(old)[1]["resourcesStatus"]["status"] == "ARRIVE"
+
+
+def test_what_comes_back_reaches_its_sender_in_its_own_vhost(hub: Hub) -> None:
+    new, old = hub.party(SAMU_NEW.id), hub.party(SAMU_OLD.id)
+    case = holding(new, old, SAMPLES["RS-EDA"])
+    new.send(case)
+    old.take("message", settle="reject")
+    new.reported(500, case["distributionID"], "rejected")
+
+
+def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> None:
+    source = "--config", str(hub.config), "--log", str(hub.log)
+    new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
+    case = holding(new, sdis, SAMPLES["RS-EDA"])
+    new.send(case)
+    sdis.send(
+        holding(sdis, new, {"reference": {"distributionID": taken(sdis)[0]["distributionID"], "refused": True}}, "Ack")
+    )
+    taken(new, "ack")
+    hub.wait_event("forwarded", references=case["distributionID"])
+    assert "delivered and refused by its recipient" in hub.hubex("trace", case["distributionID"], *source).stdout
+
+    engine = SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0]
+    engines = holding(sdis, new, {"resourcesInfoCisu": {"caseId": f"{CASE}3", "resource": [engine]}})
+    sdis.send(engines)
+    taken(new)
+    new.take("message", settle="reject")  # the second of the two messages that it became
+    sdis.reported(500, engines["distributionID"], "rejected")
+    hub.wait_event("refused", distribution_id=engines["distributionID"])
+    assert "not delivered: rejected" in hub.hubex("trace", engines["distributionID"], *source).stdout
+
+
+def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
+    new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
+    state = {"datetime": AT.format(0), "status": "DEPART"}
+    vehicle = {**SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0], "vehicleType": "SMUR.VLM", "state": [state]}
+    case = f"{CASE}2"
+    new.send(holding(new, sdis, {"resourcesInfo": {"caseId": case, "resource": [vehicle]}}))
+    taken(sdis)
+    assert hub.stop() == 0
+    hub.start()
+    change = {"caseId": case, "resourceId": vehicle["resourceId"], "state": {**state, "status": "ARRIVEE"}}
+    new.send(holding(new, sdis, {"resourcesStatus": change}))
+    assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == "ARRIVEE"
+
+
+def test_a_lost_connection_brings_back_no_older_state_of_vehicles(hub: Hub, cluster: LocalCluster) -> None:
+    older, newer, fleets = Fleet(left_out=("older",)), Fleet(left_out=("newer",)), Fleets("this worker")
+    record = Fleets("the worker before").record("case", older, time.time())
+    hub.admin.publish(names.CASES, "", record, Basic.Properties(delivery_mode=2))
+    assert hub.admin.confirm()
+    login = cluster.address, cluster.amqp_port, OLD, cluster.admin_user, cluster.admin_password
+    url = amqp_url(*login, tls=False, heartbeat_seconds=30, name="cases")
+
+    async def read_on_two_connections() -> None:
+        link = CasesLink(url, lambda: None, fleets, print)
+        for known in (older, newer):
+            reading = asyncio.create_task(link.run())
+            caught_up = await link.catch_up(30.0)
+            await cancelled(reading)
+            assert caught_up and fleets.get("case") == known
+            fleets.keep(fleets.record("case", newer, time.time()))
+
+    asyncio.run(read_on_two_connections())

@@ -1,0 +1,284 @@
+"""The specifications in a browser: every field is there and found, by mouse and by keyboard."""
+
+import gzip
+import json
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Literal
+from urllib.parse import unquote
+
+import pytest
+from axe_playwright_python.base import AXE_FILE_PATH
+from playwright.sync_api import Browser, Page, Request, expect
+
+from ihm.specs.fields import Models
+from tests.support.browser import ARTEFACTS
+from tests.support.needs import PDF_READER, need
+from tests.unit.ihm.specs.facts import facts
+from tests.unit.validators.support import PACK_FOLDER, REFERENCE
+
+NAMES = ["v1", "v2", "v3"]
+FIRST_PAGE_BYTES, MODEL_BYTES, MOST_ELEMENTS = 60_000, 100_000, 3_000
+KINDS = {"string": "texte", "number": "nombre", "integer": "nombre entier", "boolean": "oui ou non", "group": ""}
+ROWS = """rows => rows.filter((row) => row.querySelector('a')).map((row) => [
+  row.querySelector('a').dataset.path,
+  ...[...row.querySelectorAll(':scope > span')].map((each) => each.textContent),
+])"""
+MISSED = """async (searches) => {
+  const input = document.querySelector('search input'), missed = [];
+  for (const [words, targets] of searches) {
+    input.value = words;
+    input.dispatchEvent(new Event('input'));
+    await new Promise((drawn) => setTimeout(drawn));
+    const found = new Set([...document.querySelectorAll('.found a')].map((each) => each.hash));
+    missed.push(...targets.filter((each) => !found.has(each)).map((each) => [words, each]));
+  }
+  return missed;
+}"""
+"""What the search does not find: words, and the addresses that they must lead to."""
+
+
+class Tab:
+    """A page of the site. What the console says, and requests elsewhere, are gathered."""
+
+    def __init__(self, page: Page, address: str) -> None:
+        self.page, self._address = page, address
+        self.complaints: list[str] = []
+        self.asked: list[str] = []
+        page.on("console", lambda message: self.complaints.append(message.text))
+        page.on("pageerror", lambda error: self.complaints.append(str(error)))
+        page.on("request", self._note)
+
+    def _note(self, request: Request) -> None:
+        if request.url.startswith(self._address):
+            self.asked.append(unquote(request.url.removeprefix(self._address).partition("#")[0]) or "index.html")
+        else:
+            self.complaints.append(request.url)
+
+    def open(self, place: str) -> Page:
+        """Anew, as by a link from elsewhere."""
+        self.page.goto("about:blank")
+        self.asked.clear()
+        self.page.goto(f"{self._address}{place}")
+        self.page.wait_for_selector("main h1:visible")
+        self.page.wait_for_load_state("networkidle")
+        return self.page
+
+
+@pytest.fixture
+def tab(browser: Browser, address: str) -> Iterator[Tab]:
+    context = browser.new_context(viewport={"width": 1280, "height": 800}, locale="fr-FR")
+    made = Tab(context.new_page(), address)
+    yield made
+    context.close()
+    assert [each for each in made.complaints if each != "about:blank"] == []
+
+
+def place_of(pack: str, *parts: str) -> str:
+    return f"#/{'/'.join(parts)}{'' if pack == 'v3' else f'?{pack}'}"
+
+
+@pytest.mark.skipif(not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout")
+@pytest.mark.parametrize("pack", NAMES)
+def test_every_field_of_the_tables_is_there(tab: Tab, files: Path, pack: str) -> None:
+    models = Models(PACK_FOLDER.parent / pack)
+    described, lists = (
+        json.loads((files / "data" / pack / name).read_text()) for name in ("models.json", "codes.json")
+    )
+    page = tab.open(place_of(pack))
+    for root, fields in facts(pack).items():
+        page.goto(page.url.partition("#")[0] + place_of(pack, models.entries[root].model))
+        expect(page.locator("main h1").first).to_contain_text(f"{models.entries[root].model} ")
+        if page.get_by_text("tout ouvrir").count():
+            page.get_by_text("tout ouvrir").click()
+        shown = page.locator(".tree li").evaluate_all(ROWS)
+        wanted = []
+        for path, field in fields.items():
+            if path:
+                kind, repeats, form = field["type"]
+                codes = field["texts"][1]
+                told = "date et heure" if form else f"liste de {len(codes)}" if codes else KINDS[kind]
+                wanted.append([path, times(field["required"], repeats, *field["items"]), told])
+        listed = {path for path, field in fields.items() if path and not field["texts"][1]}
+        # A list that is open is none in the tables: there the field is a text.
+        found = [
+            [path, often, "texte" if path in listed and kind.startswith("liste de") else kind]
+            for path, often, kind in shown
+        ]
+        assert found == wanted, models.entries[root].model
+        assert page.evaluate("document.querySelectorAll('*').length") <= MOST_ELEMENTS
+        for field in described[models.entries[root].model]:
+            if codes := fields[field.get("path", "")].get("texts", ("", ()))[1]:
+                assert {code for code, _ in lists[field["codes"]]["codes"]} == codes, field
+
+
+def times(required: str, repeats: str, low: str, high: str) -> str:
+    if repeats == "no":
+        return "1" if required == "yes" else "0..1"
+    return f"{low or 1 if required == 'yes' else 0}..{high or '*'}"
+
+
+@pytest.mark.parametrize("pack", NAMES)
+def test_the_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
+    page = tab.open(place_of(pack))
+    page.keyboard.press("/")
+    page.keyboard.type("x")
+    page.wait_for_selector(".found li")
+    searches: dict[str, list[str]] = {}
+    for model, fields in Models(PACK_FOLDER.parent / pack).by_name.items():
+        for field in fields.values():
+            for label in {field.french, field.english} if field.path else ():
+                searches.setdefault(f"{label} {model}", []).append(place_of(pack, model, field.name))
+    assert len(searches) > 500
+    assert page.evaluate(MISSED, list(searches.items())) == []
+
+
+def test_search_tree_and_comparison_work_by_keyboard(tab: Tab) -> None:
+    page = tab.open("")
+    page.keyboard.press("/")
+    page.keyboard.type("etage")
+    page.wait_for_selector(".found li")
+    assert "Étage" in page.locator(".found").inner_text()
+    page.keyboard.press("Escape")
+    page.keyboard.type("locationKind RC-EDA")
+    page.wait_for_selector(".found li")
+    page.keyboard.press("ArrowDown")
+    page.keyboard.press("Enter")
+    page.wait_for_selector("article h2")
+    assert page.locator("article h2").inner_text() == "Qualification › Type de lieu"
+    page.locator('.tree a[aria-current="true"]').focus()
+    for key in ("ArrowRight", "ArrowDown", "Enter"):
+        page.keyboard.press(key)
+    expect(page.locator("article h2")).to_have_text("Qualification › Type de lieu › Code")
+    assert page.url.endswith("#/RC-EDA/qualification.locationKind.code")
+    assert "L01.01.00" in page.locator("article").inner_text()
+    page.goto(page.url.partition("#")[0] + "#/comparer/v2/v3")
+    page.get_by_text("casse les expéditeurs : 29").focus()
+    page.keyboard.press("Enter")
+    page.locator("a", has_text="resource.vehicleType").first.focus()
+    page.keyboard.press("Enter")
+    page.wait_for_selector("article h2")
+    assert "devient obligatoire" in page.locator("article").inner_text()
+
+
+def test_a_model_shows_what_is_required_and_what_differs(tab: Tab) -> None:
+    page = tab.open("#/RC-EDA/qualification.victims")
+    times = page.locator(".tree li > span:nth-of-type(1)")
+    assert "0..1" in times.all_inner_texts()
+    page.get_by_label("obligatoires seulement").check()
+    expect(page.locator('[data-path="qualification.victims"]')).to_have_count(0)
+    assert not [each for each in times.all_inner_texts() if each.startswith("0")]
+    marks = page.locator("li", has=page.locator('[data-path="caseId"]')).get_by_title("diffère de v2")
+    expect(marks).to_have_count(1)
+    page.get_by_label("différences avec").select_option("aucune")
+    expect(marks).to_have_count(0)
+
+
+def test_the_protocol_has_the_names_of_the_client_that_one_types(tab: Tab) -> None:
+    page = tab.open("#/protocole")
+    page.get_by_label("Votre identifiant de client").fill("fr.fire.b")
+    program = page.locator(".program")
+    expect(program).to_contain_text('"message": "fr.fire.b.out.message"')
+    page.get_by_label("Noms des files").select_option("flat")
+    expect(program).to_contain_text('"message": "fr.fire.b"')
+    expect(page.locator(".box table")).to_contain_text("fr.fire.b.ack")
+
+
+def test_pages_are_light(tab: Tab, files: Path) -> None:
+    def weight() -> int:
+        return sum(len(gzip.compress((files / name).read_bytes())) for name in set(tab.asked))
+
+    tab.open("")
+    assert weight() <= FIRST_PAGE_BYTES
+    tab.open("#/RC-EDA/qualification.locationKind.code")
+    assert weight() <= MODEL_BYTES
+
+
+PLACES = [
+    "",
+    "#/RC-EDA/qualification.locationKind.code",
+    "#/codes",
+    "#/codes/HubSante.lieu",
+    "#/comparer/v1/v3",
+    "#/protocole",
+]
+
+
+@pytest.mark.parametrize("scheme", ["light", "dark"])
+@pytest.mark.parametrize("width", [1280, 390])
+def test_axe_finds_nothing_serious(tab: Tab, scheme: Literal["light", "dark"], width: int) -> None:
+    """The pictures are left in the artefacts' folder, to be looked at."""
+    ARTEFACTS.mkdir(parents=True, exist_ok=True)
+    tab.page.emulate_media(color_scheme=scheme)
+    tab.page.set_viewport_size({"width": width, "height": 800})
+    for number, place in enumerate(PLACES):
+        look(tab.open(place), f"specs-{number}-{width}-{scheme}", width)
+    tab.page.locator("search input").fill("lieu")
+    expect(tab.page.locator(".found a").first).to_be_visible()
+    look(tab.page, f"specs-search-{width}-{scheme}", width)
+
+
+def look(page: Page, name: str, width: int) -> None:
+    assert page.evaluate("document.querySelectorAll('*').length") <= MOST_ELEMENTS
+    assert page.evaluate("document.documentElement.scrollWidth") <= width
+    page.screenshot(path=ARTEFACTS / f"{name}.png")
+    page.evaluate(AXE_FILE_PATH.read_text())
+    found = page.evaluate("axe.run().then((done) => done.violations)")
+    serious = [each for each in found if each["impact"] in ("serious", "critical")]
+    assert [(each["id"], each["nodes"][0]["html"]) for each in serious] == [], name
+
+
+def test_a_printed_model_has_its_heading_on_each_page(tab: Tab) -> None:
+    """The document is left in the artefacts' folder, to be looked at."""
+    need(PDF_READER)
+    ARTEFACTS.mkdir(parents=True, exist_ok=True)
+    file = ARTEFACTS / "specs-RC-EDA.pdf"
+    tab.open("#/RC-EDA").pdf(path=file, prefer_css_page_size=True)
+    about, text = (
+        subprocess.run(command, capture_output=True, text=True, check=True).stdout
+        for command in (["pdfinfo", file], ["pdftotext", "-layout", file, "-"])
+    )
+    *pages, _ = text.split("\f")
+    assert len(pages) > 2 and "(A4)" in about
+    for page in pages:
+        heading, *rows = page.split("\n")
+        assert heading.startswith("RC-EDA Dossier partagé") and len(rows) > 10, page
+
+
+@pytest.mark.parametrize(
+    ("place", "near", "leads_to"),
+    [
+        ("#/RC-EDB", "RC-EDA", "#/RC-EDA"),
+        ("#/RC-EDA/qualification.victim", "qualification.victims", "#/RC-EDA/qualification.victims"),
+        ("#/RC-EDA/qualification?v22", "v2", "#/RC-EDA/qualification?v2"),
+        ("#/codes/HubSante.lieux", "HubSante.lieu", "#/codes/HubSante.lieu"),
+        ("#/comparer/v2/v33", "v3", "#/comparer/v2/v3"),
+    ],
+)
+def test_what_is_not_there_is_said_with_the_nearest_names(tab: Tab, place: str, near: str, leads_to: str) -> None:
+    page = tab.open("")
+    page.goto(page.url.partition("#")[0] + place)
+    said = page.locator("main [role=alert]")
+    expect(said).to_contain_text("Rien à cette adresse. Proches :")
+    page.get_by_text("English").click()
+    expect(said).to_contain_text("Nothing at this address. Nearest:")
+    said.get_by_role("link", name=near, exact=True).click()
+    expect(said).to_have_count(0)
+    assert page.url.endswith(leads_to)
+
+
+def test_a_found_code_is_shown_in_its_list(tab: Tab, files: Path) -> None:
+    lists = json.loads((files / "data/v3/codes.json").read_text())
+    last = lists["HubSante.lieu"]["codes"][-1][0]
+    page = tab.open("")
+    page.locator("search input").fill(f"{last} HubSante.lieu")
+    page.locator(".found a").first.click()
+    expect(page.locator("main .code-list code").first).to_have_text(last)
+
+
+def test_a_pack_that_no_vhost_uses_has_no_program(tab: Tab) -> None:
+    page = tab.open("#/protocole?v2")
+    expect(page.get_by_text("Aucun vhost de ce hub n'utilise ces modèles.")).to_be_visible()
+    assert page.locator(".program").count() == 0
+    assert tab.open("#/protocole").locator(".program").count() == 1

@@ -1,0 +1,72 @@
+"""The form of "Écrire" shows all of a message, and gives back what it was given."""
+
+from pathlib import Path
+from typing import Any, Final
+
+import orjson
+import pytest
+from playwright.sync_api import Browser
+
+from ihm import stories
+from router.settings.pack_folders import shipped_packs
+from tests.support.browser import window
+from tests.support.hub import A, B
+from tests.support.ihm import Site
+from validators import load_pack
+from validators.documents import judge
+
+ROOT: Final = Path(__file__).parents[2]
+REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"
+"""Published examples: bodies of use cases, where this folder is."""
+THROUGH_THE_FORM: Final = """
+async ([pack, root, value]) => {
+  const [{ form }, { model }, { render }] = await Promise.all(
+    ["/pages/form.js", "/pages/model.js", "/vendor/lit-html.js"].map((name) => import(name)));
+  const known = await model(pack, root), place = document.createElement("div");
+  render(form(value, known, pack, "$", { errors: [], warnings: [] }, () => {}), place);
+  const fields = [...place.querySelectorAll("input, textarea, select:not(.more)")];
+  for (const field of fields) field.dispatchEvent(new Event("change"));
+  return [value, fields.length];
+}
+"""
+"""Takes a pack's name and a use case; the value after each field was written anew, and how many there are."""
+
+
+def leaves(value: object) -> list[object]:
+    if isinstance(value, dict | list):
+        return [leaf for inner in (value.values() if isinstance(value, dict) else value) for leaf in leaves(inner)]
+    return [value]
+
+
+def bodies(pack: str) -> list[tuple[str, dict[str, Any]]]:
+    """Of stories and published examples, those that the pack takes."""
+    known = load_pack(shipped_packs() / pack)
+    found = []
+    for card in (card for group in stories.groups() for card in group["stories"]):
+        if pack in card["packs"]:
+            whole = orjson.loads(stories.message(card["name"], known, A, B) or b"")
+            inside = whole["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+            found += [
+                (name, inner)
+                for name, inner in inside.items()
+                if name in {case.root for case in known.manifest.use_cases}
+            ]
+    for file in sorted(REFERENCE.rglob("*.json")):
+        judged = judge(known, file.read_bytes())
+        body = orjson.loads(file.read_bytes())
+        if not judged.faults and not judged.whole and len(body) == 1:
+            found += [(name, inner) for name, inner in body.items() if isinstance(inner, dict)]
+    return found
+
+
+@pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
+def test_every_sample_passes_the_form_unchanged(site: Site, browser: Browser, pack: str) -> None:
+    samples = bodies(pack)
+    assert samples
+    with window(browser) as context:
+        page = context.new_page()
+        page.goto(f"{site.url}/verifier")
+        for root, value in samples:
+            after, shown = page.evaluate(THROUGH_THE_FORM, [pack, root, value])
+            assert after == value, root
+            assert shown >= len(leaves(value)), root

@@ -1,0 +1,155 @@
+"""Each screen, empty and full, wide and narrow, light and dark: nothing serious for axe-core, no sideways scrolling,
+few bytes. The pictures are left in the artefacts' folder, to be looked at."""
+
+from typing import Any, Final
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Browser, BrowserContext, Page, expect
+
+from tests.support.browser import ARTEFACTS, window
+from tests.support.hub import A, B, S
+from tests.support.ihm import NEW, Site, enter, say, send_story
+
+SIZES: Final = {"wide": {"width": 1280, "height": 800}, "narrow": {"width": 390, "height": 780}}
+FIRST_PAGE_BYTES: Final = 60 * 1024
+WRITING_BYTES: Final = 220 * 1024
+
+
+SIDEWAYS: Final = """() => [document.documentElement, ...document.querySelectorAll("body *")]
+  .filter((each) => each.clientWidth && each.scrollWidth > each.clientWidth)
+  .filter((each) => !each.parentElement || ["auto", "scroll"].includes(getComputedStyle(each).overflowX))
+  .map((each) => `${each.scrollWidth - each.clientWidth} px at ${each.tagName} ${each.className}`)"""
+"""What scrolls sideways: the page, or anything in it."""
+
+
+def look(page: Page, name: str, scheme: str) -> None:
+    for size, pixels in SIZES.items():
+        page.set_viewport_size(pixels)  # type: ignore[arg-type]
+        page.screenshot(path=ARTEFACTS / f"{name}-{size}-{scheme}.png")
+        assert page.evaluate(SIDEWAYS) == [], f"{name}, {size}"
+        serious = [
+            f"{found['id']} at {found['nodes'][0]['target']}"
+            for found in Axe().run(page).response["violations"]
+            if found["impact"] in ("serious", "critical")
+        ]
+        assert serious == [], f"{name}, {size}"
+
+
+@pytest.mark.parametrize("scheme", ["light", "dark"])
+def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
+    ARTEFACTS.mkdir(parents=True, exist_ok=True)
+    # axe-core is put into the page as text, which the pages' own policy forbids; `test_pages` holds that policy.
+    with window(browser, color_scheme=scheme, bypass_csp=True) as context:
+        page = context.new_page()
+        page.goto(f"{site.url}/")
+        look(page, "welcome", scheme)
+        page.goto(f"{site.url}/verifier")
+        expect(page.locator(".cm-content")).to_be_visible()
+        look(page, "check-empty", scheme)
+        page.goto(f"http://127.0.0.1:{site.hub.http_port}/")
+        expect(page.locator("#health")).to_contain_text("EN SERVICE")
+        look(page, "overview", scheme)
+        invitation = site.invite(S, A, B, NEW, operator=True)
+        page.goto(invitation)
+        expect(page.get_by_role("button", name="Entrer")).to_be_visible()
+        look(page, "invitation", scheme)
+        page = enter(context, invitation)
+        page.goto(f"{site.url}/c/{NEW}/")
+        expect(page.get_by_text("Raccorder ce client")).to_be_visible()
+        look(page, "sheet", scheme)
+        page.goto(f"{site.url}/c/{S}/ecrire")
+        expect(page.get_by_text("L'alerte")).to_be_visible()
+        look(page, "write-empty", scheme)
+        page.goto(f"{site.url}/c/{S}/")
+        identifier = send_story(page)
+        expect(page.locator(".reading dl").first).to_be_visible()
+        look(page, "message", scheme)
+        page.get_by_role("tab", name="Journal").click()
+        expect(page.locator(".reading td").first).to_be_visible()
+        look(page, "journal", scheme)
+        page.goto(f"{site.url}/c/{S}/ecrire")
+        page.get_by_role("button", name="RC-EDA", exact=True).click()
+        expect(page.locator(".verdict")).to_contain_text("5 erreurs")
+        look(page, "write-wrong", scheme)
+        page.get_by_role("button", name="Envoyer").click()
+        expect(page.locator(".reading .fault")).to_have_count(5)
+        expect(page.locator(".detail")).to_contain_text("↳ hub RS-ERROR 300")
+        look(page, "refused", scheme)
+        page.goto(f"{site.url}/c/{S}/")
+        expect(page.locator(".rows li a").first).to_be_visible()
+        look(page, "exchanges", scheme)
+        page.goto(f"{site.url}/c/{S}/ecrire?again={identifier}")
+        expect(page.locator(".verdict")).to_contain_text("Valide")
+        look(page, "write", scheme)
+        page.goto(f"{site.url}/verifier")
+        page.locator(".cm-content").fill('{"createCase": {"caseId": 5}}')
+        expect(page.get_by_text("5 erreurs")).to_be_visible()
+        look(page, "check", scheme)
+        page.goto(f"{site.url}/exploitation")
+        expect(page.locator("table td").first).to_be_visible()
+        look(page, "operations", scheme)
+        page.goto(f"{site.url}/exploitation?id=nobody")
+        expect(page.get_by_text("Rien ne correspond.")).to_be_visible()
+        look(page, "operations-empty", scheme)
+        page.goto(f"{site.url}/carte")
+        expect(page.get_by_text("Rien ne passe en ce moment.")).to_be_visible()
+        look(page, "map-empty", scheme)
+        for sender, recipient in ((S, A), (A, B), (A, S)):
+            say(page, sender, recipient)
+        expect(page.locator(".map circle.client")).to_have_count(4)
+        look(page, "map", scheme)
+
+
+def weight_bytes(context: BrowserContext, address: str, ready: str) -> int:
+    """What a first visit of this page costs on the wire."""
+    page = context.new_page()
+    session, came = context.new_cdp_session(page), []
+    session.send("Network.enable")
+    session.send("Network.setCacheDisabled", {"cacheDisabled": True})
+    session.on("Network.loadingFinished", lambda event: came.append(event["encodedDataLength"]))
+    page.goto(address)
+    expect(page.locator(ready).first).to_be_visible()
+    page.wait_for_load_state("networkidle" if "/c/" not in address else "load")
+    page.close()
+    return round(sum(came))
+
+
+def test_pages_are_light(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        enter(context, site.invite(S)).close()
+        first = weight_bytes(context, f"{site.url}/c/{S}/", ".rows li")
+        writing = weight_bytes(context, f"{site.url}/c/{S}/ecrire", ".cards button")
+        print(f"first page {first / 1024:.0f} KB, Écrire {writing / 1024:.0f} KB")
+        assert first <= FIRST_PAGE_BYTES
+        assert writing <= WRITING_BYTES
+
+
+def test_three_thousand_messages_while_five_pages_watch(site: Site, browser: Browser) -> None:
+    sdis, sent = site.hub.party(S), 3000
+    with window(browser) as context:
+        pages = [enter(context, site.invite(S, A))]
+        for client in (A, S, A, S):
+            pages.append(context.new_page())
+            pages[-1].goto(f"{site.url}/c/{client}/")
+        before = [shown(page) for page in pages]
+        wanted: set[str] = set()
+        for _ in range(sent):
+            message = sdis.message(A)
+            wanted.add(str(message["distributionID"]))
+            sdis.publish(message)
+        assert sdis.amqp.confirm()
+        for page, already in zip(pages, before, strict=True):
+            expect(page.locator(".filters button").first).to_have_text(f"Tous {already + sent}")
+            assert page.evaluate("document.querySelectorAll('*').length") <= 2000
+        listed, oldest = [], "inf"
+        while found := context.request.get(f"{site.url}/api/c/{A}/messages?before={oldest}").json()["messages"]:
+            listed += [message["id"] for message in found]
+            oldest = str(min(message["at"] for message in found))
+        assert len(listed) == len(set(listed)) and wanted <= set(listed)
+
+
+def shown(page: Page) -> int:
+    """How many messages the list has."""
+    expect(page.locator(".filters button").first).to_contain_text("Tous")
+    return int((page.locator(".filters button").first.inner_text().split() + ["0"])[1])

@@ -1,0 +1,54 @@
+"""Exploitation: whose message, and where is it, in the page's language."""
+
+from playwright.sync_api import Browser, expect
+
+from admin.trace import story
+from admin.trace.inboxes import DRAINED
+from tests.support.browser import window
+from tests.support.hub import A, S
+from tests.support.ihm import Site, enter, send_story
+
+SAID = {
+    "received and checked": "reçu et vérifié",
+    "attempt 2, redelivered": "essai 2, redonné par le broker",
+    "500 expired in q.in.message, marked possible duplicate": (
+        "500 expiré dans q.in.message, marqué comme doublon possible"
+    ),
+    "300 INVALID_MESSAGE": "300 INVALID_MESSAGE",
+    "converted to xml, lost: a, b, says RECU": "converti en xml, perdu : a, b, dit RECU",
+    "not delivered: expired in q.in.message, its sender was told (500)": (
+        "pas remis : expiré dans q.in.message, son émetteur a été prévenu (500)"
+    ),
+    "this machine only: `hubex watch` does not answer at localhost:1 (refused)": (
+        "cette machine seulement : `hubex watch` ne répond pas à localhost:1 (refused)"
+    ),
+}
+"""What `hubex trace` says, and the pages in French."""
+ALL = (
+    *(*story._FROM.values(), *story._BECAME.values()),
+    *("received and checked", "replayed and checked", "came back for another try"),
+    *(story.IN_INBOX, DRAINED, "in the router's hands", "expired while it was parked"),
+    *("refused 300 INVALID_MESSAGE", "waits for another try (x)", "parked (x)", "discarded (x)"),
+    *("delivered and acknowledged (x)", "delivered and answered with an error (x)"),
+    *("delivered and refused by its recipient (x)", "delivered and failed at its recipient (x)"),
+)
+"""Each of its sentences."""
+SCRIPT = "async (all) => { const { said } = await import('/pages/hub.js'); return all.map((one) => said(one)); }"
+
+
+def test_stages_and_states_are_told_in_the_pages_language(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S, A, operator=True))
+        identifier = send_story(page)
+        page.get_by_role("tab", name="Journal").click()
+        expect(page.get_by_role("tabpanel")).to_contain_text("transmis et confirmé")
+        page.goto(f"{site.url}/exploitation?id={identifier}")
+        page.locator("td button").first.click()
+        expect(page.locator("table")).to_contain_text("transmis et confirmé")
+
+        assert page.evaluate(SCRIPT, list(SAID)) == list(SAID.values())
+        unchanged = [one for one, french in zip(ALL, page.evaluate(SCRIPT, ALL), strict=True) if one == french]
+        assert unchanged == []
+        page.get_by_role("button", name="English").click()
+        expect(page.get_by_role("button", name="Français")).to_be_visible()
+        assert page.evaluate(SCRIPT, list(SAID)) == list(SAID)

@@ -1,0 +1,359 @@
+"""The test interface as people use it: two people, by keyboard, in a browser."""
+
+import contextlib
+import re
+
+import pytest
+from playwright.sync_api import Browser, Error, Locator, Page, Route, expect
+
+from router.settings.config import load_config
+from tests.support.browser import window
+from tests.support.hub import A, B, S
+from tests.support.ihm import NEW, REAL, Site, enter, follow, say, send_story
+
+
+def row(page: Page, identifier: str) -> Locator:
+    return page.locator(f'.rows a[title="{identifier}"]')
+
+
+def test_an_answer_and_a_resend_begin_with_their_message(site: Site, browser: Browser) -> None:
+    """Neither goes to the first client of the list, and an old draft is in nobody's way."""
+    with window(browser) as context:
+        page = enter(context, site.invite(A, B))
+        identifier = say(page, A, B)
+        page.goto(f"{site.url}/c/{B}/ecrire")
+        page.locator(".cm-content").fill("an old draft")
+        expect(page.locator(".verdict")).to_contain_text("ligne 1")
+        page.goto(f"{site.url}/c/{B}/m/{identifier}")
+        case = page.locator(".detail button.code").inner_text()
+        page.get_by_role("link", name="Répondre").click()
+        expect(page.get_by_label("À qui")).to_have_value(A)
+        page.get_by_role("button", name="Trois engins partent").click()
+        expect(page.get_by_label("Identifiant partagé du dossier").first).to_have_value(case)
+        expect(page.locator(".verdict")).to_contain_text("Valide")
+        page.goto(f"{site.url}/c/{A}/m/{identifier}")
+        page.get_by_role("link", name="Renvoyer").click()
+        expect(page.get_by_label("À qui")).to_have_value(B)
+        page.get_by_label("Identifiant local du dossier").first.fill("typed since")
+        page.keyboard.press("Tab")
+        page.reload()
+        expect(page.get_by_label("Identifiant local du dossier").first).to_have_value("typed since")
+        page.keyboard.press("Control+Enter")
+        page.wait_for_url(re.compile(r"/m/"))
+        expect(page.locator(".way")).to_contain_text("330")
+        assert identifier not in page.url
+
+
+def test_a_message_and_its_acknowledgement_by_keyboard(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        sdis = enter(context, site.invite(S, A))
+        samu = context.new_page()
+        samu.goto(f"{site.url}/c/{A}/")
+        sdis.bring_to_front()
+        identifier = send_story(sdis)
+        expect(row(sdis, identifier).locator(".delivered").first).to_be_visible()
+        samu.bring_to_front()
+        expect(row(samu, identifier)).to_contain_text("RC-EDA")
+        samu.keyboard.press("ArrowDown")
+        expect(samu).to_have_url(re.compile(re.escape(identifier)))
+        follow(samu, "Acquitter")
+        expect(samu.locator(".rows li .acknowledged").first).to_be_visible()
+        sdis.bring_to_front()
+        expect(sdis.locator(".rows li .acknowledged").first).to_be_visible()
+
+
+def test_what_is_wrong_is_sent_as_it_is_and_the_refusal_names_the_field(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S))
+        follow(page, "Écrire")
+        follow(page, "L'alerte")
+        creation = page.get_by_label("Date et heure de création").first
+        creation.fill("hier")
+        creation.press("Tab")
+        page.get_by_role("button", name="Retirer Version des nomenclatures").click()
+        expect(page.locator(".verdict")).to_contain_text("2 erreurs")
+        page.keyboard.press("Control+Enter")
+        page.wait_for_url(re.compile(r"/m/"))
+        expect(page.locator(".detail .refused").first).to_contain_text("refusé 300")
+        at_field = page.locator(".reading dd", has=page.locator(".fault"))
+        expect(at_field).to_have_text([re.compile("^hier"), re.compile("champ obligatoire absent")])
+        page.get_by_role("button", name="En erreur").click()
+        expect(page.locator(".rows li")).to_have_count(1)
+
+
+def test_broken_text_keeps_the_last_good_form(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S))
+        follow(page, "Écrire")
+        follow(page, "L'alerte")
+        expect(page.locator(".verdict")).to_contain_text("Valide")
+        expect(page.locator(".form .field").first).to_be_visible()
+        fields = page.locator(".form .field").count()
+        page.locator(".cm-content").click()
+        page.keyboard.press("Control+Home")
+        page.keyboard.type('"')
+        expect(page.locator(".verdict")).to_contain_text("Le texte n'est pas du JSON : ligne 1")
+        assert page.locator(".form .field").count() == fields
+        page.reload()  # a login that ended, a server that came back: what was typed is still there
+        expect(page.locator(".cm-content")).to_contain_text('"{')
+
+
+def test_an_xml_client_writes_and_reads_xml(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(B, A))
+        written = send_story(page)
+        expect(row(page, written).locator(".delivered").first).to_be_visible()
+        page.get_by_role("tab", name="XML").click()
+        expect(page.locator(".reading pre")).to_contain_text("edxlDistribution")
+        read = say(page, A, B)
+        row(page, read).click()
+        expect(page.locator(".reading pre")).to_contain_text(read)
+        for identifier in (written, read):
+            kept = page.request.get(f"{site.url}/api/c/{B}/messages/{identifier}").json()
+            assert kept["content"]["format"] == "xml"
+        # Once more: in JSON, which the page has a form for.
+        page.goto(f"{site.url}/c/{B}/ecrire?again={written}")
+        expect(page.get_by_label("Identifiant partagé du dossier").first).to_be_visible()
+        expect(page.locator(".verdict")).to_contain_text("Valide")
+
+
+def test_a_form_without_a_story(site: Site, browser: Browser) -> None:
+    """For a model with nothing in it, and for XML that somebody pasted."""
+    with window(browser) as context:
+        page = enter(context, site.invite(S, B))
+        sent = say(page, B, S)
+        written = page.request.get(f"{site.url}/api/c/{B}/messages/{sent}").json()["content"]["texts"]["xml"]
+        page.goto(f"{site.url}/c/{S}/ecrire")
+        page.get_by_role("button", name="RC-EDA", exact=True).click()
+        expect(page.get_by_label("Identifiant partagé du dossier")).to_be_focused()
+        expect(page.locator(".verdict")).to_contain_text("5 erreurs")
+        expect(page.locator(".faults button")).to_have_count(5)
+        page.get_by_role("button", name="referenceVersion :").click()
+        expect(page.get_by_label("Version des nomenclatures")).to_be_focused()
+        page.locator(".cm-content").fill(written)
+        page.get_by_role("button", name="Dans l'autre format").click()
+        expect(page.get_by_label("Identifiant partagé du dossier").first).to_have_value(re.compile(re.escape(B)))
+
+
+def test_a_body_over_the_limit_is_not_sent(site: Site, browser: Browser) -> None:
+    with window(browser, "413") as context:
+        page = enter(context, site.invite(S))
+        limit = load_config(site.hub.config, {}).delivery.max_message_bytes
+        follow(page, "Écrire")
+        page.locator("input[type=file]").set_input_files(
+            {"name": "large.json", "mimeType": "", "buffer": b" " * limit + b"{}"}
+        )
+        expect(page.get_by_role("alert")).to_have_text(f"Le message dépasse {limit} octets.")
+        before = site.hub.log.read_text().count("\n")
+        refused = context.request.post(f"{site.url}/api/c/{S}/messages", data=b" " * limit + b"{}")
+        assert refused.status == 413
+        assert site.hub.log.read_text().count("\n") == before
+
+
+def test_without_the_watch_states_are_unknown(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S))
+        site.stop("watch")
+        try:
+            expect(page.locator(".list > .tools")).to_contain_text("Le hub n'est pas entendu")
+            send_story(page)
+            expect(page.locator(".rows li a[aria-current]")).to_contain_text("inconnu")
+        finally:
+            site.start("watch")
+        expect(page.locator(".list > .tools")).not_to_contain_text("Le hub n'est pas entendu")
+
+
+def test_codes_and_fields_are_found_by_label(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S))
+        follow(page, "Écrire")
+        follow(page, "L'alerte")
+        kind = page.locator("fieldset", has=page.locator("legend", has_text="Nature de fait")).last
+        kind.get_by_role("combobox", name="Code").fill("Accident domestique")
+        page.keyboard.press("Tab")
+        expect(kind.get_by_role("combobox", name="Code")).to_have_value("C02.08.02")
+        expect(kind.get_by_role("textbox", name="Libellé")).to_have_value("Accident domestique")
+        page.get_by_label("+ Ajouter").last.select_option(label="Compléments")
+        expect(page.locator("legend", has_text="Compléments")).to_be_visible()
+
+
+def test_a_new_row_leaves_the_focus_on_its_message(site: Site, browser: Browser) -> None:
+    """Otherwise Enter, or a click that has begun, opens another message than the chosen one."""
+    with window(browser) as context:
+        page = enter(context, site.invite(S, A))
+        chosen = say(page, S, A)
+        row(page, chosen).focus()
+        expect(row(page, say(page, S, A))).to_be_visible()
+        page.keyboard.press("Enter")
+        expect(page.locator(".detail p.code")).to_have_text(chosen)
+
+
+COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
+  () => detail.querySelector(":scope > .bad") && console.error("a refusal replaced the message")
+).observe(detail, {childList: true})"""
+"""Logs a console error, which fails the test, even if the page shows the refusal only for a moment."""
+
+
+def test_a_late_refusal_leaves_the_open_message(site: Site, browser: Browser) -> None:
+    with window(browser, "404") as context:
+        page = enter(context, site.invite(S, A))
+        chosen = say(page, S, A)
+        held: list[Route] = []
+        page.route("**/messages/gone", lambda route: held.append(route))
+        page.goto(f"{site.url}/c/{S}/m/gone")
+        row(page, chosen).click()
+        expect(page.locator(".detail p.code")).to_have_text(chosen)
+        page.locator(".detail").evaluate(COMPLAIN_OF_A_REFUSAL)
+        with page.expect_request_finished(lambda request: request.url.endswith("/gone")):
+            held[0].continue_()
+        expect(row(page, say(page, S, A))).to_be_visible()  # by now the page has read the refusal
+
+
+def test_a_case_a_search_and_the_other_language(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S, A))
+        of_case = say(page, S, A)
+        expect(row(page, say(page, S, A))).to_be_visible()  # from here on no row moves
+        rows, search = page.locator(".rows li a"), page.get_by_role("searchbox")
+        row(page, of_case).click()
+        for width in (1280, 390):
+            page.set_viewport_size({"width": width, "height": 780})
+            page.locator(".detail button.code").click()
+            expect(rows).to_have_count(1)
+            expect(rows).to_be_visible()
+            expect(rows).to_have_attribute("title", of_case)
+            rows.click()
+        page.set_viewport_size({"width": 1280, "height": 780})
+        page.keyboard.press("/")
+        expect(search).to_be_focused()
+        search.fill("")
+        expect(rows.nth(1)).to_be_visible()
+        page.get_by_role("button", name="English").click()
+        expect(page.get_by_role("link", name="Exchanges")).to_be_visible()
+
+
+def test_where_other_software_reads_nothing_is_taken(site: Site, browser: Browser) -> None:
+    sdis = site.hub.party(S)
+    reader = site.hub.party(A).another_connection()
+    reader.consume(site.hub.party(A).inbox("message"))
+    try:
+        with window(browser) as context:
+            page = enter(context, site.invite(A))
+            expect(page.locator(".list > .tools")).to_contain_text("Un autre logiciel lit les boîtes")
+            sent = sdis.message(A)
+            sdis.send(sent)
+            expect(page.locator(".rows li")).to_contain_text(["SDIS 50"])
+            assert reader.next()
+    finally:
+        reader.close()
+
+
+def test_after_a_restart_the_history_is_there(site: Site, browser: Browser) -> None:
+    with window(browser, "ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_EMPTY_RESPONSE") as context:
+        page = enter(context, site.invite(S, A))
+        identifier = send_story(page)
+        expect(row(page, identifier).locator(".delivered").first).to_be_visible()
+        site.stop("ihm")
+        try:
+            expect(page.locator(".list > .tools")).to_contain_text("Le serveur ne répond pas")
+        finally:
+            site.start("ihm")
+        expect(page.locator(".list > .tools")).not_to_contain_text("Le serveur ne répond pas")
+        page.goto(f"{site.url}/c/{S}/m/{identifier}")
+        expect(page.locator(".detail h1")).to_contain_text("RC-EDA")
+
+
+def hide(page: Page, hidden: bool) -> None:
+    """As another tab in front does it; without a screen all pages are in front."""
+    page.evaluate(
+        "hidden => { Object.defineProperty(document, 'hidden', {value: hidden, configurable: true});"
+        " document.dispatchEvent(new Event('visibilitychange')) }",
+        hidden,
+    )
+
+
+def test_eight_tabs_at_once(site: Site, browser: Browser) -> None:
+    """Browsers allow six connections to a host: a hidden page gives its own back."""
+    with window(browser) as context:
+        first = enter(context, site.invite(S, A))
+        pages = [first]
+        for _ in range(7):
+            hide(pages[-1], True)
+            pages.append(context.new_page())
+            pages[-1].goto(f"{site.url}/c/{A}/")
+        hide(pages[-1], True)
+        hide(first, False)
+        identifier = send_story(first)
+        for page in pages[1:]:
+            hide(page, False)
+            expect(row(page, identifier)).to_be_visible()
+            hide(page, True)
+
+
+def test_others_messages_are_not_found(site: Site, browser: Browser) -> None:
+    with window(browser, "404") as context:
+        page = enter(context, site.invite(S))
+        identifier = send_story(page)
+        with window(browser, "404") as others:
+            stranger = enter(others, site.invite(B))
+            of_s = f"{site.url}/api/c/{S}"
+            paths = (f"{of_s}/messages", f"{of_s}/messages/{identifier}", f"{of_s}/stream", f"{of_s}/facts")
+            own = f"{site.url}/api/c/{B}/messages/{identifier}"
+            assert {others.request.get(path).status for path in (*paths, own)} == {404}
+            assert others.request.get(f"{site.url}/api/operations").status == 404
+            stranger.goto(f"{site.url}/c/{S}/m/{identifier}")
+            expect(stranger.locator("main")).to_have_text("Cette page n'existe pas.")
+    assert "Intoxication" not in site.written() and identifier in site.written()
+
+
+def test_a_client_with_software_of_its_own_shows_states_alone(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(REAL))
+        expect(page.locator(".list > .tools")).to_contain_text("vous voyez ses états, pas ses messages")
+        expect(page.get_by_text("Raccorder ce client")).to_be_visible()
+        assert not page.get_by_text("Écrire").count()
+        refused = context.request.post(f"{site.url}/api/c/{REAL}/messages", data="{}")
+        assert refused.status == 403
+
+
+def test_the_checklist_turns_green_by_evidence(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(NEW, S))
+        sheet = context.new_page()
+        sheet.goto(page.url)
+        sheet.get_by_role("link", name="Fiche").click()
+        done = sheet.locator(".checks .good")
+        expect(sheet.locator(".checks li")).to_have_count(5)
+        expect(done).to_have_count(0)
+        say(page, NEW, S)
+        expect(done).to_have_text([re.compile("premier message accepté")])
+        say(page, S, NEW)
+        expect(done).to_have_text([re.compile(f"premier message {what}") for what in ("accepté", "reçu")])
+        page.locator(".rows a", has_text="←").click()
+        page.get_by_role("button", name="Acquitter").click()
+        expect(done).to_have_text([re.compile(f"premier message {what}") for what in ("accepté", "reçu", "acquitté")])
+
+
+SEARCH = """() => {
+  const field = document.querySelector("input[type=search]");
+  if (field) { field.value = "x"; field.dispatchEvent(new Event("input")); }
+}"""
+
+
+@pytest.mark.parametrize("how", ["revoked", "of another site"])
+def test_who_is_refused(site: Site, browser: Browser, how: str) -> None:
+    with window(browser, "401", "403") as context:
+        link = site.invite(S)
+        page = enter(context, link)
+        address = f"{site.url}/api/c/{S}/messages"
+        assert context.request.get(address).ok
+        if how == "revoked":
+            done = site.hub.hubex("ihm", "revoke", "essai", "--config", str(site.hub.config))
+            assert done.returncode == 0 and "ended" in done.stdout
+            assert context.request.get(address).status == 401
+            with contextlib.suppress(Error):  # the page may have asked for something by itself, and be leaving
+                page.evaluate(SEARCH)
+            expect(page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")).to_be_visible()
+        else:
+            foreign = {"Origin": "https://elsewhere.example"}
+            assert context.request.post(address, data="{}", headers=foreign).status == 403

@@ -1,0 +1,152 @@
+"""Three nodes behind their balancer: each broken by each kind of fault, restarted in turn, and without a majority."""
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from bench.chaos.faults import kinds_of
+from bench.chaos.result import summary, timeline_row
+from bench.chaos.run import TRIES_MAX, ChaosOptions, ChaosRun
+from bench.chaos.victims import victims_of
+from bench.hub import make_clients
+from bench.journal import RecordKind, records
+from bench.load import LoadRun
+from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
+from router.settings.directory_file import write_directory
+from router.topology.file import apply
+from tests.support.log_lines import plain
+from tests.support.loss import Hub, wait_readiness
+from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
+from tests.support.scale import Scale
+
+CLIENTS = 12
+RATE = 200.0
+REDELIVERIES_MAX = 2
+OUTAGE_SECONDS = 900.0
+
+
+@pytest.fixture(scope="module")
+def trio() -> Iterator[LocalCluster]:
+    """Whole at the beginning of each test. Its wires can be cut where this machine lets us."""
+    need(RABBITMQ)
+    need(HAPROXY)
+    try:
+        need_namespaces()
+        netns = True
+    except pytest.skip.Exception:
+        netns = False
+    with temporary_cluster(state_root(), "trio", Shape(3, lb=True, netns=netns)) as running:
+        yield running
+
+
+@pytest.fixture
+def hub(trio: LocalCluster, tmp_path: Path, nightly: bool) -> Iterator[Hub]:
+    """The short form has no minutes for what is done to it: `test_rolling` replaces all that is the router's."""
+    if not nightly:
+        pytest.skip("only in hubex test --nightly: three nodes restarted in turn and without a majority under load")
+    made = Hub(trio, tmp_path / "hub", make_clients(CLIENTS), f"cluster-{time.monotonic_ns()}")
+    yield made
+    trio.up()
+    made.bench.remove()
+
+
+def more(load: LoadRun, count: int) -> None:
+    """So many arrive from here on."""
+    before = load.progress()
+    load.wait_received(before.received + before.reported + count, 120.0)
+
+
+def test_chaos(
+    trio: LocalCluster,
+    tmp_path: Path,
+    nightly: bool,
+    scale: Scale,
+    reduced: Callable[[str], None],
+    figure: Callable[[str], None],
+) -> None:
+    """Each kind of fault once; by night for its whole time, for ten minutes, and each answered in time.
+
+    A cut is longer than the nodes take to notice it (`net_ticktime` and a quarter: 12.5 s) and to look for each other
+    (`net_setuptime`, 3 s, twice), with room for a slow machine: the logs must tell each time that the minority stopped.
+    """
+    kinds = kinds_of(victims_of(trio), freeze_seconds=scale(5, 20), cut_seconds=scale(25, 45))
+    plan = ChaosOptions(seed=1, seconds=scale(1, 600), kinds=kinds, clients=CLIENTS, rate=0.0 if nightly else RATE)
+    run = ChaosRun(trio, tmp_path, plan, lambda *_: None)
+    found = run.run(lambda strike: print(*timeline_row(strike), sep="  "))
+    told = "\n".join(summary(found))
+    print(told)
+    assert not found.faults, f"{told}\n{run.keep_evidence(trio.folder.parent)}"
+    assert {strike.kind for strike in found.strikes} == set(kinds)
+    assert all(strike.handled for strike in found.strikes), told
+    for kind in kinds:
+        strikes = [strike for strike in found.strikes if strike.kind == kind]
+        repeated = len(strikes) >= TRIES_MAX
+        assert repeated or any(strike.enough for strike in strikes), f"{kind.name} met too little, once\n{told}"
+        if kind.gap_limit_seconds:
+            figure(f"{kind.name}: a client waited {max(strike.client_gap_seconds for strike in strikes):.1f} s")
+    assert found.verdicts[-1].marked_duplicates > 0, "no fault struck between a confirm and its ack"
+    if nightly:
+        assert not found.unshown and not found.late, told
+    elif found.unshown:
+        # How much is in the hub's hands when it is struck is the machine's affair: a fault that met too little, with
+        # all its repeats, is told and is no failure here. So is a wire that this machine does not let us cut.
+        reduced("; ".join(found.unshown))
+
+
+def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
+    """Nodes, replicas and the topology change one after the other; whoever waits for confirms and reconnects sees no
+    error."""
+    starts = (hub.run, lambda: hub.replica("second"))
+    with ExitStack() as stack, hub.load(rate=RATE) as load:
+        replicas = [stack.enter_context(start()) for start in starts]
+        for replica in replicas:
+            replica.wait_ready()
+        load.start()
+        more(load, 200)
+        for node in trio.nodes:
+            trio.drain(node)
+            node.stop()
+            trio.up()
+            more(load, 200)
+        for index, start in enumerate(starts):
+            assert replicas[index].stop() == 0
+            more(load, 200)
+            replicas[index] = stack.enter_context(start())
+            replicas[index].wait_ready()
+        clients = make_clients(CLIENTS + 1)
+        write_directory(hub.bench.config.directory.file, clients)
+        assert apply(hub.bench.config, hub.bench.api, say=lambda _: None).operations
+        more(load, 200)
+        verdict = load.finish(hub.idle)
+        assert [replica.stop() for replica in replicas] == [0, 0]
+    assert verdict.ok, verdict.faults
+    # What a node that was stopped did not confirm any more may have arrived all the same.
+    assert verdict.delivered - verdict.delivered_unconfirmed == verdict.confirmed, verdict
+    assert verdict.reported == verdict.parked == 0, verdict
+    assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))
+
+
+def test_without_a_majority(hub: Hub, trio: LocalCluster) -> None:
+    """Two nodes are away: not ready, nobody confirms; then all goes on, and no message was tried often meanwhile."""
+    with hub.run() as router, hub.load(rate=RATE) as load:
+        router.wait_ready()
+        load.start()
+        more(load, 200)
+        for node in trio.nodes[:2]:
+            node.kill9()
+        wait_readiness(hub, 503)
+        time.sleep(OUTAGE_SECONDS)
+        assert not router.ready()
+        trio.up()
+        wait_readiness(hub, 200, 90.0)
+        more(load, 200)
+        verdict = load.finish(hub.idle)
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    lines = [line for line in map(plain, hub.log_lines()) if line["event"] == "received"]
+    received = Counter(line["distribution_id"] for line in lines)
+    assert max(received.values()) <= 1 + REDELIVERIES_MAX

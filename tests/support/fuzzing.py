@@ -1,0 +1,135 @@
+"""The laws that hold for any input, shared by the random and the guided fuzzer."""
+
+import struct
+from random import Random
+
+from pamqp import commands, frame
+
+from router import names
+from router.amqp import writer
+from router.amqp.headers import MAX_HEADER_BYTES
+from router.amqp.properties import parse
+from router.amqp.reader import Content, Event, Inbound
+from router.core import outputs
+from router.core.decide import decide, park
+from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Wait
+from router.core.delivery import Delivery
+from router.core.envelope import fast_read
+from router.core.outputs import Output
+from tests.support.hostile import BROKER_HEADERS, Hostile
+from tests.support.repeated import judged_by
+from tests.unit.router.core.making import pack, rules
+
+LIMIT_SECONDS = 0.25
+FRAME_BYTES = 4096
+CHANNEL = 1
+RULES = rules()
+HUBS_OWN = {names.HEADER_CLIENT, names.HEADER_FIRST_SEEN, names.HEADER_PUBLISH, names.HEADER_CONVERSION}
+"""What a recipient sees of the hub, besides the mark of what may come twice."""
+VALUE_BYTES = {"V": 0, "D": 5} | {
+    kind: size for size, kinds in {1: "tbB", 2: "suU", 4: "Iif", 8: "lLdT"}.items() for kind in kinds
+}
+"""Of a header's value behind its kind; the others say it in four bytes."""
+
+
+def delivered(given: Hostile, key: str, exchange: str, redelivered: bool) -> bytes:
+    """The frames of a broker that hands it over."""
+    method = commands.Basic.Deliver("tag", 1, redelivered, exchange, key)
+    head = struct.pack(">HHQ", 60, 0, len(given.body)) + given.properties
+    frames = [frame.marshal(method, CHANNEL), _frame(2, head)]
+    room = FRAME_BYTES - 8
+    frames += [_frame(3, given.body[at : at + room]) for at in range(0, len(given.body), room)]
+    return b"".join(frames)
+
+
+def _frame(kind: int, payload: bytes) -> bytes:
+    return struct.pack(">BHI", kind, CHANNEL, len(payload)) + payload + b"\xce"
+
+
+def read_back(data: bytes, rnd: Random) -> Content:
+    """The one content that the frame reader makes of these bytes, cut anywhere."""
+    parser = Inbound(FRAME_BYTES + MAX_HEADER_BYTES, 1 << 20)
+    parser.take_channel(CHANNEL)
+    events: list[Event] = []
+    cut = rnd.randrange(len(data))
+    assert parser.feed(data[:cut], events) == b"" and parser.feed(data[cut:], events) == b""
+    (event,) = events
+    assert isinstance(event, Content)
+    return event
+
+
+def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
+    """What becomes of it, with its outputs."""
+    decision = decide(one, RULES, now)
+    made: Output | None = None
+    match decision:
+        case Forward():
+            made = outputs.forward(one, decision, now)
+        case Refuse():
+            made = outputs.refusal(one, decision, RULES, now)
+            assert (made is None) == (decision.client is None)
+        case Park():
+            made = outputs.parking(one, decision, RULES, now)
+        case Wait():  # in vain
+            made = outputs.parking(one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now)
+        case Discard():
+            if decision.report is not None:
+                made = outputs.refusal(one, decision.report, RULES, now)
+    if made is None:
+        return decision, ()
+    return decision, (made,) if made.then is None else (made, made.then)
+
+
+def holds(one: Delivery, decision: Decision, made: tuple[Output, ...], rnd: Random) -> None:
+    """A broker would take the outputs, a recipient can read them, and nothing forged is in them."""
+    for output in made:
+        _publishable(output, rnd)
+    if isinstance(decision, Forward):
+        _nothing_forged(one, made[0])
+        assert decision.converted_to is not None or decision.body == one.body
+        if decision.body[:1] == b"{":  # whichever of two fields its reader takes, it is what the hub judged
+            assert judged_by(decision.body, first=True) == judged_by(decision.body, first=False)
+    if isinstance(decision, Refuse) and made:
+        _is_a_report(made[0].body)
+
+
+def _publishable(output: Output, rnd: Random) -> None:
+    """It goes out in frames that are read back as they were; a key is a short string."""
+    out: list[bytes] = [writer.publish_method(CHANNEL, output.exchange, output.queue)]
+    writer.content(CHANNEL, output.properties(7), output.body, FRAME_BYTES, out)
+    head = frame.marshal(commands.Basic.Deliver("tag", 1, False, output.exchange, "k"), CHANNEL)
+    event = read_back(head + b"".join(out[1:]), rnd)
+    assert event.body == output.body
+    assert parse(event.raw_properties).number(names.HEADER_PUBLISH) == 7
+
+
+def _nothing_forged(one: Delivery, output: Output) -> None:
+    written = parse(output.properties(7))
+    headers = set(written.trusted or ())
+    assert (names.HEADER_POSSIBLE_DUPLICATE in headers) is one.possible_duplicate
+    headers.discard(names.HEADER_POSSIBLE_DUPLICATE)
+    assert headers <= HUBS_OWN, headers - HUBS_OWN
+    never = set(names_of(written.kept)) & {name.encode() for name in (*BROKER_HEADERS, "CC", "BCC")}
+    assert not never, never
+    assert not written.flags & 0x0010, "user_id"
+    assert written.persistent
+    if not one.believed:
+        assert written.text(names.HEADER_CLIENT) == names.sender_of(one.routing_key)[0]
+
+
+def names_of(table: bytes) -> list[bytes]:
+    """Of its entries, in a walk of the test's own: within a name or a value the same bytes are the client's affair."""
+    found, at = [], 0
+    while at < len(table):
+        value = at + 1 + table[at]
+        found.append(table[at + 1 : value])
+        kind, at = chr(table[value]), value + 1
+        at += VALUE_BYTES[kind] if kind in VALUE_BYTES else 4 + int.from_bytes(table[at : at + 4])
+    return found
+
+
+def _is_a_report(body: bytes) -> None:
+    text = body if body[:1] == b"{" else pack().xml.read_message(body).json
+    read = fast_read(text)
+    assert read is not None and read[0].distributionKind == "Error"
+    assert pack().judge(read[0].content)[0] == ("RS-ERROR",)

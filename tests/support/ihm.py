@@ -1,0 +1,110 @@
+"""A hub with its watch and its test interface, and the steps of a guest in a browser."""
+
+import re
+
+from playwright.sync_api import BrowserContext, Page, expect
+
+from deploy.local.hubex_process import HUBEX, HubexProcess
+from router.core.directory import Client, Format
+from router.settings.config import load_config
+from tests.support.hub import FENCE, A, B, Hub, S
+
+REAL = "fr.health.samu001"
+"""No test client: it has software of its own."""
+NEW = "fr.health.samu051"
+"""A test client that has done nothing yet."""
+CLIENTS = (
+    Client(S, format=Format.JSON, test=True),
+    Client(A, format=Format.JSON, test=True),
+    Client(B, format=Format.XML, test=True),
+    Client(NEW, format=Format.JSON, test=True),
+    Client(REAL),
+    Client(FENCE),
+)
+
+
+class Site:
+    """`hubex run`, `hubex watch` and `hubex ihm` with one configuration."""
+
+    def __init__(self, hub: Hub) -> None:
+        self.hub = hub
+        config = load_config(hub.config, {})
+        self.url, self._ports = config.ihm.address, {"watch": config.watch.port, "ihm": config.ihm.port}
+        self._processes: dict[str, HubexProcess] = {}
+
+    def start(self, name: str) -> None:
+        """`watch` or `ihm`; back when it answers."""
+        command = (*HUBEX, name, "--config")
+        self._processes[name] = HubexProcess(
+            self.hub.config, self.hub.folder, self._ports[name], command, name=name, ready_page="/livez"
+        )
+        self._processes[name].wait_ready(60)
+
+    def stop(self, name: str) -> None:
+        self._processes.pop(name).stop()
+
+    def end(self) -> None:
+        for name in [*self._processes]:
+            self.stop(name)
+
+    def invite(self, *clients: str, operator: bool = False) -> str:
+        """A link to enter by."""
+        who = ("--for", "essai", *["--operator"] * operator)
+        done = self.hub.hubex("ihm", "invite", *clients, *who, "--config", str(self.hub.config))
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def written(self) -> str:
+        """All that its processes wrote, but for the messages' own store."""
+        files = [self.hub.log, self.hub.output, *self.hub.folder.glob("*.stderr"), *self.hub.folder.glob("audit*")]
+        return "\n".join(file.read_text(errors="replace") for file in files if file.exists())
+
+
+ADDRESS = re.compile(r"/c/")
+
+
+def enter(context: BrowserContext, link: str) -> Page:
+    """An invitation, accepted by keyboard."""
+    page = context.new_page()
+    page.goto(link)
+    expect(page.get_by_role("button", name="Entrer")).to_be_visible()
+    press_until(page, "Tab", "Entrer")
+    page.keyboard.press("Enter")
+    page.wait_for_url(ADDRESS)
+    return page
+
+
+def press_until(page: Page, key: str, name: str) -> None:
+    """Until the focus is on something that says `name`."""
+    focused = "(document.activeElement.innerText || document.activeElement.ariaLabel || '').trim()"
+    for _ in range(200):
+        if str(page.evaluate(focused)).startswith(name):
+            return
+        page.keyboard.press(key)
+    raise AssertionError(f"{key} never leads to {name!r}")
+
+
+def follow(page: Page, name: str) -> None:
+    """Through a link or a button, by keyboard."""
+    expect(page.get_by_text(name).first).to_be_visible()
+    press_until(page, "Tab", name)
+    page.keyboard.press("Enter")
+
+
+def send_story(page: Page, story: str = "L'alerte") -> str:
+    """From a client's list, by keyboard; the id of what was sent."""
+    follow(page, "Écrire")
+    follow(page, story)
+    expect(page.locator(".verdict")).to_contain_text("Valide")
+    page.keyboard.press("Control+Enter")
+    page.wait_for_url(re.compile(r"/m/"))
+    return page.url.rpartition("/")[2]
+
+
+def say(page: Page, client: str, to: str, story: str = "fire-call") -> str:
+    """Sends a story by what the page itself asks of its server; the message's id."""
+    of = f"{page.evaluate('location.origin')}/api/c/{client}"
+    draft = page.request.get(f"{of}/draft?story={story}&to={to}").text()
+    sent = page.request.post(f"{of}/messages", data=draft)
+    assert sent.ok, sent.text()
+    return str(sent.json()["id"])

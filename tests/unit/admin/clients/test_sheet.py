@@ -1,0 +1,70 @@
+"""What an editor is told, and that the sample is a message that the hub forwards."""
+
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from admin.clients.sheet import sample_for, sheet
+from router.core.decide import decide
+from router.core.decisions import Forward
+from router.core.directory import Client, Directory, Format, Naming
+from router.settings.config import Config
+from router.settings.pack_folders import pack_folder
+from router.settings.sections import BrokerConfig, DirectoryConfig
+from tests.unit.router.core.making import NOW, delivery, rules
+from validators import load_pack
+
+AT = datetime.fromtimestamp(NOW, UTC)
+SAMU = Client("fr.health.a")
+CLIENTS = (
+    SAMU,
+    Client("fr.health.flat", naming=Naming.FLAT),
+    Client("fr.health.xml", format=Format.XML),
+    Client("fr.fire.hub"),
+)
+
+
+@pytest.mark.parametrize("name", ["v1", "v2", "v3"])
+@pytest.mark.parametrize("client", CLIENTS, ids=lambda client: client.id)
+def test_the_sample_is_forwarded(client: Client, name: str, tmp_path: Path) -> None:
+    pack = load_pack(pack_folder(name, tmp_path))
+    sample = sample_for(client, SAMU.id, pack, "1", AT)
+    assert sample is not None
+    by = rules(pack, directory=Directory(CLIENTS, "v"), shards=1)
+    key = client.id if client.naming is Naming.FLAT else f"{client.id}.out.{sample.kind}"
+    decision = decide(delivery(sample.body, key, shard=0, content_type=f"application/{client.wire_format}"), by, NOW)
+    assert isinstance(decision, Forward), decision
+    assert decision.queue == f"{SAMU.id}.in.{sample.kind}" and decision.client == client
+
+
+def test_every_name_and_limit_is_told() -> None:
+    config = Config()
+    told = sheet(config, "15-15", SAMU, None)
+    for text in (
+        "127.0.0.1:5672",
+        "15-15",
+        "fr.health.a, by certificate",
+        "exchange hubsante, persistent, content_type application/json",
+        *(f"key fr.health.a.out.{kind} " for kind in ("message", "ack", "info")),
+        "when no confirm comes for 30 s, connect anew and send it again as it is",
+        *(f"queue fr.health.a.in.{kind}" for kind in ("message", "ack", "info")),
+        "fr.health.a_<",
+        "at most 20, with 100 channels in all",
+        "1048576 bytes",
+        "86400 s, and at most 1073741824 bytes",
+    ):
+        assert text in told, text
+    public = sheet(Config(broker=BrokerConfig(public_address="hub.example.org:5671")), "v", SAMU, None)
+    assert "hub.example.org:5671" in public and "127.0.0.1" not in public
+    assert "[2001:db8::1]:5672" in sheet(Config(broker=BrokerConfig(host="2001:db8::1")), "v", SAMU, None)
+    flat = sheet(config, "v", CLIENTS[1], None)
+    assert "key fr.health.flat " in flat and "queue fr.health.flat.ack" in flat
+    assert "application/xml" in sheet(config, "v", CLIENTS[2], None)
+
+
+def test_a_password_is_named_and_never_shown(tmp_path: Path) -> None:
+    secret = tmp_path / "clients"
+    secret.write_text("geheim")
+    told = sheet(Config(directory=DirectoryConfig(clients_password_file=str(secret))), "v", SAMU, None)
+    assert "by password" in told and "geheim" not in told and str(secret) not in told

@@ -1,0 +1,85 @@
+"""The broker's lists of connections and queues, read as the clients' state."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from admin.clients.state import HEADING, State, states_of, table
+from router.core.directory import Client, Naming
+from tests.support.connections import NOW, OVER_TLS
+
+A, B = Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT, vhosts=("v",))
+QUEUES = [
+    *(
+        {"name": f"fr.health.a.in.{kind}", "messages": count}
+        for kind, count in (("message", 2), ("ack", 0), ("info", 1))
+    ),
+    {"name": "fr.health.b.message"},
+]
+
+
+def test_all_that_the_broker_tells() -> None:
+    (state,) = states_of(
+        "v", [A], [OVER_TLS, {**OVER_TLS, "user": "fr.health.aa"}, {**OVER_TLS, "vhost": "w"}], QUEUES, NOW
+    )
+    assert state == State(
+        "fr.health.a",
+        "v",
+        datetime(2026, 11, 18, 11, 6, 40, 500_000, tzinfo=UTC),
+        "10.0.0.7:4711",
+        "lib 1.2",
+        "tlsv1.3",
+        3,
+        29,
+    )
+    assert state.row() == (
+        "fr.health.a", "v", "2026-11-18 11:06:40", "10.0.0.7:4711", "lib 1.2", "tlsv1.3", "3", "29 days",
+    )  # fmt: skip
+
+
+def test_a_client_without_connection_has_a_line_and_what_is_not_counted_is_not_nothing() -> None:
+    a, b = states_of("v", [A, B], [], QUEUES, NOW)
+    assert (a.connected_at, a.waiting) == (None, 3) and b.waiting is None
+    assert b.row() == ("fr.health.b", "v", "not connected", "-", "-", "-", "-", "-")
+    assert [state.client_id for state in states_of("w", [A, B], [], [], NOW)] == ["fr.health.a"]
+
+
+def test_without_statistics_who_is_connected_is_still_said() -> None:
+    """All that the broker lists then, of a connection and of a queue."""
+    connection = {"name": "10.0.0.7:4711 -> 10.0.0.1:5671", "vhost": "v", "user": "fr.health.a", "node": "n"}
+    a, b = states_of("v", [A, B], [connection], [{"name": queue["name"]} for queue in QUEUES], NOW)
+    assert a.row() == ("fr.health.a", "v", "connected", "10.0.0.7:4711", "-", "-", "-", "-")
+    assert b.row()[2] == "not connected"
+
+
+def test_several_connections_are_several_lines_the_oldest_first() -> None:
+    old = {"user": "fr.health.a", "vhost": "v", "connected_at": 1_000, "name": "h:1 -> b:5672"}
+    found = states_of("v", [A], [OVER_TLS, old], QUEUES, NOW)
+    assert [state.address for state in found] == ["h:1", "10.0.0.7:4711"]
+
+
+@pytest.mark.parametrize(
+    "more",
+    [
+        {"client_properties": []},
+        {"client_properties": {"product": 7}},
+        {"client_properties": {"product": "x\x1b[2J" + "y" * 500}},
+        {"connected_at": None},
+        {"name": None},
+        {"peer_cert_validity": "for ever"},
+        {"peer_cert_validity": None},
+        {"ssl": False, "ssl_protocol": ""},
+    ],
+)
+def test_whatever_a_client_announces_is_one_plain_line(more: dict[str, Any]) -> None:
+    lines = table(states_of("v", [A], [OVER_TLS | more], QUEUES, NOW))
+    assert len(lines) == 2 and len(lines[1]) < 200 and "\x1b" not in lines[1]
+
+
+def test_the_table_has_its_columns_one_below_the_other() -> None:
+    heading, first, second = table(states_of("v", [A, B], [OVER_TLS], QUEUES, NOW))
+    assert heading.split("  ")[0] == HEADING[0]
+    for at in (heading.index(name) for name in HEADING):
+        assert first[at - 1] == " " or at == 0
+        assert second[at - 1 : at] in (" ", "")

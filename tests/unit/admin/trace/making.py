@@ -1,0 +1,67 @@
+"""Log lines as the router writes them, without a router."""
+
+from collections.abc import Collection, Iterable
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from router.observe.events import Event, Forwarded, MessageEvent, Received
+from router.observe.log_reader import LogLine, in_order
+from router.observe.logs import EventLog
+from tests.support.waiting import wait_until
+
+BEGAN = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
+SAMU, SDIS = "fr.health.hub.samu050", "fr.fire.nexsis.sdis-50"
+
+
+def at(seconds: float) -> datetime:
+    return BEGAN + timedelta(seconds=seconds)
+
+
+def write(path: Path, events: Iterable[Event], worker: int = 0) -> None:
+    """Appends the lines of a worker."""
+    log = EventLog(str(path), worker=worker)
+    for number, event in enumerate(events, 1):
+        log.event(event)
+        if number % 5000 == 0:  # its backlog is bounded: what is faster than the disk would be lost
+            log.flush()
+            wait_until("the lines are written", lambda: log.backlog_size_bytes == 0)
+    assert log.close(30.0) and log.lost_lines == 0
+
+
+def common(identifier: str, sender: str = SDIS, recipient: str = SAMU, **more: Any) -> dict[str, Any]:
+    facts = {"worker": 0, "vhost": "v", "kind": "Report", "use_case": "createCase"}
+    parties = {"sender": sender, "recipient": recipient, "client": sender}
+    return facts | {"distribution_id": identifier} | parties | more
+
+
+def passed(identifier: str, seconds: float = 0.0, **more: Any) -> list[MessageEvent]:
+    """A message that went to its inbox in 2.5 ms; the last line bears its batch's time."""
+    facts = common(identifier, **more)
+    inbox = f"{facts['recipient']}.in.{'ack' if facts['kind'] == 'Ack' else 'message'}"
+    return [
+        Received(at=at(seconds), queue="dispatch.01", body_sha256="0" * 64, body_bytes=3300, **facts),
+        Forwarded(at=at(seconds), queue=inbox, body_bytes=3300, duration_ns=2_500_000, **facts),
+    ]
+
+
+def acknowledged(identifier: str, seconds: float = 1.0) -> list[MessageEvent]:
+    """Its recipient's acknowledgement, on its way back."""
+    return passed(f"ack-of-{identifier}", seconds, sender=SAMU, recipient=SDIS, kind="Ack", references=identifier)
+
+
+class Remembered:
+    """Log lines in memory; counts the searches."""
+
+    def __init__(self, *events: MessageEvent) -> None:
+        ends = b',"dataset":"hubex.message","host.name":"hub-1"}'
+        self._lines = in_order(
+            [msgspec.json.decode(msgspec.json.encode(event)[:-1] + ends, type=LogLine) for event in events]
+        )
+        self.searches = 0
+
+    def find(self, ids: Collection[str]) -> list[LogLine]:
+        self.searches += 1
+        return [line for line in self._lines if line.has(ids)]

@@ -1,0 +1,134 @@
+"""Lines found in the log's files: all of them, once, whichever file they are in, and fast."""
+
+import gzip
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from admin.trace import files
+from admin.trace.files import LocalLogs, files_of
+from admin.trace.story import gathered, told
+from router.observe.log_reader import LogsError
+from tests.support.scale import Scale
+from tests.unit.admin.trace.making import acknowledged, common, passed, write
+
+
+def ids(logs: LocalLogs, *wanted: str) -> list[tuple[str, str]]:
+    return [(line.distribution_id, line.action) for line in logs.find(wanted)]
+
+
+def test_by_each_of_its_ids_and_nothing_else(tmp_path: Path) -> None:
+    log = tmp_path / "hub.log"
+    write(log, [*passed("a_1", message_id="m_1", case_id="c_1"), *passed("a_11"), *acknowledged("a_1")])
+    logs = LocalLogs(log)
+    life = [("a_1", "received"), ("a_1", "forwarded")]
+    assert ids(logs, "m_1") == ids(logs, "c_1") == life
+    assert ids(logs, "a_1") == [*life, ("ack-of-a_1", "received"), ("ack-of-a_1", "forwarded")]
+    assert ids(logs, common("a_1")["sender"]) == [], "a party is no message"
+    assert ids(logs, "a_") == ids(logs, "") == []
+
+
+def test_rotated_and_packed_files_are_read_in_their_order(tmp_path: Path) -> None:
+    log = tmp_path / "hub.log"
+    for age, name in enumerate(["hub.log.2.gz", "hub.log-20260102", "hub.log"]):
+        write(log, passed("a_1", float(age)))
+        if name.endswith(".gz"):
+            (tmp_path / name).write_bytes(gzip.compress(log.read_bytes()))
+            log.unlink()
+        elif name != "hub.log":
+            log.rename(tmp_path / name)
+        os.utime(tmp_path / name, (1000 + age, 1000 + age))
+    (tmp_path / "hub.logs").write_text("another file")
+    assert [path.name for path in files_of(log)] == ["hub.log.2.gz", "hub.log-20260102", "hub.log"]
+    assert [line.at.second for line in LocalLogs(log).find({"a_1"})] == [5, 5, 6, 6, 7, 7]
+
+
+@pytest.mark.parametrize("rotated", ["hub.log.1", "hub.log-20260102", "hub.log-20260102-1"])
+@pytest.mark.parametrize("share", [0.0, 0.5, 1.0])
+def test_a_file_that_is_being_compressed_is_read_once(tmp_path: Path, rotated: str, share: float) -> None:
+    log = tmp_path / "hub.log"
+    write(log, passed("a_1"))
+    packed = gzip.compress(log.read_bytes())
+    log.rename(tmp_path / rotated)
+    (tmp_path / f"{rotated}.gz").write_bytes(packed[: int(share * len(packed))])
+    write(log, passed("a_2"))
+    told: list[str] = []
+    logs = LocalLogs(log, told.append)
+    assert [len(ids(logs, wanted)) for wanted in ("a_1", "a_2")] == [2, 2] and told == []
+
+
+def test_a_copy_of_the_log_tells_nothing_twice(tmp_path: Path) -> None:
+    log = tmp_path / "hub.log"
+    write(log, passed("a_1"))
+    (tmp_path / "hub.log-20260102").write_bytes(log.read_bytes())
+    (tmp_path / "hub.log.gz").write_bytes(gzip.compress(log.read_bytes()))
+    assert len(ids(LocalLogs(log), "a_1")) == 2
+
+
+def test_a_file_that_goes_while_the_log_is_searched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """logrotate ends a compression: just before the file is opened, and just after."""
+    log, old = tmp_path / "hub.log", tmp_path / "hub.log.1"
+    write(old, passed("a_1"))
+    packed = gzip.compress(old.read_bytes())
+    write(log, passed("a_1", 1.0))
+    listed = files_of(log)
+
+    def late(_log: Path) -> list[Path]:
+        monkeypatch.undo()
+        (tmp_path / "hub.log.1.gz").write_bytes(packed)
+        old.unlink()
+        return listed
+
+    monkeypatch.setattr(files, "files_of", late)
+    assert len(ids(LocalLogs(log), "a_1")) == 4
+
+
+@pytest.mark.parametrize("damage", ["cut", "changed", "no gzip"])
+def test_a_damaged_file_hides_no_other(tmp_path: Path, damage: str) -> None:
+    log = tmp_path / "hub.log"
+    write(log, passed("a_1"))
+    packed = gzip.compress(log.read_bytes())
+    half = len(packed) // 2
+    broken = {"cut": packed[:half], "changed": packed[:half] + b"\xff" * half, "no gzip": b"x" * half}[damage]
+    (tmp_path / "hub.log.2.gz").write_bytes(broken)
+    told: list[str] = []
+    assert len(ids(LocalLogs(log, told.append), "a_1")) >= 2
+    assert len(told) == 1 and "hub.log.2.gz is damaged" in told[0]
+
+
+def test_a_line_that_is_being_written_is_no_line_yet(tmp_path: Path) -> None:
+    log = tmp_path / "hub.log"
+    write(log, passed("a_1"))
+    whole = log.read_bytes()
+    log.write_bytes(whole[:-1])
+    assert ids(LocalLogs(log), "a_1") == [("a_1", "received")]
+
+
+def test_a_line_of_somebody_else_is_passed_over(tmp_path: Path) -> None:
+    log = tmp_path / "hub.log"
+    log.write_bytes(b'not JSON, with :"a_1" in it\n\xff\xfe\n{"x":"a_1"}\n')
+    write(log, passed("a_1"))
+    assert len(LocalLogs(log).find({"a_1"})) == 2
+
+
+def test_no_log_is_an_error(tmp_path: Path) -> None:
+    with pytest.raises(LogsError, match="no log at"):
+        LocalLogs(tmp_path / "hub.log").find({"a_1"})
+
+
+def test_a_message_among_many_in_less_than_a_second(tmp_path: Path, scale: Scale) -> None:
+    log, lines = tmp_path / "hub.log", scale(40_000, 1_000_000)
+    write(log, passed("fr.fire.nexsis.sdis-50_first", case_id="the-case"))
+    write(log, (event for n in range(lines // 2) for event in passed(f"fr.fire.nexsis.sdis-50_{n:036d}", case_id="x")))
+    write(log, acknowledged("fr.fire.nexsis.sdis-50_first"))
+    for wanted in ("fr.fire.nexsis.sdis-50_first", "the-case"):
+        # Of this process: what neighbours take from it on the same cores is not its own.
+        began = time.process_time()
+        messages = told(gathered(LocalLogs(log), wanted))
+        took_seconds = time.process_time() - began
+        assert [len(message.stages) for message in messages] == [2, 2] and "acknowledged" in messages[0].state
+        print(f"{lines} lines, {log.stat().st_size / 1e6:.0f} MB: {took_seconds:.3f} s")
+        # A day's log is read at the speed of memory, twice over for a case: 0.7 GB in the nightly form.
+        assert took_seconds < 1.0 + 2e-6 * lines

@@ -1,0 +1,159 @@
+"""What lines tell: the stages of a message, and how far it is."""
+
+from typing import Any
+
+import msgspec
+import pytest
+
+from admin.trace.live import Following
+from admin.trace.story import Message, gathered, message_text, told
+from router.core.message_ids import redacted as as_told
+from router.observe.events import Discarded, Expired, MessageEvent, Parked, Received, Refused, Retried
+from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
+
+INBOX = f"{SAMU}.in.message"
+
+
+def story(identifier: str, *events: MessageEvent) -> list[Message]:
+    return told(gathered(Remembered(*events), identifier))
+
+
+def only(*events: MessageEvent) -> Message:
+    (message,) = story("a_1", *events)
+    return message
+
+
+def test_a_message_in_its_inbox_is_not_called_delivered() -> None:
+    message = only(*passed("a_1", case_id="c_1"))
+    assert message.state == "in inbox, nothing has shown that it was read"
+    assert (message.sender, message.recipient, message.use_case, message.case_id) == (SDIS, SAMU, "createCase", "c_1")
+    taken, confirmed = message.stages
+    assert (taken.what, taken.queue, taken.replica) == ("received and checked", "dispatch.01", "hub-1/worker-0")
+    assert (confirmed.what, confirmed.queue, confirmed.duration_ms) == ("forwarded and confirmed", INBOX, 2.5)
+    assert (confirmed.at - BEGAN).total_seconds() == 0.0025, "the delivery's time and how long it took"
+
+
+def test_what_a_conversion_left_behind_is_told() -> None:
+    taken, forwarded = passed("a_1")
+    forwarded = msgspec.structs.replace(forwarded, converted="v3 15-15 > v3 15-18", lost="patient, medicalNote")
+    detail = only(taken, forwarded).stages[1].detail
+    assert detail == "converted to v3 15-15 > v3 15-18, lost: patient, medicalNote"
+
+
+def test_delivered_when_its_recipient_answers() -> None:
+    message, answer = story("a_1", *passed("a_1"), *acknowledged("a_1"))
+    assert message.state == "delivered and acknowledged (ack-of-a_1)"
+    assert (answer.about, answer.kind) == ("a_1", "Ack")
+    error = passed("e_1", 2.0, sender=SAMU, recipient=SDIS, kind="Error", references="a_1")
+    assert story("a_1", *passed("a_1"), *error)[0].state == "delivered and answered with an error (e_1)"
+
+
+@pytest.mark.parametrize(
+    "says, state, detail",
+    [
+        ({"ack_refused": True}, "delivered and refused by its recipient", "says refused"),
+        ({"ack_step": "ERREUR"}, "delivered and failed at its recipient", "says ERREUR"),
+    ],
+)
+def test_an_acknowledgement_that_refuses_is_told_as_what_it_is(says: dict[str, Any], state: str, detail: str) -> None:
+    """Whatever else its recipient said before or afterwards."""
+    taken, refusal = acknowledged("a_1", 2.0)
+    for event in (taken, refusal):
+        event.distribution_id = "no"
+    refusal = msgspec.structs.replace(refusal, **says)
+    received, later = (
+        acknowledged("a_1"),
+        passed("later", 3.0, sender=SAMU, recipient=SDIS, kind="Ack", references="a_1"),
+    )
+    message, _, answer, _ = story("a_1", *passed("a_1"), *received, taken, refusal, *later)
+    assert message.state == f"{state} (no)"
+    assert answer.stages[-1].detail == detail
+
+
+def test_an_answer_of_somebody_else_or_one_that_was_refused_proves_nothing() -> None:
+    stranger = passed("x_1", 1.0, sender="fr.health.samu770", kind="Ack", references="a_1")
+    taken, _ = acknowledged("a_1")
+    facts = common("ack-of-a_1", SAMU, SDIS, kind="Ack", references="a_1")
+    refused = Refused(at=at(1), status_code=300, reason="INVALID_MESSAGE", **facts)
+    elsewhere = passed("x_2", 1.0, sender=SAMU, recipient="fr.health.samu770", kind="Ack", references="a_1")
+    other_vhost = passed("x_3", 1.0, sender=SAMU, recipient=SDIS, kind="Ack", references="a_1", vhost="w")
+    for answer in (stranger, [taken, refused], elsewhere, other_vhost):
+        assert story("a_1", *passed("a_1"), *answer)[0].state.startswith("in inbox")
+
+
+def test_a_partner_hub_speaks_for_those_behind_it() -> None:
+    """It answers in the name of one, and is answered what another one asked."""
+    hub, behind = "fr.fire.nexsis", "fr.fire.sdis33"
+    asked = passed("a_1", sender=SAMU, recipient=hub, client=SAMU)
+    answer = passed("b_1", 1.0, sender=behind, recipient=SAMU, kind="Ack", references="a_1", client=hub)
+    assert story("a_1", *asked, *answer)[0].state == "delivered and acknowledged (b_1)"
+    asked = passed("a_1", sender=behind, recipient=SAMU, client=hub)
+    answer = passed("b_1", 1.0, sender=SAMU, recipient=hub, kind="Ack", references="a_1", client=SAMU)
+    assert story("a_1", *asked, *answer)[0].state == "delivered and acknowledged (b_1)"
+
+
+def test_by_any_id_the_whole_life_is_found() -> None:
+    lines = [*passed("a_1", case_id="c_1", message_id="m_1"), *passed("a_2", 2.0), *acknowledged("a_1")]
+    for wanted in ("a_1", "m_1", "c_1", "ack-of-a_1"):
+        assert [message.distribution_id for message in story(wanted, *lines)] == ["a_1", "ack-of-a_1"], wanted
+    logs = Remembered(*lines)
+    gathered(logs, "a_1")
+    assert logs.searches == 1, "a day's log is not read twice for what one look has found"
+
+
+def test_a_sentence_for_an_id_is_found_by_its_stand_in() -> None:
+    sentence = "fr.health.samu050_M. Dupont"
+    lines = [*passed(as_told(sentence)), *passed("a_2", 2.0), *acknowledged(as_told(sentence))]
+    assert [message.kind for message in story(sentence, *lines)] == ["Report", "Ack"]
+    following = Following(sentence, [])
+    assert [line.kind for line in Remembered(*lines).find({"a_2", as_told(sentence)}) if following.new(line)] == [
+        "Report", "Report", "Ack", "Ack",
+    ]  # fmt: skip
+
+
+def test_what_the_broker_gave_back() -> None:
+    back = Received(at=at(60), queue="hub.dead.inbox", **common("a_1"))
+    told_500 = Refused(at=at(60), status_code=500, reason="expired", dead_in=INBOX, queue=f"{SDIS}.in.info",
+                       **common("a_1"))  # fmt: skip
+    message = only(*passed("a_1"), back, told_500)
+    assert message.state == f"not delivered: expired in {INBOX}, its sender was told (500)"
+    assert [stage.what for stage in message.stages[2:]] == ["came back from its inbox", "refused, report confirmed"]
+    assert message.stages[-1].detail == f"500 expired in {INBOX}"
+
+
+def test_retries_parking_and_replay() -> None:
+    facts = common("a_1")
+    up = [Retried(at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
+          Received(at=at(1), queue="dispatch.01", **facts | {"attempt": 1})]  # fmt: skip
+    park = Parked(at=at(1), queue="hub.parked", reason="publish_nacked", status_code=500, **facts | {"attempt": 1})
+    again = Received(at=at(90), queue="dispatch.01", replayed=True, **facts)
+    first, done = passed("a_1")
+    assert only(first, up[0]).state == "waits for another try (publish_nacked)"
+    assert only(first, *up).state == "in the router's hands"
+    assert only(first, *up, park).state == "parked (publish_nacked)"
+    done.at = at(90)
+    message = only(first, *up, park, again, done)
+    assert message.state.startswith("in inbox")
+    assert [stage.what for stage in message.stages] == [
+        "received and checked", "to be tried again", "came back for another try", "parked", "replayed and checked",
+        "forwarded and confirmed",
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("last", "state"),
+    [
+        (Refused(at=at(1), status_code=300, reason="INVALID_MESSAGE", **common("a_1")), "refused 300 INVALID_MESSAGE"),
+        (Discarded(at=at(1), reason="misrouted_copy", **common("a_1")), "discarded (misrouted_copy)"),
+        (Expired(at=at(1), reason="parked_expired", distribution_id="a_1"), "expired while it was parked"),
+    ],
+)
+def test_other_ends(last: MessageEvent, state: str) -> None:
+    message = only(passed("a_1")[0], last)
+    assert message.state == state and message.sender == SDIS
+
+
+def test_a_text_has_every_stage_and_no_control_character() -> None:
+    text = message_text(only(*passed("a_1", case_id="c\x1b[2J\n1")))
+    assert "\x1b" not in text and len(text.splitlines()) == 3 + 2
+    assert f"{SDIS} → {SAMU}" in text and "2.5 ms" in text and "2026-01-02 03:04:05.002Z" in text

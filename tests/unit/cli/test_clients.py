@@ -1,0 +1,95 @@
+"""`hubex clients` where no broker is needed: the import of a deployed directory, and what is refused before."""
+
+import json
+
+import pytest
+
+from router.core.directory import Client, Format, Naming
+from router.settings.directory_file import read_directory, read_directory_file
+from tests.support.shell import NOWHERE, Shell
+
+CSV = "client_id;useXML;directCISU;editor\nfr.health.a;false;true;X\nfr.fire.b;true;false;Y\n"
+
+
+def test_an_import_merges_and_says_what_it_did(shell: Shell) -> None:
+    shell.write("fr.health.a")
+    shell.directory.write_text("version = 7\n\n" + shell.directory.read_text())
+    (shell.folder / "old.csv").write_text(CSV, encoding="utf-8-sig")
+    code, out, err = shell("clients", "import", "old.csv", "--vhost", "v")
+    assert (code, err) == (0, "")
+    assert out == ["~ fr.health.a", "+ fr.fire.b", f"{shell.directory}: 1 added, 1 changed, 0 as they were"]
+    file = read_directory_file(shell.directory)
+    assert file.version == 7, "it is applied by `topology apply`, like all that is written by hand"
+    assert file.client == (
+        Client("fr.health.a", editor="X"),
+        Client("fr.fire.b", editor="Y", naming=Naming.FLAT, format=Format.XML, vhosts=("v",)),
+    )
+    before = shell.directory.stat().st_ino
+    code, out, _ = shell("clients", "import", "old.csv", "--vhost", "v")
+    assert code == 0 and out == [f"{shell.directory}: 0 added, 0 changed, 2 as they were"]
+    assert shell.directory.stat().st_ino == before
+
+
+def test_an_import_makes_the_directory(shell: Shell) -> None:
+    shell.directory.unlink()
+    (shell.folder / "old.csv").write_text(CSV)
+    assert shell("clients", "import", "old.csv", "--vhost", "v")[0] == 0
+    assert len(read_directory(shell.directory)) == 2
+
+
+def test_who_is_imported_is_on_the_vhosts_that_are_said_and_on_no_other(shell: Shell) -> None:
+    vhosts = "".join(f'[[vhosts]]\nname = "{v}"\npack = "v3"\n' for v in "vwx")
+    (shell.folder / "hubex.toml").write_text(NOWHERE + vhosts)
+    (shell.folder / "old.csv").write_text(CSV.replace("fr.health.a", "fr.health.new"))
+    before = read_directory(shell.directory)
+    assert "give --vhost" in shell("clients", "import", "old.csv")[2]
+    assert "unknown vhost 'y'" in shell("clients", "import", "old.csv", "--vhost", "v", "--vhost", "y")[2]
+    assert read_directory(shell.directory) == before
+    assert shell("clients", "import", "old.csv", "--vhost", "v", "--vhost", "w")[0] == 0
+    assert read_directory(shell.directory)[-1].vhosts == ("v", "w")
+
+
+@pytest.mark.parametrize(
+    "content, told",
+    [
+        (b"fr.x;maybe;true;E\nfr.y;true;x;E\n", "line 1: useXML cannot be read"),
+        (b"fr.x;true;true;\xe9\n", "old.csv: is not UTF-8"),
+        (b"fr.health.a.in;true;true;E\n", "'fr.health.a.in'"),
+        (None, "No such file"),
+    ],
+)
+def test_a_wrong_import_changes_nothing(shell: Shell, content: bytes | None, told: str) -> None:
+    before = shell.directory.read_bytes()
+    if content is not None:
+        (shell.folder / "old.csv").write_bytes(content)
+    code, out, err = shell("clients", "import", "old.csv", "--vhost", "v")
+    assert (code, out) == (2, []) and told in err and err.count("\n") == 1
+    assert shell.directory.read_bytes() == before
+
+
+def test_an_import_is_audited_once_or_not_done(shell: Shell) -> None:
+    (shell.folder / "old.csv").write_text("fr.x;true;true;E\n")
+    audit = shell.folder / "audit.log"
+    audit.mkdir()
+    code, _, err = shell("clients", "import", "old.csv", "--vhost", "v")
+    assert code == 2 and "audit file" in err and len(read_directory(shell.directory)) == 2
+    audit.rmdir()
+    for _ in range(2):
+        shell("clients", "import", "old.csv", "--vhost", "v")
+    (line,) = map(json.loads, audit.read_text().splitlines())
+    assert (line["action"], line["changes"]) == ("clients import", ["+ fr.x"])
+
+
+def test_a_vhost_that_the_configuration_does_not_have_is_refused_before_the_broker_is_asked(shell: Shell) -> None:
+    code, _, err = shell("clients", "add", "fr.health.x", "--vhost", "w")
+    assert code == 2 and err == "hubex: unknown vhost 'w'; the configuration has: v\n"
+
+
+@pytest.mark.parametrize(
+    "arguments", [("add", "fr.health.x", "--vhost", "v"), ("remove", "x"), ("block", "x"), ("list",)]
+)
+def test_a_broker_that_is_not_there_is_one_line(shell: Shell, arguments: tuple[str, ...]) -> None:
+    before = shell.directory.read_bytes()
+    code, _, err = shell("clients", *arguments)
+    assert code == 2 and err.startswith("hubex: ") and err.count("\n") == 1
+    assert shell.directory.read_bytes() == before

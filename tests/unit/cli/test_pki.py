@@ -1,0 +1,228 @@
+"""`hubex pki`: what it prints, and how it ends."""
+
+import json
+import os
+from collections.abc import Callable
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from admin.demo.files import furnish
+from cli import app as command_line
+from deploy.local import LocalCluster
+from deploy.local.layout import Layout
+from deploy.local.ports import LOWEST
+from deploy.pki.authority import Authority
+from tests.support.hub import CHECKOUT
+from tests.support.shell import NOWHERE
+
+Run = Callable[..., tuple[int, list[str], str]]
+A = "fr.health.hub.samu050"
+
+
+@pytest.fixture
+def run(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:
+    """Commands in a folder with a directory of one client, where no broker is."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "hubex.toml").write_text(NOWHERE + '[[vhosts]]\nname = "v"\npack = "v3"\n')
+    (tmp_path / "clients.toml").write_text(f'[[client]]\nid = "{A}"\n')
+
+    def run(*arguments: str) -> tuple[int, list[str], str]:
+        with pytest.raises(SystemExit) as ended:
+            command_line.assemble(["pki", *arguments])(["pki", *arguments])
+        out, err = capsys.readouterr()
+        return int(ended.value.code or 0), out.splitlines(), err
+
+    return run
+
+
+def test_from_init_to_check(run: Run) -> None:
+    told = "hubex: there is no authority in pki: `hubex pki init` makes one, `--folder` names another\n"
+    assert run("issue", A)[2] == told
+    assert run("init") == (0, ["pki: made; to be trusted: pki/ca.pem"], "")
+    assert run("init")[1] == ["pki: is there already; to be trusted: pki/ca.pem"]
+    assert run("issue", A) == (0, [f"pki/clients/{A}.pem"], "")
+    assert run("issue", "broker", "--host", "localhost", "--host", "127.0.0.1")[1] == ["pki/servers/broker.pem"]
+    code, lines, err = run("check", "--ca", "pki/ca.pem", f"pki/clients/{A}.pem", "pki/servers/broker.pem")
+    assert (code, err) == (0, "")
+    assert [line.split(", until")[0] for line in lines] == [
+        f"pki/clients/{A}.pem: {A}, client, by CN=hubex CA 1",
+        "pki/servers/broker.pem: broker, server, by CN=hubex CA 1",
+    ]
+    assert all(line.endswith(" 364 days left") or line.endswith(" 365 days left") for line in lines)
+    code, listed, _ = run("list")
+    assert code == 0 and [line.split()[:2] for line in listed] == [[A, "client"], ["broker", "server"]]
+
+
+def test_check_says_all_that_is_wrong_and_ends_with_1(run: Run, tmp_path: Path) -> None:
+    run("init")
+    authority = Authority(tmp_path / "pki")
+    authority.issue("fr.health.stranger", lifetime=timedelta(days=-1))
+    stranger, letter = "pki/clients/fr.health.stranger.pem", tmp_path / "letter"
+    letter.write_text("no certificate")
+    os.chmod(stranger, 0o640)
+    code, lines, _ = run("check", "--ca", "pki/ca.pem", stranger, str(letter), "missing.pem", "pki/ca.pem")
+    assert code == 1
+    faults = [line for line in lines if "days left" not in line]
+    assert [fault.split(":")[0] for fault in faults[:5]] == [stranger, stranger, stranger, str(letter), "missing.pem"]
+    words = (
+        "expired on",
+        "is no client of the directory",
+        "others than its owner may read",
+        "no certificate",
+        "cannot",
+    )
+    assert all(word in fault for word, fault in zip(words, faults, strict=False))
+    assert any("is an authority's certificate" in fault for fault in faults[5:])
+    assert "PRIVATE" not in "".join(lines)
+
+
+def test_every_certificate_that_a_local_hub_has_is_in_order(run: Run, tmp_path: Path) -> None:
+    """Its own users' too, who are no clients."""
+    cluster = LocalCluster(tmp_path, base_port=LOWEST, layout=Layout(tls=True), name="own")
+    assert cluster.certificates
+    cluster.certificates.make({"node": ("127.0.0.1",)})
+    furnish(cluster)
+    files = sorted(map(str, (cluster.folder / "pki").glob("*s/*.pem")))
+    assert {"hubex-router", "hubex-admin", "hubex-watch", "node"} < {Path(file).stem for file in files}
+    code, lines, err = run("check", "--config", str(cluster.folder / "hubex.toml"), *files)
+    assert (code, len(lines), err) == (0, len(files), ""), lines
+
+
+def test_the_authority_is_the_one_that_the_broker_trusts_when_it_is_kept_here(run: Run, tmp_path: Path) -> None:
+    trusted = Authority(tmp_path / "own" / "pki")
+    config = tmp_path / "own" / "hubex.toml"
+    config.parent.mkdir()
+    config.write_text('[broker]\nca_file = "pki/ca.pem"\ncertificate_file = "router.pem"\n')
+    # No books there: somebody else's authority, and a pilot's own is where it always was.
+    assert run("init", "--config", str(config))[1] == ["pki: made; to be trusted: pki/ca.pem"]
+    trusted.init()
+    assert run("issue", A, "--config", str(config)) == (0, [str(trusted.file(A))], "")
+    assert run("renew", A, "--config", str(config)) == (0, [str(trusted.file(A))], "")
+    assert len(run("list", "--config", str(config))[1]) == 2 and run("list")[1] == []
+    assert run("issue", A, "--config", str(config), "--folder", "pki") == (0, [f"pki/clients/{A}.pem"], "")
+
+
+def test_check_needs_to_know_whom_to_trust(run: Run) -> None:
+    code, _, err = run("check", "x.pem")
+    assert code == 2 and "--ca FILE, or broker.ca_file" in err
+
+
+def test_it_says_how_soon_the_broker_has_a_renewed_certificate(run: Run) -> None:
+    told = " ".join(" ".join(run("renew", "--help")[1]).split())
+    assert "the broker within five seconds" in told
+    assert "ssl_pem_cache_clean 5000" in (CHECKOUT / "deploy/rabbitmq/rabbitmq-env.conf").read_text()
+
+
+def test_renewing_and_exchanging_authorities(run: Run) -> None:
+    run("init")
+    run("issue", A)
+    assert run("renew", A) == (0, [f"pki/clients/{A}.pem"], "")
+    assert run("renew", "--ca")[1] == ["hubex CA 2 signs from now on; give everybody pki/ca.pem"]
+    assert run("revoke", "--ca")[0] == 2
+    run("renew", A)
+    assert run("revoke", "--ca")[1] == ["trusted no more: hubex CA 1; give everybody pki/ca.pem"]
+    assert run("revoke", "--ca")[1] == ["trusted no more: none was left; give everybody pki/ca.pem"]
+    for verb in ("renew", "revoke"):
+        assert run(verb)[2] == run(verb, A, "--ca")[2] == "hubex: say a client, or --ca\n"
+
+
+def audited(folder: Path) -> list[dict[str, object]]:
+    """The audit log without who and when."""
+    lines = map(json.loads, (folder / "audit.log").read_text().splitlines())
+    return [{key: line[key] for key in line if key not in ("at", "user", "sudo_user")} for line in lines]
+
+
+def test_every_change_is_in_the_audit_log_and_nothing_else(run: Run, tmp_path: Path) -> None:
+    refused = [run(verb, "fr.health.stranger")[0] for verb in ("issue", "renew", "revoke")]
+    assert refused == [2, 2, 2] and not (tmp_path / "audit.log").exists()
+    for arguments in (
+        ("init",),
+        ("init",),
+        ("issue", A),
+        ("issue", A),
+        ("issue", "broker", "--host", "localhost"),
+        ("renew", "--ca"),
+        ("renew", A),
+        ("renew", "broker"),
+        ("revoke", "--ca"),
+        ("revoke", A),
+        ("list",),
+    ):
+        run(*arguments)
+    serials = [each.serial for each in Authority(tmp_path / "pki").issued()]
+    one, two = "hubex CA 1", "hubex CA 2"
+    assert audited(tmp_path) == [
+        {"action": "pki init", "authority": one},
+        {"action": "pki issue", "client": A, "serial": serials[0], "authority": one, "hosts": []},
+        {"action": "pki issue", "server": "broker", "serial": serials[1], "authority": one, "hosts": ["localhost"]},
+        {"action": "pki renew", "authority": two},
+        {"action": "pki renew", "client": A, "serial": serials[2], "authority": two, "hosts": []},
+        {"action": "pki renew", "server": "broker", "serial": serials[3], "authority": two, "hosts": ["localhost"]},
+        {"action": "pki revoke", "authorities": [one]},
+        {"action": "pki revoke", "client": A, "serials": [serials[0], serials[2]]},
+    ]
+
+
+def test_it_lies_where_the_configuration_says(run: Run, tmp_path: Path) -> None:
+    (tmp_path / "site").mkdir()
+    (tmp_path / "site" / "hubex.toml").write_text("")
+    run("init", "--config", "site/hubex.toml")
+    assert audited(tmp_path / "site") == [{"action": "pki init", "authority": "hubex CA 1"}]
+
+
+def test_what_cannot_be_audited_is_not_done(run: Run, tmp_path: Path) -> None:
+    run("init")
+    run("issue", A)
+    files = {file: file.read_bytes() for file in (tmp_path / "pki").rglob("*") if file.is_file()}
+    (tmp_path / "audit.log").unlink()
+    (tmp_path / "audit.log").mkdir()
+    for arguments in (("issue", "other"), ("renew", A), ("renew", "--ca"), ("revoke", "--ca"), ("revoke", A)):
+        code, _, err = run(*arguments)
+        told = err.splitlines()
+        assert code == 2 and "audit file" in told.pop()
+        assert all("is not blocked" in line for line in told)  # no broker is there
+    assert {file: file.read_bytes() for file in (tmp_path / "pki").rglob("*") if file.is_file()} == files
+    code, _, err = run("init", "--folder", "second")
+    assert code == 2 and "audit file" in err and not (tmp_path / "second" / "books.json").exists()
+
+
+def test_a_revocation_is_published_though_the_broker_is_away(run: Run) -> None:
+    """And the command says that it is not done."""
+    run("init")
+    run("issue", A)
+    code, lines, err = run("revoke", A)
+    assert code == 2 and "cannot be reached" in err and lines[0] == f"{A}: 1 certificates revoked, pki/crl is new"
+    assert "revoked" in run("list")[1][0]
+    assert run("revoke", A)[1][0] == f"{A}: no certificate was left to revoke, pki/crl is new"
+
+
+def test_what_the_broker_refuses_for_the_files_beside_it(run: Run, tmp_path: Path) -> None:
+    """A revoked certificate, a key that is another's, and an authority whose list is not there."""
+    run("init")
+    run("issue", A)
+    run("issue", "hubex-router")
+    own, other = tmp_path / f"pki/clients/{A}.pem", tmp_path / "pki/clients/hubex-router.pem"
+    kept, mixed = tmp_path / "kept.pem", tmp_path / "mixed.pem"
+    for file, text in (
+        (kept, own.read_text()),
+        (
+            mixed,
+            other.read_text().partition("-----BEGIN PRIVATE")[0]
+            + own.read_text()[own.read_text().index("-----BEGIN PRIVATE") :],
+        ),
+    ):
+        file.touch(mode=0o600)
+        file.write_text(text)
+    check = ("check", "--ca", "pki/ca.pem")
+    assert run(*check, str(kept))[0] == 0
+    code, lines, _ = run(*check, str(mixed))
+    assert code == 1 and "the key is another certificate's" in lines[-1]
+    Authority(tmp_path / "pki").revoke(A)
+    code, lines, _ = run(*check, str(kept))
+    assert code == 1 and "certificate revoked" in lines[-1]
+    for file in (tmp_path / "pki" / "crl").iterdir():
+        file.unlink()
+    code, lines, _ = run(*check, str(other))
+    assert code == 1 and "unable to get certificate CRL" in lines[-1]

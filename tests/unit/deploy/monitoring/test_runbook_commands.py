@@ -1,0 +1,64 @@
+"""The first looks that search the hub's log find what they look for, in lines as the hub writes them."""
+
+import re
+import subprocess
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from router.core.error_codes import Code
+from router.observe import events
+from router.observe.logs import EventLog
+from tests.unit.deploy.monitoring.deployed import DEPLOY
+
+RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
+SENDER, QUEUE = "fr.health.essai", "fr.health.autre.in.message"
+COMMON: dict[str, Any] = {"at": datetime.now(UTC), "worker": 0, "vhost": "15-18", "sender": SENDER}
+LINES: dict[str, events.Event] = {
+    "HubWorkerMissing": events.Notice(at=COMMON["at"], action="worker_ended"),
+    "HubWorkerRestarts": events.Notice(at=COMMON["at"], action="worker_hangs"),
+    "HubShardStalled": events.Notice(at=COMMON["at"], action="held"),
+    "HubPoison": events.Notice(at=COMMON["at"], action="internal_error"),
+    "HubRetryLadder": events.Retried(**COMMON, reason="nacked"),
+    "HubDeadLetters": events.Refused(**COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE),
+    "HubMisroutedCopies": events.Notice(at=COMMON["at"], action="client_muted"),
+    "HubReportsUndeliverable": events.Notice(at=COMMON["at"], action="report_undeliverable"),
+    "HubRefusals": events.Refused(**COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name),
+    "HubSenderRefused": events.Refused(**COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name),
+}
+"""Alert -> a line that its first look must find."""
+LOOKS = {
+    alert: next(command for command in look.split("; ") if "hub.log" in command)
+    for alert, look in re.findall(r"^## (\w+)\n.*?^- \*\*Look:\*\* `([^`]+)`", RUNBOOKS, re.MULTILINE | re.DOTALL)
+    if "hub.log" in look
+}
+
+
+def test_no_look_searches_the_journal_for_what_is_in_the_log() -> None:
+    """The journal has standard error: tracebacks, and complaints about the log itself."""
+    searched = re.findall(r"journalctl -u hubex[^`;|]*\| *grep ([^`;]+)", RUNBOOKS)
+    assert searched == ["-i 'log'"]
+
+
+def written(log: Path, *lines: events.Event) -> None:
+    out = EventLog(str(log), worker=0)
+    for line in lines:
+        out.event(line)
+    assert out.close() and out.lost_lines == 0
+
+
+def test_every_look_into_the_log_has_its_line() -> None:
+    assert LOOKS.keys() == LINES.keys()
+
+
+@pytest.mark.parametrize("alert", LINES)
+def test_a_look_into_the_log_finds_its_line_and_no_other(alert: str, tmp_path: Path) -> None:
+    command = ["bash", "-o", "pipefail", "-c", LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)]
+    written(tmp_path / "hub.log", events.Forwarded(**COMMON), LINES[alert])
+    found = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20)
+    assert found.returncode == 0 and found.stdout.strip() and not found.stderr, found
+    (tmp_path / "hub.log").unlink()
+    written(tmp_path / "hub.log", events.Forwarded(**COMMON))
+    assert subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20).stdout == ""

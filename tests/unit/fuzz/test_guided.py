@@ -1,0 +1,40 @@
+"""The fuzzer that looks at what its inputs reach, for five minutes each night."""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.needs import FUZZER, need
+
+SECONDS = 300
+MAX_BYTES = 20_000
+"""Longer than the longest input that it begins with: what is large is `test_cost`'s."""
+BEGUN = 50_000
+"""It tries 3 000 to 4 000 a second; fewer than this in all, and it was not the hub that was tried."""
+
+
+def test_inputs_guided_by_coverage_break_nothing(nightly: bool, tmp_path: Path) -> None:
+    if not nightly:
+        pytest.skip("only in hubex test --nightly: five minutes of inputs guided by coverage")
+    need(FUZZER)
+    done = subprocess.run(
+        [
+            *(sys.executable, "-m", "tests.unit.fuzz.guided", str(tmp_path / "corpus")),
+            *(f"-max_total_time={SECONDS}", f"-max_len={MAX_BYTES}", f"-artifact_prefix={tmp_path}/"),
+            "-print_final_stats=1",
+        ],
+        cwd=Path(__file__).parents[3],
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        errors="replace",
+        timeout=3 * SECONDS,
+    )
+    assert done.returncode == 0, (done.stdout + done.stderr)[-8000:]
+    figures = dict(re.findall(r"^stat::(\w+): +(\d+)$", done.stderr, re.MULTILINE))
+    reached = re.findall(r"DONE +cov: (\d+)", done.stderr)
+    print(f"{figures['number_of_executed_units']} inputs, {reached[-1]} places reached")
+    assert int(figures["number_of_executed_units"]) > BEGUN

@@ -1,0 +1,79 @@
+"""Hostile inputs through the frame reader, the decision and its outputs, in process: 20 000, by night a million.
+
+Each gets exactly one decision, and outputs that a broker would take and a recipient can read; nothing is raised,
+nothing forged gets through, none is slow. An input is told by its seed: `hostile(Random(seed), …)`.
+"""
+
+import time
+from collections.abc import Callable
+from random import Random
+
+import pytest
+
+from router import names
+from router.core.delivery import Delivery, Role
+from tests.support.fuzzing import (
+    LIMIT_SECONDS,
+    delivered,
+    holds,
+    judged,
+    names_of,
+    read_back,
+)
+from tests.support.hostile import header, hostile
+from tests.support.scale import Scale
+from tests.unit.router.core.making import CLIENTS, SHARDS, pack
+
+PARTS = 10
+"""So that a million takes no test as long as pytest waits before it tells where it hangs (5 minutes; telling that of a
+test that runs has crashed the interpreter)."""
+
+
+def through(seed: int) -> tuple[str, float]:
+    """One input; what became of it, and the CPU seconds that it took."""
+    rnd = Random(seed)
+    sender, recipient = rnd.choice(CLIENTS), rnd.choice(CLIENTS)
+    given = hostile(rnd, sender, recipient, pack())
+    role = rnd.choice(list(Role)) if rnd.randrange(4) == 0 else Role.SHARD
+    exchange = names.ENTRANCE if rnd.randrange(5) else rnd.choice((names.SHARD_EXCHANGE, *names.DEAD_QUEUES))
+    key = rnd.choice(sender.publish_keys) if rnd.randrange(10) else rnd.choice(("", "x", "fr.health.x.out.message"))
+    redelivered, now = rnd.randrange(8) == 0, time.time()
+    data = delivered(given, key, exchange, redelivered)
+    begun = time.process_time()
+    event = read_back(data, rnd)
+    one = Delivery(
+        "dispatch.00", role, SHARDS[sender.id], 1, event.redelivered, event.exchange, event.routing_key,
+        event.raw_properties, event.body, 100.0,
+    )  # fmt: skip
+    decision, made = judged(one, now)
+    cost = time.process_time() - begun
+    holds(one, decision, made, rnd)
+    return type(decision).__name__, cost
+
+
+def test_a_broker_header_within_a_name_is_none() -> None:
+    """A million found one: a name of 255 bytes, made by a spoilt length, that holds whole entries."""
+    entries = header("x-last-death-queue", b"V")
+    assert names_of(header("a" + entries.decode("latin-1"), b"V") + entries) == [b"a" + entries, b"x-last-death-queue"]
+
+
+@pytest.mark.parametrize("part", range(PARTS))
+def test_each_hostile_input_has_one_decision(part: int, scale: Scale, figure: Callable[[str], None]) -> None:
+    short, long = 20_000 // PARTS, 1_000_000 // PARTS
+    count = scale(short, long)
+    first = part * short if count == short else int(time.time()) * 1_000_000 + part * long  # others each night
+    became: dict[str, int] = {}
+    slowest = (0.0, 0)
+    for seed in range(first, first + count):
+        try:
+            what, cost = through(seed)
+        except Exception as error:
+            raise AssertionError(f"seed {seed}") from error
+        became[what] = became.get(what, 0) + 1
+        if cost > slowest[0]:
+            # Once more: a neighbour on the same core makes one slow, not the input.
+            slowest = max(slowest, (min(cost, through(seed)[1]), seed))
+    figure(f"{count} inputs, slowest {slowest[0] * 1000:.1f} ms, seed {slowest[1]}")
+    assert sum(became.values()) == count
+    assert set(became) == {"Forward", "Refuse", "Park", "Wait", "Discard"}
+    assert slowest[0] < LIMIT_SECONDS

@@ -1,0 +1,18 @@
+"""What ihm/vendor/ has of others is made of their published packages, byte for byte."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.support.needs import NODE
+
+VENDOR = Path(__file__).parents[3] / "ihm" / "vendor"
+
+
+@pytest.mark.needs(NODE)
+def test_it_is_made_again_byte_for_byte(tmp_path: Path) -> None:
+    subprocess.run(["sh", str(VENDOR / "make.sh"), str(tmp_path)], check=True)
+    made = {file.name: file.read_bytes() for file in tmp_path.iterdir()}
+    assert set(made) == {"lit-html.js", "codemirror.js"}
+    assert made == {name: (VENDOR / name).read_bytes() for name in made}

@@ -1,0 +1,52 @@
+"""The services of deploy/systemd: taken by systemd, hardened, and those that the runbooks call for."""
+
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from cli.app import groups
+from router.settings.config import Config
+
+DEPLOY = Path(__file__).parents[3] / "deploy"
+RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
+UNITS = {file.stem: file.read_text(encoding="utf-8") for file in (DEPLOY / "systemd").glob("*.service")}
+EXPOSURE_MAX = 20
+"""Of 100, systemd's own measure; a service without any of it has 96."""
+
+needs_systemd = pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="there is no systemd here")
+
+
+def analyze(*arguments: str | Path) -> None:
+    done = subprocess.run(["systemd-analyze", *map(str, arguments)], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0 and not done.stderr, done.stdout + done.stderr
+
+
+def test_the_runbooks_call_for_no_other_unit_of_the_hub() -> None:
+    called = re.findall(r"(?:systemctl \w+|journalctl -u) (hubex[\w-]*)", RUNBOOKS)
+    assert set(called) == set(UNITS)
+
+
+@pytest.mark.parametrize("name", UNITS)
+def test_a_unit_runs_a_command_of_the_hub(name: str) -> None:
+    (command,) = re.findall(r"^ExecStart=/opt/hubex/bin/hubex (\w+) --config ", UNITS[name], re.MULTILINE)
+    assert command in groups()
+
+
+def test_a_stop_leaves_time_to_drain_and_tells_the_supervisor_alone() -> None:
+    (seconds,) = re.findall(r"^TimeoutStopSec=(\d+)$", UNITS["hubex"], re.MULTILINE)
+    assert int(seconds) > Config().workers.drain_seconds + 5
+    assert "\nKillMode=mixed\n" in UNITS["hubex"]
+
+
+@needs_systemd
+@pytest.mark.parametrize("name", UNITS)
+def test_systemd_takes_a_unit_and_finds_it_closed(name: str, tmp_path: Path) -> None:
+    unit = tmp_path / f"{name}.service"
+    # Its program is not installed here, nor is its user.
+    unit.write_text(UNITS[name].replace("/opt/hubex/bin/hubex", sys.executable).replace("User=hubex", "User=daemon"))
+    analyze("verify", "--man=no", unit)
+    analyze("security", "--offline=yes", f"--threshold={EXPOSURE_MAX}", unit)

@@ -1,0 +1,70 @@
+"""The cases of the national converter: the same outputs, but for the differences that docs/conversions.md lists."""
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from router.conversions.convert import PERIMETERS, Side
+from router.core.formats import NotConvertible
+from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, SENT, after, conversion, use_case_in, whole
+
+HERE = Path(__file__).parent
+CASES: list[dict[str, Any]] = json.loads((HERE / "cases.json").read_text())
+PAGE = (HERE.parents[3] / "docs" / "conversions.md").read_text()
+DIFFERENT = {
+    int(number)
+    for line in PAGE.partition("## Differences")[2].splitlines()
+    if line.startswith("| ")
+    for number in re.findall(r"\d+", line.rstrip(" |").rpartition("|")[2])
+}
+MASKS = {
+    "<rnd7>": "[a-z0-9]{7}",
+    "<r4>": "[a-z0-9]{4}",
+    "<ts>": "20260112084210",
+    "<now>": re.escape(SENT[:-6]),
+}
+FROM_FIRE = ("createCase", "resourcesInfoCisu")
+
+
+def _result(case: dict[str, Any]) -> list[dict[str, Any]] | None:
+    """What the hub makes of it: the use cases, and their ids where the case tells them; None when it is refused."""
+    source, target, sender, recipient = Side(case["from"]), Side(case["to"]), SAMU_A, SAMU_B
+    if case.get("perimeter"):
+        if next(iter(case["in"])) in FROM_FIRE or case["case"] == 62:
+            source, sender, recipient = Side(case["from"], PERIMETERS[1]), SDIS, SAMU_A
+        else:
+            target, recipient = Side(case["to"], PERIMETERS[1]), SDIS
+    history = [whole(stored["message"], sender, recipient, stored["id"]) for stored in case.get("stored", ())]
+    body = whole(case["in"], sender, recipient, case.get("id", ""))
+    try:
+        made = after(conversion(source, target), history, body).messages
+    except NotConvertible:
+        return None
+    with_ids = any("id" in out for out in case.get("out", ()))
+    return [
+        {"id": json.loads(text)["distributionID"], "message": use_case_in(text)}
+        if with_ids
+        else {"message": use_case_in(text)}
+        for text in made
+    ]
+
+
+def _is_as_written(case: dict[str, Any]) -> bool:
+    result, wanted = _result(case), case.get("out")
+    if result is None or wanted is None:
+        return result is wanted
+    for number, out in enumerate(wanted, 1):  # the national converter makes further ids by chance
+        if "<uuid4>" in out.get("id", ""):
+            out["id"] = f"{case['id']}:hub-{number}"
+    pattern = re.escape(json.dumps(wanted, sort_keys=True, ensure_ascii=False))
+    for mask, meant in MASKS.items():
+        pattern = pattern.replace(re.escape(mask), meant)
+    return re.fullmatch(pattern, json.dumps(result, sort_keys=True, ensure_ascii=False)) is not None
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case['case']}-{case['title']}")
+def test_a_case_gives_what_is_written_unless_the_page_lists_it(case: dict[str, Any]) -> None:
+    assert _is_as_written(case) == (case["case"] not in DIFFERENT)

@@ -1,0 +1,99 @@
+"""What holds for every message: the same bytes again, no loss that is not told, no patient beyond the health force."""
+
+import json
+import re
+from collections.abc import Iterator
+from random import Random
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from router.conversions.convert import PERIMETERS, Conversion, Side
+from router.core.formats import NotConvertible
+from router.core.perimeter import PATIENT_FIELDS
+from tests.unit.router.conversions.making import SAMU_A, SDIS, after, conversion, pack, rules, use_case_in, whole
+from tests.unit.validators.generate import value_of
+
+V2, V3, FIRE = Side("v2"), Side("v3"), Side("v3", PERIMETERS[1])
+TOWARDS_FIRE = ("createCaseHealth", "resourcesInfo", "resourcesStatus", "reference")
+BACK_AND_FORTH = (
+    "createCaseHealth", "createCaseHealthUpdate", "resourcesInfo", "resourcesStatus", "resourcesRequest",
+    "resourcesResponse", "reference", "geoPositionsUpdate", "geoResourcesDetails",
+)  # fmt: skip
+CANARY = "CANARY"
+ABOUT_PATIENTS = {*PATIENT_FIELDS, "decision", "interventionType", "perimeter"}
+seeds = st.integers(0, 2**32)
+
+
+def _random(side: Side, root: str, seed: int) -> dict[str, Any]:
+    """A use case that is valid in the models of a side."""
+    return {root: value_of(pack(side.generation).classes()[2][root], Random(seed))}
+
+
+def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+    if isinstance(value, dict):
+        for name, inner in value.items():
+            yield from _leaves(inner, f"{path}.{name}")
+    elif isinstance(value, list):
+        for index, inner in enumerate(value):
+            yield from _leaves(inner, f"{path}[{index}]")
+    else:
+        yield path, value
+
+
+def _marked(value: Any) -> Any:
+    """The same with a canary in every leaf."""
+    if isinstance(value, dict):
+        return {name: _marked(inner) for name, inner in value.items()}
+    return [_marked(inner) for inner in value] if isinstance(value, list) else CANARY
+
+
+def _with_canaries(value: Any) -> Any:
+    """The same with canaries in all that is about a patient."""
+    if isinstance(value, dict):
+        return {
+            name: _marked(inner) if name in ABOUT_PATIENTS else _with_canaries(inner) for name, inner in value.items()
+        }
+    return [_with_canaries(inner) for inner in value] if isinstance(value, list) else value
+
+
+@pytest.mark.parametrize("root", BACK_AND_FORTH)
+@given(seed=seeds)
+def test_the_way_there_and_back_loses_only_what_was_told(root: str, seed: int) -> None:
+    before = _random(V2, root, seed)
+    there = conversion(V2, V3).convert(whole(before))
+    back = conversion(V3, V2).convert(there.messages[0])
+    told = tuple(f".{root}.{name}" for name in (*there.lost, *back.lost))
+    found = dict(_leaves(use_case_in(back.messages[0])))
+    lost = {path for path, value in _leaves(json.loads(json.dumps(before))) if found.get(path) != value}
+    assert [path for path in lost if not re.sub(r"\[\d+\]", "", path).startswith(told)] == []
+
+
+@pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
+@pytest.mark.parametrize("root", TOWARDS_FIRE)
+@given(seed=seeds)
+def test_nothing_about_a_patient_leaves_the_health_force(generation: str, root: str, seed: int) -> None:
+    source = Side(generation)
+    marked = whole(_with_canaries(_random(source, root, seed)), SAMU_A, SDIS)
+    history = [whole(_with_canaries(_random(source, "resourcesInfo", seed)), SAMU_A, SDIS)]
+    try:
+        made = after(conversion(source, FIRE), history, marked)
+    except NotConvertible:
+        return
+    assert CANARY not in repr(made)
+
+
+def test_fields_that_no_model_knows_stay_behind() -> None:
+    body = whole({"createCaseHealth": {"caseId": "c", "notes": "CANARY"}, "beside": "CANARY"}, SAMU_A, SDIS)
+    assert b"CANARY" not in conversion(V3, FIRE).convert(body).messages[0]
+
+
+@pytest.mark.parametrize(("source", "target"), ((Side("v1"), V3), (V3, Side("v1")), (V3, FIRE), (FIRE, V2)))
+@given(seed=seeds)
+def test_the_same_message_gives_the_same_bytes(source: Side, target: Side, seed: int) -> None:
+    root = "createCase" if source == FIRE else "createCaseHealth"
+    body = whole(_random(source, root, seed))
+    again = Conversion(rules(), source, target, pack(target.generation))
+    assert again.convert(body) == conversion(source, target).convert(body)

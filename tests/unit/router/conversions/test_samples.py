@@ -1,0 +1,62 @@
+"""Published messages through every conversion: what comes out is valid there, or it is refused for a reason."""
+
+import json
+from collections import Counter
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from router.conversions.convert import PERIMETERS, Side
+from router.core.error_codes import cause
+from router.core.formats import NotConvertible
+from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, use_case_in, whole
+from tests.unit.validators.support import REFERENCE
+
+FIRE = Side("v3", PERIMETERS[1])
+SIDES = (Side("v1"), Side("v2"), Side("v3"), FIRE)
+UNANNOUNCED = cause("unannounced_vehicle")
+OWN = json.loads((Path(__file__).parent / "samples.json").read_text("utf-8"))
+PUBLISHED = sorted(path for kind in ("examples", "valid") for path in REFERENCE.glob(f"samples/{kind}/*/*.json"))
+
+
+def _every_way(use_case: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Each way from the sides that have the message, in its own models or converted before, and how it went."""
+    is_fire = next(iter(use_case)) in ("createCase", "resourcesInfoCisu")
+    first = FIRE if is_fire else Side("v3")
+    forms = {first: whole(use_case, *((SDIS, SAMU_A) if is_fire else (SAMU_A, SAMU_B)))}
+    waiting = [first]
+    for source in waiting:
+        for target in SIDES:
+            if target == source:
+                continue
+            try:
+                made = conversion(source, target).convert(forms[source]).messages
+            except NotConvertible as refused:
+                yield f"{source} -> {target}", "without announcement" if refused.cause == UNANNOUNCED else refused.cause
+                continue
+            faults = [fault for body in made for fault in pack(target.generation).check_message(body)]
+            assert not faults, f"{source} -> {target}: {faults[:3]}"
+            yield f"{source} -> {target}", "valid"
+            if target not in forms and made:
+                forms[target] = made[0]
+                waiting.append(target)
+
+
+@pytest.mark.parametrize("model", OWN)
+def test_a_sample_is_valid_wherever_it_comes(model: str) -> None:
+    reached = {way for way, outcome in _every_way(OWN[model]) if outcome == "valid"}
+    assert "v3 15-15 -> v2 15-15" in reached or "v3 15-18 -> v2 15-15" in reached
+
+
+@pytest.mark.skipif(not PUBLISHED, reason="the published samples are not on this machine")
+def test_every_published_sample_is_valid_or_refused_for_a_reason(figure: Callable[[str], None]) -> None:
+    outcomes: Counter[str] = Counter()
+    for path in PUBLISHED:
+        found = json.loads(text := path.read_bytes())
+        use_case = use_case_in(text) if "senderID" in found else found
+        for _, outcome in _every_way(use_case):
+            outcomes["without a way" if " has no conversion " in outcome else outcome] += 1
+    figure(f"{len(PUBLISHED)} samples: " + ", ".join(f"{count} {name}" for name, count in outcomes.most_common()))
+    assert outcomes.keys() == {"valid", "without a way", "without announcement"}

@@ -1,0 +1,68 @@
+"""The ids that logs show, and which message an acknowledgement or an error report is about."""
+
+from hashlib import sha256
+
+import orjson
+import pytest
+from msgspec import Raw
+
+from router.core.decide import decide
+from router.core.decisions import Forward
+from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, redacted, referenced
+from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, reference, rules
+
+ABOUT = "fr.fire.nexsis.sdis-50_1"
+
+
+def content(message: object) -> Raw:
+    return Raw(orjson.dumps([{"jsonContent": {"embeddedJsonContent": {"message": message}}}]))
+
+
+def test_an_acknowledgement_and_an_error_report_name_a_message() -> None:
+    received = content({"messageId": "m", "reference": {"distributionID": "a_1", "step": "RECU"}})
+    assert referenced(received) == Reference("a_1", False, "RECU")
+    assert referenced(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == Reference("a_2")
+
+
+def test_an_acknowledgement_that_is_none_says_so_and_no_other_text_is_told_on() -> None:
+    refused = content({"reference": {"distributionID": "a_1", "refused": True, "step": "ERREUR"}})
+    assert referenced(refused) == Reference("a_1", True, "ERREUR")
+    assert referenced(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}})).step == ""
+
+
+@pytest.mark.parametrize(
+    "found",
+    [content({}), content({"reference": {}}), content({"reference": {"distributionID": 3}}), Raw(b"[{}]"), Raw(b"[")],
+)
+def test_a_content_that_names_none(found: Raw) -> None:
+    assert referenced(found) == Reference()
+
+
+def test_a_decision_knows_it() -> None:
+    ack = body(distributionKind="Ack", content=[reference(refused=True, step="ERREUR")])
+    decision = decide(delivery(ack, SAMU.publish_keys[1]), rules(EasyPack()), NOW)
+    assert isinstance(decision, Forward), decision
+    facts = decision.facts
+    assert (facts.references, facts.ack_refused, facts.ack_step) == (ABOUT, True, "ERREUR")
+
+
+def test_ids_are_found_by_their_names_wherever_they_stand() -> None:
+    content = b'[{"a":"caseId","b":{"caseId" : "fr.health.case-1","x":{"caseId":"other"}},"messageId":"m_1"}]'
+    assert (first_id(content, CASE_ID), first_id(content, MESSAGE_ID)) == ("fr.health.case-1", "m_1")
+    assert (first_id(b"[{}]", CASE_ID), first_id(b"", MESSAGE_ID)) == ("", "")
+
+
+@pytest.mark.parametrize("value", [b"a" * 257, b"with \\u00e9", b"", b'\\"', b"Jeanne, 12 rue X", "é".encode()])
+def test_no_id_that_a_log_line_may_not_have(value: bytes) -> None:
+    assert first_id(b'{"caseId":"' + value + b'"}', CASE_ID) == ""
+    assert first_id(b'{"caseId":"' + value + b'","y":{"caseId":"c"}}', CASE_ID) == "c"
+
+
+def test_an_id_is_told_and_a_sentence_has_a_stand_in() -> None:
+    for identifier in ("", "fr.health.samu050_2608323d-507d-4cbf-bf74-52007f8124ea", "urn:uuid:1/2"):
+        assert redacted(identifier) == identifier
+    assert redacted("a" * 300) == "a" * 256
+    sentence = "fr.health.samu050_M. Dupont"
+    assert redacted(sentence) == "sha256:" + sha256(sentence.encode()).hexdigest()[:16] == redacted(redacted(sentence))
+    assert redacted("fr.health.samu050_Dupont\n") != redacted("fr.health.samu050_Dupont")
+    assert redacted("\ud800").startswith("sha256:"), "from a command line that is no UTF-8"

@@ -1,0 +1,464 @@
+"""The decision on what comes from the hub's own queues, on poison; and one decision for any bytes from anywhere."""
+
+from typing import Any
+
+import orjson
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from pamqp.commands import Basic
+from pamqp.header import ContentHeader
+
+from router import names
+from router.core import outputs
+from router.core.decide import decide, park
+from router.core.decisions import Discard, Forward, Park, Refuse, Wait
+from router.core.delivery import Delivery, Role
+from router.core.directory import Client, Naming
+from router.core.error_codes import Code
+from router.core.report import report_body, report_id
+from tests.unit.router.core.making import (
+    FLAT,
+    NOW,
+    SAMU,
+    SAMU2,
+    SDIS,
+    body,
+    decoded,
+    delivery,
+    error,
+    from_hub,
+    pack,
+    raw_properties,
+    rules,
+)
+
+RULES = rules()
+KEY = SAMU.publish_keys[0]
+REFERENCE = f"{SAMU.id}_1"
+FORGED: dict[str, Any] = {
+    "x-hub-client": SAMU2.id,
+    "x-hub-published": "ack",
+    "x-hub-key": FLAT.id,
+    "x-hub-attempt": 3,
+    "x-hub-first-seen": 1,
+    "x-hub-reference": "forged",
+}
+QUEUES = {
+    Role.SHARD: names.shard_queue(2),
+    Role.UNKNOWN: names.UNKNOWN_QUEUE,
+    Role.DEAD_INBOX: names.DEAD_INBOX,
+    Role.DEAD_SHARD: names.DEAD_SHARD,
+    Role.DEAD_PARKED: names.DEAD_PARKED,
+}
+
+
+def given_from(role: Role, payload: bytes, key: str, exchange: str, **values: Any) -> Delivery:
+    return delivery(payload, key, role=role, queue=QUEUES[role], exchange=exchange, **values)
+
+
+# ---- an inbox's dead letters ---------------------------------------------------------------------
+
+
+def dead(payload: bytes, reason: str = "expired", queue: str = SDIS.inboxes[0], **values: Any) -> Delivery:
+    death = {"reason": reason, "queue": queue, "count": 1, "exchange": names.INBOX_EXCHANGE, "routing-keys": [queue]}
+    headers = {"x-hub-client": SAMU.id, "x-hub-publish": 9, "x-death": [death], **values.pop("headers", {})}
+    return given_from(Role.DEAD_INBOX, payload, queue, names.DEAD_INBOX, headers=headers, **values)
+
+
+@pytest.mark.parametrize("reason", ("expired", "rejected", "delivery_limit", "maxlen"))
+@pytest.mark.parametrize("queue", (SDIS.inboxes[0], FLAT.inboxes[2]))
+def test_9_a_dead_message_is_reported_500_to_its_sender_with_why_and_where(reason: str, queue: str) -> None:
+    decision = decide(dead(body(), reason, queue), RULES, NOW)
+    assert isinstance(decision, Refuse)
+    assert (decision.code, decision.client, decision.client_id) == (Code.DEAD_LETTER_QUEUED, SAMU, SAMU.id)
+    assert decision.reference == REFERENCE
+    for half in decision.cause.split(" / "):
+        assert reason in half and queue in half
+
+
+def test_6_an_expired_message_is_reported_500_not_refused_again() -> None:
+    decision = decide(dead(body(dateTimeExpires="2020-01-01T00:00:00+00:00")), RULES, NOW)
+    assert isinstance(decision, Refuse) and decision.code == 500
+
+
+def test_9_the_newest_death_is_the_one_told() -> None:
+    """Newest first: an inbox of an earlier life may stand behind it."""
+    deaths = [{"reason": "rejected", "queue": "new.in.message"}, {"reason": "expired", "queue": "old.in.message"}]
+    decision = decide(dead(body(), headers={"x-death": deaths}), RULES, NOW)
+    assert isinstance(decision, Refuse)
+    assert "rejected" in decision.cause and "new.in.message" in decision.cause and "expired" not in decision.cause
+
+
+@pytest.mark.parametrize(
+    "deaths", (None, [], {}, "x", 7, [7], [{}], [{"reason": 7, "queue": None}], [[{"reason": "x"}]])
+)
+def test_9_a_death_that_cannot_be_read_is_reported_all_the_same(deaths: Any) -> None:
+    decision = decide(dead(body(), headers={"x-death": deaths}), RULES, NOW)
+    assert isinstance(decision, Refuse)
+    assert (decision.code, decision.client, decision.reference) == (500, SAMU, REFERENCE)
+
+
+def test_9_properties_that_cannot_be_read_still_leave_an_end() -> None:
+    given = given_from(Role.DEAD_INBOX, body(), SDIS.inboxes[0], names.DEAD_INBOX, raw=b"\xff\xff")
+    decision = decide(given, RULES, NOW)
+    assert isinstance(decision, Refuse) and decision.client is None
+
+
+def test_10_a_dead_error_report_is_discarded() -> None:
+    report = report_body(SAMU.id, Code.INVALID_MESSAGE, "c", "r", report_id(names.DEFAULT_HUB_ID, b"x", KEY, NOW), NOW)
+    for headers in ({"x-hub-client": None}, {}):  # the hub's own names no client; a client's own Error does
+        decision = decide(dead(report, queue=SAMU.inboxes[2], headers=headers), RULES, NOW)
+        assert isinstance(decision, Discard) and decision.reason == "dead_report"
+    for payload in (pack().xml.write_message(report), body(distributionKind="Error", content=[error(extra=1)])):
+        decision = decide(dead(payload), RULES, NOW)
+        assert isinstance(decision, Discard) and (decision.reason, decision.client_id) == ("dead_report", SAMU.id)
+
+
+def test_a_dead_message_of_a_client_that_the_directory_does_not_know_yet_waits() -> None:
+    """A forward names its client alone: in the wrong naming, its report would come back."""
+    assert decide(dead(body(), headers={"x-hub-client": "fr.new"}), RULES, NOW) == Wait("fr.new")
+
+
+def test_a_dead_message_of_an_unknown_client_is_reported_to_the_inbox_that_its_key_names() -> None:
+    given = dead(body(), headers={"x-hub-client": None, "x-hub-key": "fr.gone.out.message"})
+    decision = decide(given, RULES, NOW)
+    assert isinstance(decision, Refuse) and decision.client_id == "fr.gone"
+    report = outputs.refusal(given, decision, RULES, NOW)
+    assert report is not None and report.queue == "fr.gone.in.info"
+
+
+def test_a_dead_message_that_cannot_be_read_is_reported_with_what_is_found() -> None:
+    decision = decide(dead(body()[:-1]), RULES, NOW)
+    assert isinstance(decision, Refuse) and decision.reference == REFERENCE
+    decision = decide(dead(b"[" * 50_000), RULES, NOW)
+    assert isinstance(decision, Refuse) and decision.reference == names.NO_REFERENCE
+
+
+# ---- what an older release left: its headers name the key, and no client --------------------------
+
+
+@pytest.mark.parametrize(
+    "client, key",
+    ((SAMU, KEY), (SAMU, SAMU.id), (FLAT, FLAT.id), (FLAT, f"{FLAT.id}.out.message")),
+    ids=("in-out", "in-out by now", "flat", "flat by now"),
+)
+def test_what_an_older_release_left_is_reported_to_its_sender_in_its_present_naming(client: Client, key: str) -> None:
+    old = {"x-hub-client": None, "x-hub-published": None, "x-hub-key": key}
+    late = body(client, dateTimeExpires="2020-01-01T00:00:00+00:00")
+    retried = decide(from_hub(late, headers=old), RULES, NOW)
+    assert isinstance(retried, Refuse) and retried.code == 400
+    dead_letter = decide(dead(body(client), headers=old), RULES, NOW)
+    assert isinstance(dead_letter, Refuse) and dead_letter.code == 500
+    parked = decide(at_its_end(body(client), **old), RULES, NOW)
+    assert isinstance(parked, Discard) and parked.report is not None
+    for decision in (retried, dead_letter, parked.report):
+        assert (decision.client, decision.client_id) == (client, client.id)
+        report = outputs.refusal(delivery(late), decision, RULES, NOW)
+        assert report is not None and report.queue == client.inbox("info")
+
+
+# ---- unknown keys, the delivery limit, what expired while parked ---------------------------------
+
+
+@pytest.mark.parametrize("exchange", (names.ENTRANCE, names.UNKNOWN_EXCHANGE))
+@pytest.mark.parametrize(
+    "key, client",
+    (
+        ("who.knows", Client("who.knows", naming=Naming.FLAT)),
+        ("who.knows.out.ack", Client("who.knows")),
+        ("w" * 251, None),
+        ("who.\udcff", None),
+        ("who.\x08", None),
+        ("hub.parked", None),
+        ("", None),
+    ),
+    ids=("flat", "in-out", "too long for an inbox", "no text", "a control character", "the hub's own", "empty"),
+)
+def test_30_an_unknown_key_is_parked_as_such_and_reported_where_it_says(
+    key: str, client: Client | None, exchange: str
+) -> None:
+    for payload, reference in ((body(), REFERENCE), (b"x", names.NO_REFERENCE)):
+        given = given_from(Role.UNKNOWN, payload, key, exchange, headers=FORGED)
+        decision = decide(given, RULES, NOW)
+        client_id = names.sender_of(key)[0]
+        assert decision == Park(names.REASON_UNKNOWN_KEY, reference, client, client_id, decision.facts)
+        copy = outputs.parking(given, decision, RULES, NOW)
+        assert (copy.then.queue if copy.then else None) == (client and client.inbox("info"))
+
+
+def test_what_a_known_client_sent_while_it_had_no_shard_is_decided_on_like_any_other() -> None:
+    """Its bindings are made anew, or came later than the message."""
+    for payload in (body(), body(dateTimeExpires="2020-01-01T00:00:00+00:00"), b"x"):
+        for key in (KEY, SAMU.id):
+            given = given_from(Role.UNKNOWN, payload, key, names.UNKNOWN_EXCHANGE)
+            assert decide(given, RULES, NOW) == decide(delivery(payload, KEY), RULES, NOW)
+
+
+@pytest.mark.parametrize("payload", (body(), b"\xff", b"", b"[" * 100_000))
+def test_what_the_brokers_limit_struck_is_parked_as_poison_undecoded(
+    payload: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    forbid_decoding(monkeypatch)
+    decision = decide(given_from(Role.DEAD_SHARD, payload, KEY, names.DEAD_SHARD, headers=FORGED), RULES, NOW)
+    assert isinstance(decision, Park)
+    assert (decision.reason, decision.client, decision.client_id) == (names.REASON_POISON, SAMU, SAMU.id)
+
+
+def at_its_end(payload: bytes = b"anything", **headers: Any) -> Delivery:
+    headers = {"x-hub-client": SAMU.id, "x-hub-reference": REFERENCE, **headers}
+    return given_from(Role.DEAD_PARKED, payload, names.PARKED, names.DEAD_PARKED, headers=headers)
+
+
+def test_what_expired_while_parked_is_gone_and_its_sender_told() -> None:
+    decision = decide(at_its_end(), RULES, NOW)
+    assert isinstance(decision, Discard)
+    assert (decision.reason, decision.client_id) == ("parked_expired", SAMU.id)
+    assert decision.facts.distribution_id == REFERENCE
+    assert decision.report is not None
+    assert (decision.report.code, decision.report.client, decision.report.reference) == (500, SAMU, REFERENCE)
+
+
+def test_after_a_retry_the_reference_of_what_was_parked_is_found_in_its_bytes() -> None:
+    decision = decide(at_its_end(body(), **{"x-hub-reference": None}), RULES, NOW)
+    assert isinstance(decision, Discard) and decision.report is not None and decision.report.reference == REFERENCE
+
+
+@pytest.mark.parametrize(
+    "given",
+    (
+        at_its_end(**{"x-hub-client": "x" * 255}),
+        at_its_end(**{"x-hub-client": None}),
+        at_its_end(body(distributionKind="Error", content=[error()])),
+        at_its_end(**{"x-hub-first-seen": int((NOW - 2 * 86_400 - 1) * 1000)}),
+    ),
+    ids=("no inbox can be called so", "nobody", "an error report", "an info inbox that takes nothing for a day"),
+)
+def test_of_what_expired_while_parked_nobody_is_told(given: Delivery) -> None:
+    decision = decide(given, RULES, NOW)
+    assert isinstance(decision, Discard) and decision.report is None
+
+
+@pytest.mark.parametrize("reason", names.REASONS_UNDECODED)
+def test_what_was_parked_undecoded_ends_undecoded(reason: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    forbid_decoding(monkeypatch)
+    decision = decide(at_its_end(body(), **{"x-hub-reason": reason}), RULES, NOW)
+    assert isinstance(decision, Discard) and decision.report is not None
+
+
+def test_what_expired_while_parked_is_never_parked_again() -> None:
+    """Nothing is kept longer than a day, however often the worker crashed meanwhile."""
+    headers = {"x-hub-client": SAMU.id, "x-delivery-count": 50}
+    given = given_from(
+        Role.DEAD_PARKED, b"anything", names.PARKED, names.DEAD_PARKED, redelivered=True, headers=headers
+    )
+    assert isinstance(decide(given, RULES, NOW), Discard)
+
+
+@pytest.mark.parametrize("queue", ("dispatch.02", names.DEAD_SHARD))
+def test_what_expired_in_a_shard_is_refused_400_undecoded(queue: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Clients may give a message an AMQP expiration; it is no poison. After a retry, a hub header says why."""
+    forbid_decoding(monkeypatch)
+    death = {"reason": "expired", "queue": "dispatch.02"}
+    given = given_from(Role.DEAD_SHARD, body(), KEY, names.DEAD_SHARD, headers={"x-death": [death], **FORGED})
+    if queue == names.DEAD_SHARD:
+        retried = outputs.retry(given, "publish_nacked", NOW)
+        assert retried is not None
+        headers = decoded(retried.first, retried.last).headers
+        given = given_from(Role.DEAD_SHARD, body(), queue, names.SHARD_EXCHANGE, headers=headers)
+    decision = decide(given, RULES, NOW)
+    assert isinstance(decision, Refuse)
+    assert (decision.code, decision.client, decision.reference) == (400, SAMU, REFERENCE)
+    assert "dispatch.02" in decision.cause
+
+
+def test_what_expired_in_a_shard_with_nobody_to_tell_is_parked() -> None:
+    headers = {"x-death": [{"reason": "expired", "queue": "dispatch.02"}]}
+    given = given_from(Role.DEAD_SHARD, body(), "w" * 251, names.DEAD_SHARD, headers=headers)
+    assert isinstance(decide(given, RULES, NOW), Park)
+
+
+# ---- poison --------------------------------------------------------------------------------------
+
+
+def forbid_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
+    def decoded_all_the_same(*_: object) -> None:
+        pytest.fail("the body was decoded")
+
+    from router.core import decide as decide_module
+    from router.core import envelope as envelope_module
+
+    for name in ("read_json", "read_xml", "read_envelope", "reference_id"):
+        monkeypatch.setattr(decide_module, name, decoded_all_the_same)
+    monkeypatch.setattr(envelope_module, "_decode", decoded_all_the_same)
+    monkeypatch.setattr(outputs, "read_envelope", decoded_all_the_same)
+
+
+def test_poison_is_parked_from_the_eighth_return_on_without_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
+    for count in range(8):
+        decision = decide(delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW)
+        assert isinstance(decision, Forward), count
+    forbid_decoding(monkeypatch)
+    for count in (8, 9, 19, 2**40):
+        for payload, reference in ((body(), REFERENCE), (b"\xff" * 99, names.NO_REFERENCE), (b"", names.NO_REFERENCE)):
+            given = delivery(payload, redelivered=True, headers={"x-delivery-count": count})
+            decision = decide(given, RULES, NOW)
+            assert decision == Park(names.REASON_POISON, reference, SAMU, SAMU.id, decision.facts)
+            copy = outputs.parking(given, decision, RULES, NOW)
+            assert copy.body is payload and copy.then is not None and copy.then.queue == SAMU.inbox("info")
+
+
+@pytest.mark.parametrize("count", (None, "8", True, [8], -1, 8.0))
+def test_poison_is_an_integer_that_the_broker_counts(count: Any) -> None:
+    decision = decide(delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW)
+    assert isinstance(decision, Forward)
+
+
+def test_poison_is_not_what_a_client_says_of_a_first_delivery() -> None:
+    """Newer brokers put no count on a first delivery: then the header is the client's."""
+    given = delivery(body(), headers={"x-delivery-count": 99})
+    assert given.delivery_count == 0
+    assert isinstance(decide(given, RULES, NOW), Forward)
+
+
+@pytest.mark.parametrize("role", [role for role in Role if role is not Role.DEAD_PARKED])
+def test_poison_is_parked_wherever_it_comes_from(role: Role) -> None:
+    headers = {"x-hub-client": SAMU.id, "x-delivery-count": 8}
+    given = given_from(role, body(), QUEUES[role], names.SHARD_EXCHANGE, redelivered=True, headers=headers)
+    decision = decide(given, RULES, NOW)
+    assert isinstance(decision, Park) and (decision.reason, decision.client) == (names.REASON_POISON, SAMU)
+
+
+# ---- whose headers are believed ------------------------------------------------------------------
+
+BELIEVED = (
+    (Role.SHARD, names.SHARD_EXCHANGE, "dispatch.02", True),
+    (Role.SHARD, names.ENTRANCE, KEY, False),
+    (Role.SHARD, "", KEY, False),
+    (Role.UNKNOWN, names.SHARD_EXCHANGE, names.UNKNOWN_QUEUE, True),
+    (Role.UNKNOWN, names.ENTRANCE, KEY, False),
+    (Role.UNKNOWN, names.UNKNOWN_EXCHANGE, KEY, False),
+    (Role.DEAD_INBOX, names.DEAD_INBOX, SDIS.inboxes[0], True),
+    (Role.DEAD_INBOX, names.SHARD_EXCHANGE, names.DEAD_INBOX, True),
+    (Role.DEAD_SHARD, names.DEAD_SHARD, "dispatch.02", True),
+    (Role.DEAD_SHARD, names.DEAD_SHARD, KEY, False),
+    (Role.DEAD_SHARD, names.SHARD_EXCHANGE, names.DEAD_SHARD, True),
+    (Role.DEAD_SHARD, names.ENTRANCE, KEY, False),
+    (Role.DEAD_PARKED, names.DEAD_PARKED, names.PARKED, True),
+    (Role.DEAD_PARKED, names.ENTRANCE, KEY, False),
+)
+
+
+@pytest.mark.parametrize("role, exchange, key, believed", BELIEVED)
+def test_hub_headers_are_believed_only_from_exchanges_that_clients_cannot_write_to(
+    role: Role, exchange: str, key: str, believed: bool
+) -> None:
+    given = given_from(role, body(), key, exchange, headers=FORGED)
+    assert given.believed is believed
+    assert given.publish_key == (SAMU2.publish_keys[1] if believed else key)
+    assert given.attempt == (3 if believed else 0)
+    assert given.first_seen_ms == (1 if believed else 0)
+
+
+@pytest.mark.parametrize(
+    "given, marked",
+    (
+        (delivery(body()), False),
+        (delivery(body(), headers={"x-hub-possible-duplicate": True, **FORGED}), False),
+        (delivery(body(), redelivered=True), True),
+        (from_hub(body()), True),
+        (from_hub(body(), headers={"x-hub-origin": "replay"}), True),
+        (dead(body()), False),
+        (dead(body(), redelivered=True), True),
+        (delivery(body(), raw=b"\xff\xff", redelivered=True), True),
+        (given_from(Role.UNKNOWN, body(), KEY, names.ENTRANCE), True),
+    ),
+)
+def test_the_mark_is_for_what_may_be_a_copy_or_overtaken(given: Delivery, marked: bool) -> None:
+    assert given.possible_duplicate is marked
+
+
+def test_a_negative_attempt_is_none() -> None:
+    assert from_hub(body(), headers={"x-hub-attempt": -3}).attempt == 0
+
+
+# ---- any bytes from anywhere ---------------------------------------------------------------------
+
+keys = st.sampled_from((KEY, SDIS.publish_keys[1], FLAT.id, "who.knows", "", "dispatch.02", "hub.dead.inbox", "\udcff"))
+exchanges = st.sampled_from(
+    (names.ENTRANCE, names.SHARD_EXCHANGE, names.UNKNOWN_EXCHANGE, "", *names.DEAD_QUEUES, names.INBOX_EXCHANGE)
+)
+header_values = st.one_of(
+    st.none(),
+    st.booleans(),
+    st.integers(-(2**63), 2**63 - 1),
+    st.text(max_size=10),
+    st.lists(st.text(max_size=3)),
+    keys.filter(lambda key: key != "\udcff"),
+)
+header_names = st.sampled_from(
+    ("x-hub-client", "x-hub-published", "x-hub-key", "x-hub-attempt", "x-hub-first-seen", "x-hub-origin",
+     "x-hub-history", "x-hub-reason", "x-hub-reference", "x-delivery-count", "x-death", "CC", "own")
+)  # fmt: skip
+raws = st.one_of(
+    st.binary(max_size=40),
+    st.dictionaries(header_names, header_values, max_size=4).map(lambda headers: raw_properties(headers=headers)),
+    st.sampled_from((raw_properties(), raw_properties(content_type=None), raw_properties(delivery_mode=1), b"\0\0")),
+)
+scalars = st.none() | st.text(max_size=5) | st.integers() | st.booleans()
+values = st.recursive(scalars, lambda inner: st.lists(inner, max_size=2))
+changes = st.dictionaries(st.sampled_from(sorted(orjson.loads(body()))), values, max_size=2)
+payloads = st.one_of(
+    st.binary(max_size=60),
+    changes.map(lambda change: body(**{name: value for name, value in change.items() if _writable(value)})),
+    st.tuples(st.integers(0, 900), st.integers(0, 255)).map(
+        lambda spoil: body()[: spoil[0]] + bytes((spoil[1],)) + body()[spoil[0] + 1 :]
+    ),
+)
+
+
+def _writable(value: Any) -> bool:
+    try:
+        return bool(orjson.dumps(value))
+    except TypeError:
+        return False
+
+
+moments = st.floats(1.7e9, 1.8e9)
+
+
+@given(st.sampled_from(Role), exchanges, keys, raws, payloads, st.booleans(), st.integers(0, 4), moments)
+def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
+    role: Role, exchange: str, key: str, raw: bytes, payload: bytes, redelivered: bool, shard: int, now: float
+) -> None:
+    given = delivery(
+        payload, key, role=role, queue=QUEUES[role], shard=shard, exchange=exchange, raw=raw, redelivered=redelivered
+    )
+    decision = decide(given, RULES, now)
+    made: list[outputs.Output | None] = [outputs.retry(given, "reason", now)]
+    made.append(outputs.parking(given, park(given, RULES, "reason"), RULES, now))
+    if isinstance(decision, Forward):
+        assert given.body is payload
+        made.append(outputs.forward(given, decision, now))
+    elif isinstance(decision, Refuse):
+        assert decision.cause.count(" / ") >= 1 and decision.reference
+        made.append(outputs.refusal(given, decision, RULES, now))
+    elif isinstance(decision, Park):
+        made.append(outputs.parking(given, decision, RULES, now))
+    else:
+        assert isinstance(decision, Wait | Discard)
+    for output in (*made, *(one.then for one in made if one is not None)):
+        if output is not None:
+            read = ContentHeader()
+            read.unmarshal(b"\x00\x3c\x00\x00" + bytes(8) + output.first + b"\x00" * 7 + b"\x01" + output.last)
+            assert isinstance(read.properties, Basic.Properties) and read.properties.delivery_mode == 2
+            assert len(output.queue.encode("utf-8", "surrogateescape")) <= 255
+
+
+def test_a_forward_is_the_only_way_to_an_inbox_of_another() -> None:
+    """Reports go to the client of the key, whoever the envelope names."""
+    decision = decide(delivery(body(SAMU2, SDIS)), RULES, NOW)
+    assert isinstance(decision, Refuse)
+    report = outputs.refusal(delivery(body(SAMU2, SDIS)), decision, RULES, NOW)
+    assert report is not None and report.queue == SAMU.inbox("info")
+    assert decoded(report.first, report.last).headers == {"x-hub-publish": 1}

@@ -1,0 +1,469 @@
+"""What is published for a decision: where to, with which properties; and a retry is the input, not an output."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import hypothesis
+import orjson
+import pytest
+from hypothesis import strategies as st
+
+from router import names
+from router.amqp.headers import MAX_HEADER_BYTES, entry
+from router.amqp.properties import HUB_SHARE_BYTES, RECIPIENT_FRAME_BYTES, fitting
+from router.core import outputs
+from router.core.decide import decide, park
+from router.core.decisions import Facts, Forward, OtherVhost, Refuse
+from router.core.delivery import KEPT_MAX_MS, Delivery, Role
+from router.core.directory import Client, Directory, Format
+from router.core.error_codes import Code
+from router.core.outcomes import OutputKind
+from router.core.outputs import MAX_HISTORY_CHARACTERS, Output
+from tests.support.messages import ODD_TIMES
+from tests.unit.router.core.making import (
+    DAY_SECONDS,
+    FLAT,
+    NOW,
+    SAMU,
+    SDIS,
+    EasyPack,
+    body,
+    decoded,
+    delivery,
+    envelope,
+    from_hub,
+    pack,
+    raw_properties,
+    rules,
+    when,
+)
+
+SHORT = ("correlation_id", "reply_to", "message_id", "message_type", "app_id", "content_encoding")
+"""Properties that may have 255 bytes each."""
+RULES = rules(EasyPack())
+KEY = SAMU.publish_keys[0]
+NOW_MS = int(NOW * 1000)
+FORGED = {
+    "x-hub-client": "fr.police.hub",
+    "x-hub-key": "fr.police.hub.out.message",
+    "x-hub-attempt": 2,
+    "x-hub-first-seen": 1,
+    "x-hub-origin": "replay",
+    "x-hub-possible-duplicate": True,
+    "x-hub-history": "forged",
+    "x-hub-reason": "forged forged",
+    "x-hub-publish": 77,
+    "x-death": [{"reason": "rejected", "queue": "q", "count": 9}],
+    "x-first-death-reason": "rejected",
+    "x-last-death-queue": "q",
+    "x-delivery-count": 9,
+    "own": "kept",
+}
+CLIENTS_OWN: dict[str, Any] = {
+    "content_type": "application/json; charset=utf-8",
+    "correlation_id": "c",
+    "reply_to": "r",
+    "message_id": "m",
+    "message_type": "t",
+    "app_id": "a",
+}
+
+
+def headers(output: Output) -> dict[str, Any]:
+    return dict(decoded(output.first, output.last).headers)
+
+
+def forwarded(given: Delivery) -> Output:
+    decision = decide(given, RULES, NOW)
+    assert isinstance(decision, Forward)
+    return outputs.forward(given, decision, NOW)
+
+
+# ---- forward -------------------------------------------------------------------------------------
+
+
+def test_a_forward_goes_to_the_inbox_byte_for_byte_with_the_clients_properties() -> None:
+    payload = orjson.dumps(envelope(), option=orjson.OPT_INDENT_2)
+    output = forwarded(delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN))
+    assert (output.kind, output.exchange, output.queue) == (OutputKind.FORWARD, names.INBOX_EXCHANGE, SDIS.inboxes[0])
+    assert output.body is payload
+    read = decoded(output.first, output.last)
+    assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
+    assert (read.delivery_mode, read.user_id, read.expiration) == (2, None, "3600000")
+    assert read.headers == {"own": "kept", "x-hub-client": SAMU.id, "x-hub-first-seen": NOW_MS, "x-hub-publish": 1}
+
+
+def test_a_forward_bears_the_mark_when_its_delivery_does() -> None:
+    for given in (delivery(body(), redelivered=True), from_hub(body()), from_hub(body(), headers={"x-hub-attempt": 1})):
+        assert headers(forwarded(given))["x-hub-possible-duplicate"] is True
+
+
+def test_first_seen_is_kept_from_the_hubs_own_header_only() -> None:
+    seen = NOW_MS - 70_000
+    assert headers(forwarded(from_hub(body(), headers={"x-hub-first-seen": seen})))["x-hub-first-seen"] == seen
+    assert headers(forwarded(from_hub(body())))["x-hub-first-seen"] == NOW_MS
+
+
+# ---- refusal -------------------------------------------------------------------------------------
+
+
+def test_a_refusal_is_a_report_to_the_info_inbox_of_the_client_of_the_key() -> None:
+    decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", FLAT, FLAT.id, Facts())
+    output = outputs.refusal(delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW)
+    assert output is not None
+    assert (output.kind, output.exchange, output.queue) == (
+        OutputKind.REPORT,
+        names.INBOX_EXCHANGE,
+        "fr.health.flat.info",
+    )
+    read = decoded(output.first, output.last)
+    assert (read.content_type, read.delivery_mode, read.message_id) == ("application/json", 2, None)
+    assert read.headers == {"x-hub-publish": 1}
+    assert pack().check_message(output.body) == ()
+    assert orjson.loads(output.body)["descriptor"]["explicitAddress"]["explicitAddressValue"] == FLAT.id
+
+
+def test_a_refusal_with_nobody_to_report_to_publishes_nothing() -> None:
+    decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", None, "k", Facts())
+    assert outputs.refusal(delivery(b"x"), decision, RULES, NOW) is None
+
+
+def test_the_report_about_a_possible_duplicate_is_marked() -> None:
+    decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
+    given = delivery(b"x", redelivered=True)
+    output = outputs.refusal(given, decision, RULES, NOW)
+    assert output is not None
+    assert headers(output)["x-hub-possible-duplicate"] is True
+
+
+def test_two_reports_about_one_message_have_ids_of_their_own() -> None:
+    decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
+    reports = [outputs.refusal(delivery(b"x"), decision, RULES, NOW + at / 1000) for at in range(100)]
+    assert len({orjson.loads(report.body)["distributionID"] for report in reports if report is not None}) == 100
+
+
+def test_a_report_to_another_vhost_names_the_id_that_its_client_gave() -> None:
+    """What the hub made of a message has an id of the hub's own."""
+    home = OtherVhost("home", Directory((SAMU,), "home"), pack(), None)  # type: ignore[arg-type]  # none is converted
+    given, refused = delivery(body()), Refuse(Code.DEAD_LETTER_QUEUED, "rejected", "a_1:hub-2", SAMU, SAMU.id, Facts())
+    given.home = "home"
+    made = outputs.refusal(given, refused, rules(other_vhosts=(home,)), NOW)
+    assert made is not None and made.vhost == "home"
+    (element,) = orjson.loads(made.body)["content"]
+    error = element["jsonContent"]["embeddedJsonContent"]["message"]["error"]
+    assert error["referencedDistributionID"] == "a_1"
+
+
+# ---- parking -------------------------------------------------------------------------------------
+
+
+def parked(given: Delivery, reason: str = "poison") -> tuple[Output, ...]:
+    """The copy, and the report that follows its confirm."""
+    copy = outputs.parking(given, park(given, RULES, reason), RULES, NOW)
+    return (copy,) if copy.then is None else (copy, copy.then)
+
+
+def test_what_is_parked_is_the_input_as_it_came_and_the_report_goes_with_it() -> None:
+    payload = body()
+    copy, report = parked(
+        delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN), "retry_queue_full"
+    )
+    assert (copy.kind, copy.exchange, copy.queue, copy.body) == (OutputKind.PARK, names.PARKED, names.PARKED, payload)
+    read = decoded(copy.first, copy.last)
+    assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
+    assert (read.delivery_mode, read.user_id, read.expiration) == (2, None, "3600000")
+    assert read.headers == {
+        "own": "kept",
+        "x-hub-client": SAMU.id,
+        "x-hub-published": "message",
+        "x-hub-first-seen": NOW_MS,
+        "x-hub-origin": "client",
+        "x-hub-history": f"{NOW_MS} retry_queue_full;",
+        "x-hub-reason": "retry_queue_full",
+        "x-hub-reference": "fr.health.hub.samu050_1",
+        "x-hub-parked-at": NOW_MS,
+        "x-hub-publish": 1,
+    }
+    assert (report.kind, report.queue) == (OutputKind.PARKED_REPORT, SAMU.inbox("info"))
+    error = orjson.loads(report.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
+    assert error["errorCode"]["statusCode"] == 500
+    assert error["referencedDistributionID"] == "fr.health.hub.samu050_1"
+    for words in ("retry_queue_full", "parked", "may still be delivered"):
+        assert words in error["errorCause"]
+
+
+def test_a_parked_message_of_nobody_has_no_report() -> None:
+    (copy,) = parked(delivery(b"x", "w" * 255))
+    assert headers(copy)["x-hub-reference"] == names.NO_REFERENCE
+    assert headers(copy)["x-hub-client"] == "w" * 255
+
+
+def test_the_report_about_a_parked_message_of_an_unknown_client_goes_where_its_key_says() -> None:
+    for key, inbox in (("who.knows", "who.knows.info"), ("who.knows.out.ack", "who.knows.in.info")):
+        copy, report = parked(delivery(b"x", key))
+        assert headers(copy)["x-hub-client"] == "who.knows" and report.queue == inbox
+
+
+@pytest.mark.parametrize(
+    "expires_in, expected_ms",
+    (
+        (10, 10_000),
+        (0.4, 1),  # written with whole seconds: now
+        (-5, 1),
+        (DAY_SECONDS - 1, (DAY_SECONDS - 1) * 1000),
+        (DAY_SECONDS + 1, KEPT_MAX_MS),
+        (3 * DAY_SECONDS, KEPT_MAX_MS),
+        (60 * DAY_SECONDS, KEPT_MAX_MS),
+        (7000 * 365 * DAY_SECONDS, KEPT_MAX_MS),  # more than a century: RabbitMQ 3.10.8 closes the channel with 406
+    ),
+)
+def test_what_is_parked_is_kept_until_it_expires_and_at_most_a_day(expires_in: float, expected_ms: int) -> None:
+    copy, _ = parked(delivery(body(dateTimeExpires=when(expires_in))), "retry_queue_full")
+    assert decoded(copy.first, copy.last).expiration == str(expected_ms)
+    assert KEPT_MAX_MS == DAY_SECONDS * 1000
+
+
+@pytest.mark.parametrize("reason", ("retry_queue_full", names.REASON_POISON))
+def test_the_day_of_what_is_parked_counts_from_when_the_hub_first_saw_it(reason: str) -> None:
+    """Parked again after a replay, it would begin anew each time."""
+    for hours, expected_ms in ((1, 23 * 3_600_000), (30, 1)):
+        seen = {"x-hub-first-seen": int(NOW - hours * 3600) * 1000}
+        copy, _ = parked(from_hub(body(dateTimeExpires=when(2 * DAY_SECONDS)), headers=seen), reason)
+        assert decoded(copy.first, copy.last).expiration == str(expected_ms)
+
+
+@pytest.mark.parametrize("payload", (b"", b"x", b"[" * 50_000, b'{"distributionID":"x"}'))
+def test_what_cannot_be_read_is_parked_for_as_long_as_the_queue_keeps_it(payload: bytes) -> None:
+    copy, _ = parked(delivery(payload), "internal_error")
+    assert decoded(copy.first, copy.last).expiration is None
+
+
+@pytest.mark.parametrize("reason", (names.REASON_POISON, names.REASON_BUG))
+def test_neither_poison_is_decoded_nor_what_a_decision_failed_on(reason: str) -> None:
+    copy, _ = parked(delivery(body()), reason)
+    assert decoded(copy.first, copy.last).expiration is None
+
+
+def test_a_message_whose_properties_cannot_be_read_is_parked_without_them() -> None:
+    copy, report = parked(delivery(body(), raw=b"\xff\xff"))
+    read = decoded(copy.first, copy.last)
+    assert (read.content_type, read.delivery_mode) == ("application/octet-stream", 2)
+    assert read.headers["x-hub-client"] == SAMU.id
+    assert report.queue == SAMU.inbox("info")
+
+
+# ---- retries -------------------------------------------------------------------------------------
+
+
+def test_a_retry_is_the_input_with_its_attempt_counted() -> None:
+    payload = body()
+    given: Delivery | None = delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN)
+    for attempt, delay in enumerate(names.RETRY_QUEUES):
+        assert given is not None
+        output = outputs.retry(given, "publish_nacked", NOW + attempt)
+        assert output is not None
+        assert (output.kind, output.exchange, output.queue) == (OutputKind.RETRY, delay.name, given.queue)
+        assert output.body is payload
+        read = decoded(output.first, output.last)
+        assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
+        assert (read.delivery_mode, read.user_id, read.expiration) == (2, None, None)
+        steps = "".join(f"{NOW_MS + 1000 * at} publish_nacked;" for at in range(attempt + 1))
+        assert read.headers == {
+            "own": "kept",
+            "x-hub-client": SAMU.id,
+            "x-hub-published": "message",
+            "x-hub-first-seen": NOW_MS,
+            "x-hub-origin": "client",
+            "x-hub-history": steps,
+            "x-hub-attempt": attempt + 1,
+            "x-hub-publish": 1,
+        }
+        given = from_hub(payload, KEY, headers=read.headers, **CLIENTS_OWN)
+    assert outputs.retry(given, "publish_nacked", NOW) is None
+    copy, _ = parked(given, "publish_nacked")
+    assert headers(copy)["x-hub-history"].count("publish_nacked") == 4
+    assert headers(copy)["x-hub-first-seen"] == NOW_MS
+
+
+def test_a_retry_keeps_what_the_client_published_with() -> None:
+    """The hub's copies carry no CC and are all persistent: what the checks ask for must travel beside them."""
+    given = delivery(body(), headers={"CC": ["fr.x"], "x-hub-published": "forged"}, delivery_mode=1)
+    for attempt in range(2):
+        retried = outputs.retry(given, "unknown_key", NOW)
+        assert retried is not None
+        read = decoded(retried.first, retried.last)
+        assert "CC" not in read.headers and read.delivery_mode == 2
+        assert read.headers["x-hub-published"] == "message copies transient"
+        given = from_hub(body(), KEY, headers=read.headers)
+        refused = decide(given, RULES, NOW)
+        assert isinstance(refused, Refuse) and refused.code is Code.SENDER_INCONSISTENCY, attempt
+    retried = outputs.retry(delivery(body(), delivery_mode=1), "unknown_key", NOW)
+    assert retried is not None and headers(retried)["x-hub-published"] == "message transient"
+    refused = decide(from_hub(body(), KEY, headers=headers(retried)), RULES, NOW)
+    assert isinstance(refused, Refuse) and refused.code is Code.DELIVERY_MODE_INCONSISTENCY
+    forged = delivery(body(), headers={"x-hub-published": "copies transient"})
+    assert isinstance(decide(forged, RULES, NOW), Forward)
+
+
+def test_a_replay_stays_a_replay_when_it_is_retried_and_when_it_is_parked_again() -> None:
+    replay = {"x-hub-origin": "replay", "x-hub-history": "1 parked;", "x-hub-first-seen": 5}
+    output = outputs.retry(from_hub(body(), headers=replay), "publish_nacked", NOW)
+    assert output is not None
+    for found in (headers(output), headers(parked(from_hub(body(), headers=replay))[0])):
+        assert (found["x-hub-origin"], found["x-hub-first-seen"]) == ("replay", 5)
+        assert found["x-hub-history"].startswith("1 parked;")
+
+
+def test_what_the_delivery_limit_struck_keeps_its_history_if_the_hub_wrote_it() -> None:
+    kept = {
+        "x-hub-client": SAMU.id,
+        "x-hub-history": "1 publish_nacked;",
+        "x-hub-origin": "replay",
+        "x-hub-first-seen": 5,
+    }
+    place: dict[str, Any] = {"role": Role.DEAD_SHARD, "queue": names.DEAD_SHARD, "exchange": names.DEAD_SHARD}
+    copy, _ = parked(delivery(body(), "dispatch.02", headers=kept, **place))
+    found = headers(copy)
+    assert found["x-hub-history"] == f"1 publish_nacked;{NOW_MS} poison;"
+    assert (found["x-hub-origin"], found["x-hub-first-seen"], found["x-hub-client"]) == ("replay", 5, SAMU.id)
+    copy, _ = parked(delivery(body(), KEY, headers=FORGED, **place))
+    found = headers(copy)
+    assert found["x-hub-history"] == f"{NOW_MS} poison;"
+    assert (found["x-hub-origin"], found["x-hub-first-seen"], found["x-hub-client"]) == ("client", NOW_MS, SAMU.id)
+
+
+def test_a_retried_dead_letter_of_an_inbox_keeps_why_it_died() -> None:
+    """On its way back x-death is gone: only the hub's own header can still name the reason and the queue."""
+    deaths = [{"reason": "rejected", "queue": "fr.x.in.message", "count": 1}]
+    given = delivery(
+        body(),
+        "fr.x.in.message",
+        role=Role.DEAD_INBOX,
+        queue=names.DEAD_INBOX,
+        exchange=names.DEAD_INBOX,
+        headers={"x-hub-client": SAMU.id, "x-death": deaths},
+    )
+    first = outputs.retry(given, "publish_nacked", NOW)
+    assert first is not None and (first.exchange, first.queue) == ("hub.retry.1s", names.DEAD_INBOX)
+    assert headers(first)["x-hub-reason"] == "rejected fr.x.in.message"
+    again = delivery(
+        body(),
+        names.DEAD_INBOX,
+        role=Role.DEAD_INBOX,
+        queue=names.DEAD_INBOX,
+        exchange=names.SHARD_EXCHANGE,
+        headers=headers(first),
+    )
+    second = outputs.retry(again, "publish_nacked", NOW)
+    assert second is not None and second.exchange == "hub.retry.10s"
+    assert headers(second)["x-hub-reason"] == "rejected fr.x.in.message"
+    decision = decide(again, RULES, NOW)
+    assert isinstance(decision, Refuse) and decision.client is SAMU
+    assert "rejected" in decision.cause and "fr.x.in.message" in decision.cause
+
+
+def test_a_clients_forged_reason_is_not_retried_with_its_message() -> None:
+    output = outputs.retry(delivery(body(), headers=FORGED), "publish_nacked", NOW)
+    assert output is not None and "x-hub-reason" not in headers(output)
+
+
+def test_what_has_no_readable_properties_is_not_retried() -> None:
+    assert outputs.retry(delivery(body(), raw=b"\xff\xff"), "publish_nacked", NOW) is None
+
+
+def test_a_history_is_bounded_and_keeps_the_newest() -> None:
+    long = {"x-hub-history": "1 something_long;" * 100}
+    output = outputs.retry(from_hub(body(), headers=long), "newest", NOW)
+    assert output is not None
+    history = headers(output)["x-hub-history"]
+    assert len(history) == MAX_HISTORY_CHARACTERS and history.endswith(f"{NOW_MS} newest;")
+
+
+def test_the_largest_output_fits_in_a_frame_with_the_largest_client_headers() -> None:
+    """A content header is one frame: 128 KiB where nothing else is negotiated, 8 KiB at least beside the client's."""
+    room = 16 * 1024 - 9
+    long = {name: "x" * 250 for name in ("message_id", "app_id", "reply_to", "correlation_id")}
+    raw = raw_properties(headers={"own": "o" * room}, **long)
+    key = b"\xff".decode("utf-8", "surrogateescape") * 255
+    given = delivery(orjson.dumps({"distributionID": "\U0001f691" * 300}), key, raw=raw)
+    assert given.properties is not None and given.properties.kept
+    for output in (*parked(given, "retry_queue_full"), outputs.retry(given, "publish_nacked", NOW)):
+        assert output is not None
+        assert len(output.first) + 8 + len(output.last) < 16 * 1024 + 8 * 1024
+
+
+def test_an_entry_of_each_type_is_what_a_recipient_reads() -> None:
+    assert entry("a", True) == b"\x01at\x01"
+    assert entry("a", 1) == b"\x01al" + bytes(7) + b"\x01"
+    assert entry("a", "é") == b"\x01aS\x00\x00\x00\x02\xc3\xa9"
+
+
+@hypothesis.given(
+    st.dictionaries(st.text("abc.é", min_size=1, max_size=60), st.integers(0, 5000), max_size=12),
+    st.dictionaries(st.sampled_from(SHORT), st.integers(0, 250), max_size=len(SHORT)),
+    st.booleans(),
+)
+def test_a_forward_fits_in_the_smallest_frame_and_leaves_out_no_more_than_it_must(
+    headers: dict[str, int], short: dict[str, int], redelivered: bool
+) -> None:
+    """With the longest id that a client may have, and what the broker adds to a redelivery."""
+    longest = Client("fr.health." + "x" * 233)
+    values = {name: "x" * length for name, length in short.items()}
+    table = {name: "y" * length for name, length in headers.items()}
+    if sum(len(name.encode()) + 6 + length for name, length in headers.items()) > MAX_HEADER_BYTES:
+        return
+    given_ = delivery(body(), raw=raw_properties(headers=table, **values), redelivered=redelivered)
+    given_.possible_duplicate = True
+    decision = Forward("q", 10**12, b"{}", Format.JSON, (), longest, longest.id, Facts())
+    output = outputs.forward(given_, decision, NOW)
+    frame_bytes = 8 + 12 + len(output.first) + 8 + len(output.last)
+    assert frame_bytes + 2 * len(entry("x-delivery-count", 1)) <= RECIPIENT_FRAME_BYTES
+    left = decoded(output.first, output.last).headers or {}
+    missing = [length + len(name.encode()) for name, length in headers.items() if name not in left]
+    assert given_.properties is not None and fitting(given_.properties)[1] == len(missing)
+    if missing:
+        assert frame_bytes + min(missing) + 6 > RECIPIENT_FRAME_BYTES - HUB_SHARE_BYTES
+        assert all(length + len(name.encode()) <= min(missing) for name, length in headers.items() if name in left)
+
+
+@pytest.mark.parametrize("message_id", [None, "", "an id"])
+@pytest.mark.parametrize("seconds", [1_766_048_400, *(int.from_bytes(odd, "big") for odd in ODD_TIMES.values())])
+def test_a_time_that_no_calendar_has_goes_no_further(seconds: int, message_id: str | None) -> None:
+    """aio-pika ends its connection with it, each time anew."""
+    some = datetime.fromtimestamp(77, UTC)
+    raw = raw_properties(timestamp=some, message_id=message_id, message_type="t", app_id="a", headers={"own": "x"})
+    assert raw.count((77).to_bytes(8, "big")) == 1
+    sent = delivery(body(), raw=raw.replace((77).to_bytes(8, "big"), seconds.to_bytes(8, "big")))
+    decision = decide(sent, RULES, NOW)
+    assert isinstance(decision, Forward)
+    output = outputs.forward(sent, decision, NOW)
+    read = decoded(output.first, output.last)
+    assert (read.message_type, read.app_id, read.message_id or None) == ("t", "a", message_id or None)
+    known = datetime.fromtimestamp(seconds, UTC) if seconds < 2**32 else None
+    assert read.timestamp == known and headers(output)["own"] == "x"
+
+
+@pytest.mark.parametrize(
+    ("given", "written"),
+    [
+        ({"app_id": "R~gulation"}, ("app_id",)),
+        ({"reply_to": "~", "message_type": "~"}, ("reply_to", "message_type")),
+        ({"headers": {"r~gion": "x", "own": "x"}}, ("r~gion",)),
+        ({"headers": {"sent": datetime.fromtimestamp(77, UTC), "own": "x"}}, ("sent",)),
+        ({"headers": {"deep": [{"sent": datetime.fromtimestamp(77, UTC)}], "own": "x"}}, ("deep",)),
+    ],
+)
+def test_what_ends_a_recipients_connection_goes_no_further(given: dict[str, Any], written: tuple[str, ...]) -> None:
+    """Latin-1 where AMQP has UTF-8, and a time in microseconds: pamqp, by which the output is read here, raises."""
+    microseconds = (1_766_048_400_000_000).to_bytes(8, "big")
+    raw = raw_properties(**{"correlation_id": "été", "message_id": "m", **given})
+    assert delivery(body(), raw=raw).properties is not None
+    odd = raw.replace(b"~", b"\xe9").replace((77).to_bytes(8, "big"), microseconds)
+    sent = delivery(body(), raw=odd)
+    assert sent.properties is not None and fitting(sent.properties)[1] == len(written)
+    output = forwarded(sent)
+    read = decoded(output.first, output.last)
+    assert (read.correlation_id, read.message_id) == ("été", "m")
+    left = read.headers or {}
+    assert [name for name in written if getattr(read, name, None) or name in left] == []
+    assert "own" in left or "headers" not in given

@@ -1,0 +1,208 @@
+"""No patient's data leave the health force: each model of each pack, and each way to quote one."""
+
+import json
+from random import Random
+from typing import Any
+
+import orjson
+import pytest
+
+from router.core.decide import decide
+from router.core.decisions import Decision, Forward, Refuse
+from router.core.directory import Client, Directory, Format
+from router.core.error_codes import Code
+from router.core.outputs import refusal
+from router.core.perimeter import HEALTH_ROOTS, MAY_LEAVE, PATIENT_FIELDS
+from router.core.sharing import Policy, Sharing, SharingRule
+from tests.support.perimeter import CANARY, full
+from tests.unit.router.core.making import (
+    CLIENTS,
+    FIRE,
+    NOW,
+    SAMU,
+    SAMU2,
+    SDIS,
+    XML,
+    body,
+    delivery,
+    error,
+    reference,
+    rules,
+)
+from tests.unit.validators.support import PACKS, header, pack
+from validators.model import Array, Node, Object
+
+XML_SDIS = Client("fr.fire.xml", format=Format.XML)
+HUBS = (*CLIENTS, XML_SDIS)
+HEALTH_ONLY = [
+    (name, case.model, case.root)
+    for name in PACKS
+    for case in pack(name).manifest.use_cases
+    if case.model not in MAY_LEAVE
+]
+
+
+def content(message: Any, **beside: Any) -> list[Any]:
+    return [{"jsonContent": {"embeddedJsonContent": {**beside, "message": message}}}]
+
+
+def decided(parts: list[Any], recipient: Client | str = SDIS, name: str = "v3", **changes: Any) -> Decision:
+    sender = changes.pop("sender", SAMU)
+    kind = changes.pop("kind", "Report")
+    text = body(sender, recipient, content=parts, distributionKind=kind)
+    values: dict[str, Any] = {}
+    if sender.wire_format is Format.XML:
+        text, values = pack(name).xml.write_message(text), {"content_type": "application/xml"}
+    key = sender.publish_keys[{"Ack": 1, "Error": 2}.get(kind, 0)]
+    return decide(delivery(text, key, **values), rules(pack(name), HUBS, **changes), NOW)
+
+
+def refused(decision: Decision, name: str = "v3") -> str:
+    """The cause; nothing of the message is in it or in the report."""
+    assert isinstance(decision, Refuse) and decision.code == Code.UNROUTABLE_MESSAGE, decision
+    told = refusal(delivery(b"{}"), decision, rules(pack(name)), NOW)
+    assert told is None or CANARY.encode() not in told.body
+    return decision.cause
+
+
+@pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
+def test_a_health_model_goes_to_health_actors_alone(name: str, model: str, root: str) -> None:
+    case = full(pack(name)._use_cases[root].node, Random(1))
+    parts = content({**header(), root: case})
+    assert "patient" not in case or CANARY in json.dumps(case["patient"])
+    assert isinstance(decided(parts, SAMU2, name), Forward)
+    anybody = Sharing(Policy(None, (SharingRule("all", True),)), HUBS)
+    open_hub = (Client(SDIS.id, groups=("santé",)), SAMU)
+    for recipient in (SDIS, FIRE, XML_SDIS, "fr.fire.behind.a-hub", "fr.healthy.samu", "fr.health", "sga-nexsis"):
+        for text in (
+            refused(decided(parts, recipient, name), name),
+            refused(decided(parts, recipient, name, sharing=anybody), name),
+        ):
+            french, english = text.split(" / ")
+            instead = french.rpartition("envoyez ")[2].rstrip(".")
+            assert model in french and f"send {instead} " in english
+            assert instead in MAY_LEAVE and instead in {case.model for case in pack(name).manifest.use_cases}
+    own = rules(pack(name), open_hub)
+    refused(decide(delivery(body(SAMU, SDIS, content=parts), SAMU.publish_keys[0]), own, NOW), name)
+    refused(decided([reference(), *parts], SDIS, name), name)
+
+
+@pytest.mark.parametrize("hub_id", ("fr.health.hub", "fr.fire.hub"))
+@pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
+def test_a_health_model_goes_to_nobody_behind_another_forces_hub(name: str, model: str, root: str, hub_id: str) -> None:
+    """Whichever hub it is, and whatever the hub behind which the recipient is says that it speaks for."""
+    parts = content({**header(), root: full(pack(name)._use_cases[root].node, Random(1))})
+    police = Client("fr.police.hub", speaks_for=("fr.police", "fr.health", "sga-nexsis"))
+    health = Client("fr.health.partner", format=Format.JSON, speaks_for=("fr.health", "fr.gendarmerie"))
+    sender = SAMU if hub_id == "fr.health.hub" else SDIS
+    for hub, recipient, may in (
+        (police, "fr.police.pn75", False),
+        (police, "sga-nexsis", False),
+        (police, "fr.health.samu", False),
+        (health, "fr.gendarmerie.x", False),
+        (health, "fr.health.samu", hub_id == "fr.fire.hub"),
+    ):
+        known = rules(pack(name), directory=Directory((sender, hub), "test", (), hub_id))
+        decision = decide(delivery(body(sender, recipient, content=parts), sender.publish_keys[0]), known, NOW)
+        there = isinstance(decision, Forward) and decision.queue in hub.inboxes
+        assert there == may, (recipient, decision)
+
+
+def quotes() -> dict[str, Any]:
+    """Ways in which an error report quotes a health message."""
+    case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
+    whole = orjson.loads(body(SAMU, SAMU2, content=content({**header(), "createCaseHealth": case})))
+    return {
+        "whole": whole,
+        "message": {"message": {"createCaseHealth": {}, "x": CANARY}},
+        "body": case,
+        "patient": {"patient": [{"x": CANARY}]},
+        "identity": {"a": {"b": {"strictFeatures": {"birthName": CANARY}}}},
+        "as JSON text": {"text": json.dumps(whole)},
+        "as XML text": {"text": f"<x:patient a='b'>{CANARY}</x:patient>"},
+        "as .NET names it": {"Patient": [{"BirthName": CANARY}]},
+        "as an attribute": {"text": f"<victime birthName='{CANARY}'/>"},
+        "as escaped XML": {"text": f"&lt;patient&gt;{CANARY}&lt;/patient&gt;"},
+        "as escaped JSON": {"text": f"{{&quot;birthName&quot;: &quot;{CANARY}&quot;}}"},
+    }
+
+
+@pytest.mark.parametrize("way", quotes())
+def test_an_error_report_quotes_no_patient_to_another_force(way: str) -> None:
+    quoted = [error(sourceMessage=quotes()[way])]
+    for recipient in (SDIS, XML_SDIS, FIRE):
+        refused(decided(quoted, recipient, kind="Error"))
+    assert isinstance(decided(quoted, SAMU2, kind="Error"), Forward)
+    free = content({"customContent": quotes()[way]})
+    refused(decided(free, SDIS))
+    assert isinstance(decided(free, SAMU2), Forward)
+    refused(decided([error(errorCause=f"refusé : {json.dumps(quotes()[way])}")], SDIS, kind="Error"))
+
+
+def test_an_acknowledgement_has_no_patient_beside_it() -> None:
+    ack = reference()["jsonContent"]["embeddedJsonContent"]
+    patient = {"patient": [{"x": CANARY}]}
+    for parts in (content({**ack["message"], "quoted": patient}), content(ack["message"], quoted=patient)):
+        refused(decided(parts, SDIS, kind="Ack"))
+    escaped = body(SAMU, SDIS, content=content({**ack["message"], "quoted": patient})).replace(
+        b"patient", b"p\\u0061tient"
+    )
+    refused(decide(delivery(escaped), rules(), NOW))
+
+
+def test_what_may_leave_leaves() -> None:
+    own = {"createCase": {"caseId": "1", "freetext": ['le "patient" est <age inconnu>']}}
+    assert isinstance(decided([error(sourceMessage=own)], SDIS, kind="Error"), Forward)
+    assert isinstance(decided([error(errorCause="un patient: identité inconnue")], XML_SDIS, kind="Error"), Forward)
+    assert isinstance(decided(content({"customContent": {"a": "b"}}), SDIS), Forward)
+    assert isinstance(decided([reference()], SDIS, kind="Ack"), Forward)
+
+
+def test_what_another_force_sends_to_health_is_not_held() -> None:
+    (name, _, root) = HEALTH_ONLY[0]
+    case = full(pack(name)._use_cases[root].node, Random(1))
+    assert isinstance(decided(content({**header(), root: case}), SAMU, name, sender=SDIS), Forward)
+
+
+def test_a_comment_and_what_json_has_no_place_for_are_looked_at_too() -> None:
+    text = pack().xml.write_message(body(XML, XML_SDIS))
+    cut = text.index(b"<content ")
+    for more in (
+        b"<!-- <patient>x</patient> -->",
+        b"<!-- <a:birthName >x -->",
+        b"<!-- &lt;Patient&gt; -->",
+    ):
+        sent = delivery(text[:cut] + more + text[cut:], XML.publish_keys[0], content_type="application/xml")
+        refused(decide(sent, rules(clients=HUBS), NOW))
+    sent = delivery(text, XML.publish_keys[0], content_type="application/xml")
+    assert isinstance(decide(sent, rules(clients=HUBS), NOW), Forward)
+
+
+def _names(node: Node, inside: bool, seen: set[tuple[int, bool]], found: set[str]) -> set[str]:
+    """Those of all fields; with `inside` false, those of a patient alone."""
+    if isinstance(node, Array):
+        return _names(node.items, inside, seen, found)
+    if isinstance(node, Object) and (id(node), inside) not in seen:
+        seen.add((id(node), inside))
+        for name, inner in node.fields.items():
+            if inside or name in ("patient", "medicalNote"):
+                found.add(name)
+            _names(inner, inside or name == "patient", seen, found)
+    return found
+
+
+def test_the_tables_are_those_of_the_models() -> None:
+    may, private, roots = set[str](), set[str](), set[str]()
+    for name in PACKS:
+        envelope, head, cases = pack(name).classes()
+        may |= _names(envelope, True, set(), set()) | _names(head, True, set(), set())
+        for case in pack(name).manifest.use_cases:
+            if case.model in MAY_LEAVE:
+                may |= _names(cases[case.root], True, set(), set()) | {case.root}
+            else:
+                roots.add(case.root)
+                private |= _names(cases[case.root], False, set(), set())
+    assert set(HEALTH_ROOTS) == roots
+    assert set(PATIENT_FIELDS) == private - may
+    assert not {name.lower() for name in (*PATIENT_FIELDS, *HEALTH_ROOTS)} & {name.lower() for name in may}
+    assert not roots & may

@@ -1,0 +1,383 @@
+"""Every check of the protocol in its order: what it refuses, with which code, and what it says.
+
+Numbers in names are those of the acceptance scenarios, at the level of the decision.
+"""
+
+from typing import Any
+
+import orjson
+import pytest
+
+from router import names
+from router.core.assignment import shard_of
+from router.core.decide import decide, park, unroutable
+from router.core.decisions import Discard, Forward, Refuse
+from router.core.directory import Client, Format
+from router.core.error_codes import Code, cause
+from router.core.message_ids import redacted
+from tests.support.decisions import KEY, REFERENCE, RULES, decided, forwarded, refused
+from tests.support.repeated import Place, doubled
+from tests.unit.router.core.making import (
+    CLIENTS,
+    DAY_SECONDS,
+    MAX_MESSAGE_BYTES,
+    NOW,
+    POLICE,
+    SAMU,
+    SAMU2,
+    SDIS,
+    SHARDS,
+    EasyPack,
+    body,
+    delivery,
+    envelope,
+    from_hub,
+    pack,
+    reference,
+    rules,
+    when,
+)
+
+
+class Case:
+    """A message with one thing wrong. Two cases on end make a message with both."""
+
+    def __init__(self, code: int, says: str, key: str | None = None, **changes: Any) -> None:
+        self.code, self.says, self.key = code, says, key
+        self.properties = {name: changes.pop(name) for name in ("content_type", "delivery_mode") if name in changes}
+        self.changes = changes
+
+
+def addressed(value: str) -> dict[str, Any]:
+    return {
+        "language": "fr-FR",
+        "explicitAddress": {"explicitAddressScheme": "hubex", "explicitAddressValue": value},
+    }
+
+
+NO_ACTOR = {"senderID": "fr.police.x", "descriptor": addressed("fr.fire.y")}
+IN_ORDER = {
+    "content type": Case(101, cause("content_type"), content_type="text/plain"),
+    "envelope": Case(300, "$.distributionStatus", distributionStatus="Perhaps"),
+    "no health actor": Case(501, cause("no_own_actor", force="fr.health."), **NO_ACTOR),
+    "sender": Case(200, cause("sender", client=SAMU.id), senderID=SAMU2.id),
+    "persistent": Case(100, cause("not_persistent"), delivery_mode=1),
+    "prefix": Case(300, cause("id_prefix", prefix=f"{SAMU.id}_"), distributionID="other_1"),
+    "kind": Case(
+        300,
+        cause("kind_of_key", kind="Report", used="ack", wanted="message"),
+        key=SAMU.publish_keys[1],
+        distributionKind="Report",
+    ),
+    "error kind": Case(300, cause("error_kind", use_case="RC-REF"), key=SAMU.publish_keys[2], distributionKind="Error"),
+    "expiry": Case(400, cause("expired"), dateTimeExpires=when(-1)),
+}
+
+
+def judged(*cases: Case) -> Refuse:
+    changes: dict[str, Any] = {}
+    properties: dict[str, Any] = {}
+    key = KEY
+    for case in reversed(cases):
+        changes.update(case.changes)
+        properties.update(case.properties)
+        key = case.key or key
+    return refused(body(**changes), key, **properties)
+
+
+@pytest.mark.parametrize("name", IN_ORDER)
+def test_each_check_refuses_with_its_code_and_says_why(name: str) -> None:
+    case = IN_ORDER[name]
+    decision = judged(case)
+    assert decision.code == case.code and case.says in decision.cause
+    assert (decision.client, decision.client_id) == (SAMU, SAMU.id)
+    assert decision.reference == case.changes.get("distributionID", REFERENCE)
+
+
+@pytest.mark.parametrize("first, second", [(a, b) for at, a in enumerate(IN_ORDER) for b in list(IN_ORDER)[at + 1 :]])
+def test_of_two_faults_the_earlier_check_speaks(first: str, second: str) -> None:
+    """Where both change one field, the first has it; a message without health actor has a wrong sender too."""
+    decision = judged(IN_ORDER[first], IN_ORDER[second])
+    assert decision.code == IN_ORDER[first].code and IN_ORDER[first].says in decision.cause
+
+
+def test_all_faults_at_once_are_the_first() -> None:
+    decision = judged(*IN_ORDER.values())
+    assert decision.code == 101 and decision.reference == "other_1"
+
+
+@pytest.mark.parametrize("seconds", (0, -1, -DAY_SECONDS))
+def test_8_an_expired_message_is_refused_400(seconds: float) -> None:
+    decision = refused(body(dateTimeExpires=when(seconds)))
+    assert (decision.code, decision.reference) == (Code.EXPIRED_MESSAGE_BEFORE_ROUTING, REFERENCE)
+
+
+@pytest.mark.parametrize(
+    "content_type", (None, "application/octet-stream", "text/xml", "application/jsonx", "json", ";application/json")
+)
+def test_11_no_or_another_content_type_is_refused_101(content_type: str | None) -> None:
+    decision = refused(body(), content_type=content_type)
+    assert (decision.code, decision.reference) == (Code.NOT_ALLOWED_CONTENT_TYPE, REFERENCE)
+
+
+def test_11_a_partners_message_without_content_type_is_xml() -> None:
+    sent = body(SDIS, SAMU)
+    decision = forwarded(pack().xml.write_message(sent), SDIS.publish_keys[0], content_type=None)
+    assert (decision.body, decision.converted_to) == (sent, Format.JSON)
+    assert refused(sent, SDIS.publish_keys[0], content_type=None).code == Code.INVALID_MESSAGE
+    assert refused(body(SDIS, SAMU), SDIS.publish_keys[0], content_type="text/plain").code == 101
+
+
+@pytest.mark.parametrize(
+    "payload, content_type",
+    (
+        (body(), "application/xml"),
+        (b"<edxlDistribution><distributionID>fr.health.hub.samu050_1</distributionID>", "application/json"),
+    ),
+)
+def test_12_a_body_of_the_other_type_is_refused_300_with_its_id(payload: bytes, content_type: str) -> None:
+    decision = refused(payload, content_type=content_type)
+    assert (decision.code, decision.reference, decision.client) == (Code.INVALID_MESSAGE, REFERENCE, SAMU)
+
+
+@pytest.mark.parametrize(
+    "payload, found",
+    (
+        (b"", names.NO_REFERENCE),
+        (b"[]", names.NO_REFERENCE),
+        (b"null", names.NO_REFERENCE),
+        (b"{}", names.NO_REFERENCE),
+        (b"\xff\xfe\x00", names.NO_REFERENCE),
+        (b"\xef\xbb\xbf" + body(), REFERENCE),
+        (body().replace(b"fr-FR", b"fr-\xe9"), REFERENCE),
+        (body().replace(b"hubex", b"hub\xe9x", 1), REFERENCE),
+        (body()[:-1], REFERENCE),
+        (body()[: len(body()) // 2], REFERENCE),
+        (body() + b"}", REFERENCE),
+        (b"[" + body() + b"]", REFERENCE),
+        (body().replace(b'"Actual"', b"Actual"), REFERENCE),
+        (b"[" * 100_000, names.NO_REFERENCE),
+        (body(content=None)[:-1] + b',"content":' + b"[" * 20_000 + b"]" * 20_000 + b"}", REFERENCE),
+        (b'{"content":1e999,' + body()[1:], REFERENCE),
+        (b'{"content":"\xff",' + body()[1:], REFERENCE),
+        (b'{"\\u0063ontent":1e999,' + body()[1:], REFERENCE),
+    ),
+)
+def test_13_unreadable_bytes_are_refused_300_with_the_id_that_is_found(payload: bytes, found: str) -> None:
+    decision = refused(payload)
+    assert (decision.code, decision.reference, decision.client) == (Code.INVALID_MESSAGE, found, SAMU)
+
+
+REQUIRED = sorted(envelope())
+
+
+@pytest.mark.parametrize("field", REQUIRED)
+def test_14_a_missing_field_is_named(field: str) -> None:
+    decision = refused(body(**{field: None}))
+    assert decision.code == Code.INVALID_MESSAGE and field in decision.cause
+    # "Failing that, found in the raw bytes": there it is the id that the RC-REF inside refers to.
+    assert decision.reference == ("fr.fire.nexsis.sdis-50_1" if field == "distributionID" else REFERENCE)
+
+
+def test_14_every_missing_field_is_named_in_both_languages() -> None:
+    decision = refused(body(distributionStatus=None, distributionKind=None, dateTimeSent=None, descriptor={}))
+    for half in decision.cause.split(" / "):
+        for field in ("distributionStatus", "distributionKind", "dateTimeSent", "explicitAddress", "language"):
+            assert field in half
+    assert "obligatoire" in decision.cause and "required" in decision.cause
+
+
+SPOILT = {
+    "unknown field": (reference(surprise="secret value"), "reference.surprise"),
+    "wrong type": (reference(refused="secret value"), "reference.refused"),
+    "bad code": (reference(step="SECRET VALUE"), "reference.step"),
+}
+
+
+@pytest.mark.parametrize("name", SPOILT)
+def test_15_each_fault_of_the_content_is_named_with_its_path_and_without_its_value(name: str) -> None:
+    element, path = SPOILT[name]
+    decision = refused(body(content=[element]))
+    assert (decision.code, decision.reference) == (Code.INVALID_MESSAGE, REFERENCE)
+    assert f"$.content[0].jsonContent.embeddedJsonContent.message.{path}" in decision.cause
+    assert "secret" not in decision.cause.lower()
+    assert decision.facts.distribution_id == REFERENCE
+
+
+def test_15_a_bad_pattern_is_named_and_several_faults_are_all_named() -> None:
+    element = reference(surprise=1, step="x", refused="y")
+    message = element["jsonContent"]["embeddedJsonContent"]["message"]
+    message["sentAt"] = "2025-06-15T15:06:40Z"  # the model wants an offset in digits
+    text = refused(body(content=[element])).cause
+    for path in ("sentAt", "reference.surprise", "reference.step", "reference.refused"):
+        assert path in text
+    elements = [reference(), reference(step="x"), reference(refused=1)]
+    text = refused(body(content=elements)).cause
+    assert "$.content[1]" in text and "$.content[2]" in text and "$.content[0]" not in text
+
+
+def test_16_no_use_case_two_use_cases_or_no_content_are_refused_300() -> None:
+    none, two = reference(), reference()
+    del none["jsonContent"]["embeddedJsonContent"]["message"]["reference"]
+    two["jsonContent"]["embeddedJsonContent"]["message"]["error"] = {}
+    for content in ([none], [two], [reference(), none], [], {}, "x", [7]):
+        decision = refused(body(content=content))
+        assert (decision.code, decision.reference) == (Code.INVALID_MESSAGE, REFERENCE)
+        assert decision.cause.count(" / ") >= 1
+
+
+def test_17_another_senders_id_is_refused_200_to_whose_key_it_was() -> None:
+    decision = refused(body(SAMU2, SDIS))
+    assert (decision.code, decision.client, decision.client_id) == (Code.SENDER_INCONSISTENCY, SAMU, SAMU.id)
+    assert decision.reference == f"{SAMU2.id}_1"
+
+
+@pytest.mark.parametrize("first", (False, True))
+@pytest.mark.parametrize("escaped", (False, True))
+def test_a_field_that_stands_twice_is_refused_300_by_its_name(escaped: bool, first: bool) -> None:
+    """A recipient that takes the other one would see another sender, or a use case that it may not have."""
+    address: Place = ("descriptor", "explicitAddress", "explicitAddressValue")
+    message: Place = ("content", 0, "jsonContent", "embeddedJsonContent", "message")
+    for place, again in ((("senderID",), SAMU2.id), (address, SAMU2.id), (message, {}), (("content",), [])):
+        decision = refused(doubled(envelope(), place, again, escaped=escaped, first=first))
+        assert decision.code == 300 and f"{place[-1]}: field that stands more than once" in decision.cause
+
+
+def test_an_unusual_envelope_is_forwarded_all_the_same() -> None:
+    turned = dict(reversed(envelope().items()))
+    for payload in (orjson.dumps(turned), body().replace(b'"hubex"', rb'"\"hub\u0065x\""')):
+        assert forwarded(payload).body == payload
+
+
+def test_20_a_health_client_must_be_persistent() -> None:
+    for mode in (None, 1):
+        assert refused(body(), delivery_mode=mode).code == Code.DELIVERY_MODE_INCONSISTENCY
+
+
+@pytest.mark.parametrize("identifier", ("other_1", SAMU.id, f"{SAMU.id}-1", f"x{SAMU.id}_1", f"{SAMU.id}0_1", ""))
+def test_21_a_health_clients_id_begins_with_the_sender(identifier: str) -> None:
+    decision = refused(body(distributionID=identifier))
+    assert decision.code == Code.INVALID_MESSAGE and f"{SAMU.id}_" in decision.cause
+
+
+def test_22_a_recipient_without_inbox_is_published_all_the_same_and_refused_501_when_it_comes_back() -> None:
+    decision = forwarded(body(SAMU, "fr.health.nowhere"))
+    assert decision.queue == "fr.health.nowhere.in.message"
+    back = unroutable(decision)
+    assert (back.code, back.client, back.reference) == (Code.UNROUTABLE_MESSAGE, SAMU, REFERENCE)
+    assert back.cause == cause("no_inbox", queue="fr.health.nowhere.in.message")
+    assert back.facts == decision.facts
+
+
+@pytest.mark.parametrize("recipient", ("fr.health." + "x" * 300, "fr.health." + "é" * 125))
+def test_22_a_recipient_that_cannot_name_a_queue_is_refused_501_at_once(recipient: str) -> None:
+    decision = refused(body(SAMU, recipient))
+    assert (decision.code, decision.cause) == (Code.UNROUTABLE_MESSAGE, cause("recipient_name"))
+    assert len(decision.facts.recipient) <= 256
+
+
+def test_22_the_longest_name_of_a_queue_is_still_a_routing_key() -> None:
+    longest = "fr.health." + "x" * (255 - len("fr.health.") - len(".in.message"))
+    assert len(forwarded(body(SAMU, longest)).queue) == 255
+    assert refused(body(SAMU, longest + "x")).cause == cause("recipient_name")
+
+
+@pytest.mark.parametrize("recipient", ("", "*", "#", "hub.parked", "dispatch.00", "fr.x\x00", "fr.\u2028é"))
+def test_22_a_recipient_of_any_name_is_only_a_routing_key_of_the_inboxes(recipient: str) -> None:
+    assert forwarded(body(SAMU, recipient)).queue == f"{recipient}.in.message"
+
+
+@pytest.mark.parametrize("recipient", ("fr.fire.y", "fr.healthy.y", "fr.health", "xfr.health.y"))
+def test_23_nobody_of_our_own_force_is_refused_501(recipient: str) -> None:
+    decision = refused(body(POLICE, recipient), POLICE.publish_keys[0])
+    assert (decision.code, decision.cause) == (Code.UNROUTABLE_MESSAGE, cause("no_own_actor", force="fr.health."))
+    assert decision.client is POLICE
+
+
+@pytest.mark.parametrize(
+    "kind, key_kind", (("Report", "ack"), ("Ack", "message"), ("Error", "ack"), ("Cancel", "info"))
+)
+def test_28_a_key_of_another_kind_is_refused_300(kind: str, key_kind: str) -> None:
+    decision = refused(body(distributionKind=kind), f"{SAMU.id}.out.{key_kind}")
+    assert decision.code == Code.INVALID_MESSAGE
+    assert kind in decision.cause and f".{key_kind}" in decision.cause
+
+
+def test_29_a_message_with_cc_is_refused_200_before_anything_else() -> None:
+    for copies in (["fr.health.samu76.out.message"], [], "x"):
+        for payload, content_type in ((body(), "application/json"), (b"not json", "text/plain")):
+            decision = refused(payload, headers={"CC": copies}, content_type=content_type)
+            assert (decision.code, decision.cause) == (Code.SENDER_INCONSISTENCY, cause("copies"))
+
+
+def test_29_a_copy_in_a_shard_that_is_not_its_keys_is_discarded() -> None:
+    """CC or BCC: the routing key stays the original one."""
+    for headers in ({}, {"CC": ["x"]}):
+        for payload in (body(), b"not json"):
+            decision = decided(payload, shard=SHARDS[SAMU.id] + 1, headers=headers)
+            assert isinstance(decision, Discard)
+            assert (decision.reason, decision.client_id) == ("misrouted_copy", SAMU.id)
+
+
+@pytest.mark.parametrize("shards", (1, 4, 16, 100))
+def test_29_of_all_shards_one_takes_a_clients_messages(shards: int) -> None:
+    """Whatever the number, and in whichever naming it published: the id alone tells."""
+    in_use = rules(EasyPack(), shards=shards)
+    for client in CLIENTS:
+        payload = body(client, SDIS if client.is_health else SAMU)
+        for key in (client.id, f"{client.id}.out.message"):
+            decisions = [decide(delivery(payload, key, shard=shard), in_use, NOW) for shard in range(shards)]
+            (taken,) = [shard for shard, decision in enumerate(decisions) if isinstance(decision, Forward)]
+            assert taken == shard_of(client.id, shards)
+            others = {decision.reason for decision in decisions if isinstance(decision, Discard)}
+            assert others == ({names.REASON_MISROUTED_COPY} if shards > 1 else set())
+
+
+def test_what_the_hub_gives_back_is_never_a_misrouted_copy() -> None:
+    """Retry queues and replay write to the shard themselves."""
+    given = from_hub(body())
+    given.shard += 1
+    assert isinstance(decide(given, RULES, NOW), Forward)
+
+
+def test_a_body_above_the_limit_is_refused_300() -> None:
+    at_most = body(distributionID=REFERENCE + "x" * (MAX_MESSAGE_BYTES - len(body())))
+    assert len(at_most) == MAX_MESSAGE_BYTES and forwarded(at_most)
+    decision = refused(at_most + b" ")
+    assert (decision.code, decision.cause) == (300, cause("too_large", limit=MAX_MESSAGE_BYTES))
+    assert decision.reference.startswith(REFERENCE) and len(decision.reference) <= 256
+
+
+def test_properties_that_cannot_be_read_are_refused_300() -> None:
+    decision = refused(body(), raw=b"\xff\xff")
+    assert (decision.code, decision.cause, decision.reference) == (300, cause("properties"), REFERENCE)
+
+
+def test_ids_are_cut_wherever_they_are_told() -> None:
+    long = f"{SAMU.id}_" + "e" * 1000
+    facts = forwarded(body(distributionID=long)).facts
+    assert facts.distribution_id == long[:256]
+    assert len(refused(body(distributionID=long, dateTimeExpires=when(-1))).reference) == 256
+
+
+def test_what_does_not_look_like_an_id_is_told_to_its_sender_alone() -> None:
+    sentence = f"{SAMU.id}_M. Dupont Jean, douleur thoracique"
+    decision = forwarded(body(distributionID=sentence))
+    assert decision.facts.distribution_id == redacted(sentence) != sentence
+    assert unroutable(decision).reference == sentence
+    assert park(delivery(body()), RULES, "x", decision.facts).reference == sentence
+    expired = refused(body(distributionID=sentence, dateTimeExpires=when(-1)))
+    assert (expired.reference, expired.facts.distribution_id) == (sentence, redacted(sentence))
+    recipient = "fr.health.M. Dupont"
+    address = {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient}
+    stranger = forwarded(body(descriptor={"language": "fr-FR", "explicitAddress": address}))
+    assert stranger.facts.recipient == redacted(recipient) and stranger.facts.distribution_id == REFERENCE
+    answer = body(distributionKind="Ack").replace(f"{SDIS.id}_1".encode(), b"Mme Durand")
+    assert decided(answer).facts.references == redacted("Mme Durand")
+
+
+def test_a_client_is_told_by_its_id_whatever_its_characters() -> None:
+    odd = Client("fr.health.samu+é")
+    address = {"explicitAddressScheme": "hubex", "explicitAddressValue": odd.id}
+    payload = body(descriptor={"language": "fr-FR", "explicitAddress": address})
+    assert decide(delivery(payload), rules(clients=(*CLIENTS, odd)), NOW).facts.recipient == odd.id

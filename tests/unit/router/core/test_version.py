@@ -1,0 +1,162 @@
+"""Versions of the clients directory: who changed what, what follows, and who has left something."""
+
+from datetime import timedelta
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from router.core.directory import Client, Naming
+from router.core.sharing import Policy, SharingRule
+from router.core.version import (
+    FORMER_SECONDS,
+    REMOVALS_KEPT,
+    SHARING,
+    Content,
+    Did,
+    Former,
+    NotPossible,
+    Version,
+    changed_since,
+    changes,
+    content_of,
+    is_due,
+    merged,
+    next_version,
+    with_marks,
+)
+from tests.unit.router.topology.support import AT, A, B, version
+
+C = Client("fr.health.c")
+RULE = SharingRule("r", False, ("fr.health.*",))
+
+
+def test_a_version_is_read_as_it_was_written() -> None:
+    whole = version(A, C, after=version(A, B))
+    assert msgspec.json.decode(msgspec.json.encode(whole), type=Version) == whole
+    assert whole.number == 2 and whole.former == (Former(B, AT),)
+
+
+@pytest.mark.parametrize("place", ["", "clients", "former", "changes"])
+def test_what_a_newer_release_added_is_not_passed_over(place: str) -> None:
+    """The next version of this release would be without it."""
+    plain = msgspec.json.decode(msgspec.json.encode(version(A, after=version(B))))
+    (plain[place][0] if place else plain)["new"] = 1
+    with pytest.raises(msgspec.ValidationError, match="unknown field `new`"):
+        msgspec.json.decode(msgspec.json.encode(plain), type=Version)
+
+
+def test_each_client_has_one_line_about_its_last_change() -> None:
+    first = version(A, B)
+    second = version(replace(A, editor="X"), C, after=first, hours=1)
+    assert {(change.name, change.did, change.number) for change in second.changes} == {
+        (A.id, Did.CHANGED, 2),
+        (B.id, Did.REMOVED, 2),
+        (C.id, Did.ADDED, 2),
+    }
+    third = version(replace(A, editor="X"), C, after=second, hours=2)
+    assert third.changes == second.changes
+
+
+def test_of_removals_only_the_last_are_remembered() -> None:
+    many = tuple(Client(f"c{number}") for number in range(REMOVALS_KEPT + 1))
+    later = version(C, after=version(after=version(*many)))
+    assert [change.name for change in later.changes] == [*(client.id for client in many[1:]), C.id]
+
+
+def test_another_order_of_the_clients_is_no_other_directory() -> None:
+    first = version(A, B, C)
+    assert version(C, Client("new"), A, B, after=first).clients == (A, B, C, Client("new"))
+
+
+# ---- others ---------------------------------------------------------------------------------------
+
+
+def test_what_others_did_is_what_a_file_would_undo() -> None:
+    first = version(A, B)
+    now = version(A, replace(B, editor="theirs"), C, after=first)
+    mine = Content((replace(A, editor="mine"), B))
+    assert [change.name for change in changed_since(now, 1, mine)] == [B.id, C.id]
+    assert merged(now, 1, mine).clients == (replace(A, editor="mine"), replace(B, editor="theirs"), C)
+    assert changed_since(now, 2, mine) == () and merged(now, 2, mine) == mine
+    assert changed_since(None, 0, mine) == ()
+
+
+def test_a_client_that_others_removed_is_gone_and_one_that_the_file_removes_too_no_matter() -> None:
+    now = version(A, after=version(A, B, C))
+    assert [change.name for change in changed_since(now, 1, Content((A, B)))] == [B.id]
+    assert merged(now, 1, Content((A, B))).clients == (A,)
+
+
+def test_a_policy_that_others_changed_stays_theirs() -> None:
+    first = version(A)
+    theirs = next_version(first, Content((A,), Policy(rule=(RULE,))), shards=8, by="x@y", at=AT)
+    assert [change.name for change in changed_since(theirs, 1, Content((A, B)))] == [SHARING]
+    assert merged(theirs, 1, Content((A, B))) == Content((A, B), Policy(rule=(RULE,)))
+
+
+def test_a_base_that_the_hub_never_had_tells_nothing() -> None:
+    """A file of another hub, or of a directory that was lost."""
+    assert [change.name for change in changed_since(version(A), 40, Content())] == [A.id]
+
+
+# ---- who has left something -----------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "after, leaves",
+    [
+        ((), True),
+        ((replace(A, naming=Naming.FLAT),), True),
+        ((replace(A, vhosts=("v",)),), True),
+        ((replace(A, editor="X", blocked=True),), False),
+    ],
+    ids=["removed", "renamed", "off a vhost", "changed"],
+)
+def test_who_leaves_queues_is_remembered_for_a_day(after: tuple[Client, ...], leaves: bool) -> None:
+    former = version(*after, after=version(A), hours=1).former
+    assert former == ((Former(A, AT + timedelta(hours=1)),) if leaves else ())
+    day = timedelta(seconds=FORMER_SECONDS)
+    for each in former:
+        assert is_due(each, each.until + day) and not is_due(each, each.until + day - timedelta(seconds=1))
+
+
+def test_a_vhost_more_leaves_nothing() -> None:
+    one = replace(A, vhosts=("v",))
+    for more in (A, replace(A, vhosts=("v", "w"))):
+        assert version(more, after=version(one)).former == ()
+
+
+def test_who_has_nothing_left_is_forgotten() -> None:
+    first = version(after=version(A, B))
+    (gone, stays) = first.former
+    assert next_version(first, Content(), shards=8, by="x@y", at=AT, gone=[gone]).former == (stays,)
+
+
+# ---- in words -------------------------------------------------------------------------------------
+
+
+def test_every_difference_has_its_name() -> None:
+    other = replace(RULE, name="s")
+    before = Content((A, B), Policy(rule=(RULE, other)))
+    for after, told in (
+        (Content((replace(A, test=True, groups=("g",)), C), before.sharing), (
+            f"~ client {A.id} (test, groups)", f"- client {B.id}", f"+ client {C.id}",
+        )),
+        (Content((A, B), Policy(rule=(other, RULE))), ("~ order of the rules",)),
+        (Content((A, B), Policy((A.id,), (replace(RULE, allow=True),))), (
+            "~ rule r (allow)", "- rule s", "~ sharing.exercise",
+        )),
+        (before, ()),
+    ):  # fmt: skip
+        assert changes(before, after) == told
+    assert content_of(None) == Content()
+
+
+def test_marks_are_set_and_taken_back() -> None:
+    blocked = with_marks((A, B), A.id, blocked=True)
+    assert blocked == (replace(A, blocked=True), B)
+    assert with_marks(blocked, A.id, muted=True) == (replace(A, muted=True), B)
+    assert with_marks(blocked, A.id) == (A, B)
+    with pytest.raises(NotPossible, match="not in the directory"):
+        with_marks((A,), B.id, blocked=True)

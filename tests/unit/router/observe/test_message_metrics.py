@@ -1,0 +1,157 @@
+"""Messages by sender, use case and inbox, and how long they took: labels from the directory and the pack only."""
+
+import time
+from datetime import UTC, datetime
+
+import pytest
+from prometheus_client import generate_latest
+
+from router import names
+from router.core.decisions import Decision, Discard, Facts, Forward, Park, Refuse, Retry
+from router.core.directory import Client
+from router.core.error_codes import Code
+from router.observe import message_metrics as tallies_module
+from router.observe.message_metrics import MessageMetrics, outcome_of
+from router.observe.metrics import Counts
+from router.process.supervisor_metrics import WorkerMetrics
+from tests.support.counting import added_up
+from tests.unit.router.core.making import delivery
+
+A, B = Client("fr.health.a", editor="X"), Client("fr.fire.b")
+KEY = A.publish_keys[0]
+FACTS = Facts("fr.health.a_1", A.id, B.id, "Report", "RC-EDA")
+INBOX = B.inboxes[0]
+
+
+def at(seconds: int | None) -> datetime | None:
+    return None if seconds is None else datetime.fromtimestamp(seconds, UTC)
+
+
+class Counted:
+    def __init__(self) -> None:
+        self.counts, self.totals = Counts(), WorkerMetrics()
+        self.tallies = MessageMetrics(self.counts, "v", (A, B))
+
+    def series(self, name: str) -> dict[str, float]:
+        """Labels without the vhost -> value, of the series that are not 0."""
+        found = {}
+        for line in self.text().splitlines():
+            series, _, value = line.rpartition(" ")
+            if series.startswith(name + "{") and float(value):
+                found[series.removeprefix(name).replace(',vhost="v"', "")] = float(value)
+        return found
+
+    def text(self) -> str:
+        return generate_latest(added_up(self.counts, self.totals)).decode()
+
+
+def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> Forward:
+    return Forward(queue, None, b"", None, (), client, client.id, facts)
+
+
+def test_a_forwarded_message_counts_for_its_sender_its_use_case_and_its_inbox() -> None:
+    counted = Counted()
+    for _ in range(3):
+        counted.tallies.forwarded(forward())
+    assert counted.series("hubex_sender_messages_total") == {
+        '{editor="X",outcome="forwarded",sender="fr.health.a"}': 3.0
+    }
+    assert counted.series("hubex_use_case_messages_total") == {'{outcome="forwarded",use_case="RC-EDA"}': 3.0}
+    assert counted.series("hubex_inbox_messages_total") == {f'{{queue="{INBOX}"}}': 3.0}
+
+
+ENDS: dict[str, Decision] = {
+    "refused": Refuse(Code.INVALID_MESSAGE, "", "", A, A.id, FACTS),
+    "dead_letter": Refuse(Code.DEAD_LETTER_QUEUED, "", "", A, A.id, FACTS),
+    "retried": Retry("publish_nacked", A.id, FACTS),
+    "parked": Park("poison", "", A, A.id, FACTS),
+    "discarded": Discard(names.REASON_MISROUTED_COPY, A.id, Facts()),
+    "expired": Discard(names.REASON_PARKED_EXPIRED, A.id, Facts()),
+}
+
+
+def test_every_other_end_has_its_outcome_and_a_report_goes_to_an_inbox() -> None:
+    counted = Counted()
+    for outcome, decision in ENDS.items():
+        assert outcome_of(decision) == outcome
+        counted.tallies.ended(decision)
+    senders = counted.series("hubex_sender_messages_total")
+    assert senders == {f'{{editor="X",outcome="{outcome}",sender="fr.health.a"}}': 1.0 for outcome in ENDS}
+    use_cases = counted.series("hubex_use_case_messages_total")
+    assert use_cases['{outcome="discarded",use_case="other"}'] == 1.0
+    assert counted.series("hubex_inbox_messages_total") == {f'{{queue="{A.inbox(names.INFO)}"}}': 3.0}
+
+
+def test_what_nobody_is_left_to_be_told_of_has_no_name() -> None:
+    counted = Counted()
+    counted.tallies.ended(Refuse(Code.INVALID_MESSAGE, "", "", None, "made.up.key", FACTS))
+    assert counted.series("hubex_sender_messages_total") == {'{editor="other",outcome="refused",sender="other"}': 1.0}
+    assert "made.up" not in counted.text()
+
+
+def test_a_report_to_an_inbox_that_only_a_key_names_has_no_series_of_its_own() -> None:
+    """Whoever may publish could fill the memory of the workers and of Prometheus with names."""
+    counted = Counted()
+    for number in range(3):
+        stranger = Client(f"made.up.{number}")
+        counted.tallies.ended(Park(names.REASON_UNKNOWN_KEY, "", stranger, stranger.id, Facts()))
+    assert counted.series("hubex_inbox_messages_total") == {'{queue="other"}': 3.0}
+    assert "made.up" not in counted.text()
+
+
+def test_a_dead_letter_counts_for_the_inbox_that_gave_it_up() -> None:
+    counted = Counted()
+    for inbox in (INBOX, INBOX, "made.up"):
+        counted.tallies.dead_letter(inbox)
+    assert counted.series("hubex_dead_letters_total") == {f'{{queue="{INBOX}"}}': 2.0, '{queue="other"}': 1.0}
+
+
+def test_a_client_that_comes_with_a_reload_has_its_name_and_its_inboxes() -> None:
+    counted, new = Counted(), Client("fr.health.new")
+    counted.tallies.know((A, new))
+    assert f'hubex_dead_letters_total{{queue="{new.inboxes[0]}",vhost="v"}} 0.0' in counted.text()
+    counted.tallies.ended(Retry("publish_nacked", new.id, FACTS))
+    counted.tallies.ended(Retry("publish_nacked", B.id, FACTS))
+    assert counted.series("hubex_sender_messages_total") == {
+        '{editor="other",outcome="retried",sender="fr.health.new"}': 1.0,
+        '{editor="other",outcome="retried",sender="other"}': 1.0,
+    }
+
+
+def test_clients_are_there_at_0_from_the_start() -> None:
+    text = Counted().text()
+    for client in (A, B):
+        editor = client.editor or "other"
+        for outcome in ("forwarded", "refused"):
+            labels = f'editor="{editor}",outcome="{outcome}",sender="{client.id}",vhost="v"'
+            assert f"hubex_sender_messages_total{{{labels}}} 0.0" in text
+        for inbox in client.inboxes:
+            assert f'hubex_inbox_messages_total{{queue="{inbox}",vhost="v"}} 0.0' in text
+
+
+def test_ways_are_kept_within_bounds_and_lose_no_count(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tallies_module, "CACHE_ENTRIES", 4)
+    counted = Counted()
+    for number in range(100):
+        counted.tallies.forwarded(forward(facts=Facts(use_case=f"U{number % 10}")))
+        assert len(counted.tallies._forwards) <= 4
+    assert counted.series("hubex_inbox_messages_total") == {f'{{queue="{INBOX}"}}': 100.0}
+    assert set(counted.series("hubex_use_case_messages_total").values()) == {10.0}
+
+
+def test_the_wait_in_the_shard_is_known_by_the_clients_timestamp() -> None:
+    counted = Counted()
+    wall = 1_800_000_000.5
+    for timestamp, exchange in (
+        (1_799_999_997, names.ENTRANCE),
+        (1_800_000_009, names.ENTRANCE),  # a clock that is ahead
+        (1, names.ENTRANCE),  # no clock
+        (None, names.ENTRANCE),
+        (1_799_999_997, names.SHARD_EXCHANGE),  # from a retry queue
+    ):
+        taken = delivery(b"{}", KEY, exchange=exchange, timestamp=at(timestamp), received_at=time.monotonic() - 0.003)
+        counted.tallies.received(taken, wall)
+    text = counted.text()
+    assert 'hubex_queue_wait_seconds_count{vhost="v"} 2.0' in text
+    assert 'hubex_queue_wait_seconds_sum{vhost="v"} 3.5' in text
+    assert 'hubex_decide_seconds_count{vhost="v"} 5.0' in text

@@ -1,0 +1,76 @@
+"""The recorder's counters, as /metrics shows them."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+from prometheus_client import generate_latest
+
+from router.conversions.convert import Side
+from router.core.decide import decide
+from router.core.decisions import Convert, OtherVhost
+from router.core.directory import Directory
+from router.core.relay import relayed
+from router.observe.events import MessageEvent
+from router.observe.logs import EventLog
+from router.observe.metrics import Counts
+from router.observe.recorder import Recorder
+from router.observe.stages import decoded, encoded
+from tests.support.counting import added_up
+from tests.unit.router.conversions.making import conversion, whole
+from tests.unit.router.core.making import NOW, SAMU, SAMU2, EasyPack, body, delivery, pack, reference, rules
+
+
+def test_what_alerts_are_on_is_there_before_it_happens(tmp_path: Path) -> None:
+    log = EventLog(str(tmp_path / "log"))
+    counts = Counts()
+    Recorder(log, counts, 0, "v")
+    log.close()
+    text = generate_latest(added_up(counts)).decode()
+    for series in (
+        'hubex_messages_refused_total{code="500",vhost="v"}',
+        'hubex_messages_retried_total{rung="hub.retry.60s",vhost="v"}',
+        'hubex_messages_parked_total{reason="poison",vhost="v"}',
+        'hubex_messages_parked_total{reason="unknown_key",vhost="v"}',
+        'hubex_misrouted_copies_total{vhost="v"}',
+        'hubex_unreported_total{vhost="v"}',
+        'hubex_publishes_total{kind="forward",outcome="silent",vhost="v"}',
+    ):
+        assert f"\n{series} 0.0\n" in text, series
+
+
+def test_what_an_acknowledgement_says_is_in_its_line_and_in_its_event(tmp_path: Path) -> None:
+    told: list[MessageEvent] = []
+    log = EventLog(str(tmp_path / "log"), tee=lambda events: told.extend(events))  # type: ignore[arg-type]
+    recorder = Recorder(log, Counts(), 0, "v")
+    for says in ({"refused": True, "step": "ERREUR"}, {}):
+        taken = delivery(body(distributionKind="Ack", content=[reference(**says)]), SAMU.publish_keys[1])
+        taken.decision = decide(taken, rules(EasyPack()), NOW)
+        recorder.settled(taken, 0.001)
+    assert log.close()
+    refused, plain = map(msgspec.json.decode, (tmp_path / "log").read_bytes().splitlines())
+    assert (refused["hubex.ack_refused"], refused["hubex.ack_step"]) == (True, "ERREUR")
+    assert not {"hubex.ack_refused", "hubex.ack_step"} & plain.keys()
+    assert [(event.ack_refused, event.ack_step) for event in decoded(encoded("forwarded", told))] == [
+        (True, "ERREUR"),
+        (False, ""),
+    ]
+
+
+@pytest.mark.parametrize("target", (Side("v2"), Side("v3", "15-18")))
+def test_a_refusal_that_is_converted_is_logged_as_a_refusal(tmp_path: Path, target: Side) -> None:
+    """Without it, `hubex trace` and the watch take a case that its recipient refused for one that it accepted."""
+    other = OtherVhost("there", Directory((SAMU2,), "there"), pack(), conversion(Side("v3"), target))
+    in_force = rules(pack(), (SAMU,), other_vhosts=(other,))
+    refusal = {"reference": {"distributionID": f"{SAMU2.id}_1", "refused": True, "step": "ERREUR"}}
+    text = whole(refusal, SAMU.id, SAMU2.id, f"{SAMU.id}_2").replace(b'"Report"', b'"Ack"')
+    taken = delivery(text, SAMU.publish_keys[1])
+    decision = decide(taken, in_force, NOW)
+    assert isinstance(decision, Convert)
+    taken.decision = relayed(decision, None, in_force)
+    log = EventLog(str(tmp_path / "log"))
+    Recorder(log, Counts(), 0, "v").settled(taken, 0.001)
+    assert log.close()
+    line = msgspec.json.decode((tmp_path / "log").read_bytes())
+    assert line["hubex.converted"] == f"v3 15-15 > {target}"
+    assert (line["hubex.ack_refused"], line["hubex.ack_step"]) == (True, "ERREUR")

@@ -1,0 +1,391 @@
+"""A flow on a stage, without loop and socket. The test is the broker: it delivers, confirms, returns, reads along."""
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import orjson
+from pamqp import frame
+from pamqp.body import ContentBody
+from pamqp.commands import Basic
+from pamqp.header import ContentHeader
+
+from router import names
+from router.amqp.reader import Blocked, Confirm, Content
+from router.core.decisions import Rules
+from router.core.delivery import Delivery, Role
+from router.core.outcomes import CircuitBreaker, Failure, Outcome, OutputKind, Step
+from router.core.outputs import Output
+from router.names import shard_queue
+from router.session.connections import Connections
+from router.session.flow import Flow
+from router.session.outbox import Alarm, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
+from router.session.relaying import RelayingPipeline
+from router.session.shared import Observer, Shared, Source
+from tests.unit.router.core.making import NOW, SAMU, SDIS, SHARDS, EasyPack, body, published_by, raw_properties, rules
+
+KEY = SAMU.publish_keys[0]
+SHARD = SHARDS[SAMU.id]
+RETRY_QUEUES = tuple(delay.name for delay in names.RETRY_QUEUES)
+
+
+class Channel:
+    """All that a pipeline wants to know of a channel."""
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+
+
+class Publish:
+    """One publish as the broker reads it."""
+
+    def __init__(self, channel: int, method: Basic.Publish, properties: Basic.Properties, payload: bytes) -> None:
+        self.channel, self.exchange, self.key = channel, method.exchange, method.routing_key
+        self.mandatory = method.mandatory
+        self.properties, self.body = properties, payload
+        self.headers: dict[str, Any] = dict(properties.headers)
+        self.number: int = self.headers["x-hub-publish"]
+        self.raw = ContentHeader(0, 0, properties).marshal()[12:]
+
+    @property
+    def kind(self) -> str:
+        """forward, retry, park or report."""
+        if self.exchange == names.PARKED:
+            return "park"
+        if self.exchange in RETRY_QUEUES:
+            return "retry"
+        own = self.headers.get(names.HEADER_CLIENT) is None
+        return "report" if own else "forward"
+
+    @property
+    def possible_duplicate(self) -> bool:
+        return self.headers.get(names.HEADER_POSSIBLE_DUPLICATE) is True
+
+    @property
+    def error(self) -> dict[str, Any]:
+        """What an error report says."""
+        message = orjson.loads(self.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+        found: dict[str, Any] = message["error"]
+        return found
+
+    @property
+    def code(self) -> int:
+        code: int = self.error["errorCode"]["statusCode"]
+        return code
+
+    @property
+    def about(self) -> str:
+        """The distributionID of the input that it comes from."""
+        if self.kind == "report":
+            reference: str = self.error["referencedDistributionID"]
+            return reference
+        identifier: str = orjson.loads(self.body)["distributionID"]
+        return identifier
+
+    def __repr__(self) -> str:
+        return f"<{self.kind} {self.number} to {self.exchange}/{self.key}>"
+
+
+def publishes(data: bytes) -> list[Publish]:
+    """The publishes in what was written, frame by frame."""
+    found: list[Publish] = []
+    while data:
+        length, channel, method = frame.unmarshal(data)
+        data = data[length:]
+        assert isinstance(method, Basic.Publish), method
+        length, header_channel, head = frame.unmarshal(data)
+        data = data[length:]
+        assert isinstance(head, ContentHeader) and header_channel == channel
+        payload = b""
+        while len(payload) < head.body_size:
+            length, body_channel, piece = frame.unmarshal(data)
+            data = data[length:]
+            assert isinstance(piece, ContentBody) and body_channel == channel
+            payload += piece.value
+        found.append(Publish(channel, method, head.properties, payload))
+    return found
+
+
+def acks(data: bytes) -> list[tuple[int, int, bool]]:
+    """Channel, tag and `multiple` of each acknowledgement in what was written."""
+    found = []
+    while data:
+        length, channel, method = frame.unmarshal(data)
+        data = data[length:]
+        assert isinstance(method, Basic.Ack)
+        found.append((channel, method.delivery_tag, method.multiple))
+    return found
+
+
+class Wire:
+    """A connection that only writes, to a function."""
+
+    def __init__(self, write: Callable[[bytes], None]) -> None:
+        self.write = write
+
+
+class Unplugged(Connections):
+    """The connections of a stage: what they do with a flow and its outbox is real, their sockets are not."""
+
+    def __init__(self, stage: "Stage") -> None:
+        self.flow, self.life, self._loop, self._resumes = stage.flow, stage, stage, False  # type: ignore[assignment]
+        self._publishing, self._consuming = Wire(stage.write_publishes), Wire(stage.write_acks)  # type: ignore[assignment]
+        self._carry_out = stage.carry_out  # type: ignore[method-assign]
+
+
+class Stage:
+    """A flow with its connections unplugged; requests and observations are only noted. Pipelines have the channels
+    1, 2, … for both ways."""
+
+    def __init__(
+        self,
+        rules_in_use: Rules | None = None,
+        *,
+        pending_max_bytes: int = 64 * 1024 * 1024,
+        unsettled_max_bytes: int = 64 * 1024 * 1024,
+        decision_seconds: float = 0.0,
+        without_processor: bool = False,
+        observer: Observer | None = None,
+    ) -> None:
+        """`without_processor`: all that decisions take is the wait for a processor."""
+        self.now, self.wall = 1000.0, NOW
+        self.breaker = CircuitBreaker()
+        self.writes: list[tuple[str, int]] = []
+        self.published: list[Publish] = []
+        self.acked: list[tuple[int, int, bool]] = []
+        self.again = 0
+        self.isolated: list[RelayingPipeline] = []
+        self.past: list[RelayingPipeline] = []
+        self.probes: list[Output] = []
+        self.relayed: list[Output] = []
+        """Publishes in other vhosts."""
+        self.behind: list[RelayingPipeline] = []
+        """Those that want to know what others told of vehicles."""
+        self.broken: list[Failure] = []
+        self.doubting = False
+        self.doubted: list[tuple[str, str]] = []
+        """Exchange and key of what was nacked."""
+        self.blocks: list[bool] = []
+        self.pauses: list[bool] = []
+        self.failures: list[str] = []
+        self.received_from: list[Delivery] = []
+        self.settlements: list[tuple[Delivery, float]] = []
+        self.replacements: list[tuple[OutputKind, Outcome, Step]] = []
+        self.outcomes: list[tuple[OutputKind, Outcome, float]] = []
+        self.bugs: list[BaseException] = []
+        self.held_up: list[tuple[Delivery, str]] = []
+        self.shared = Shared(
+            rules_in_use or rules(EasyPack()),
+            self.breaker,
+            self,  # type: ignore[arg-type]  # for `doubt`
+            observer or self,
+            pending_max_bytes,
+            lambda: self.now + decision_seconds * len(self.received_from),
+            lambda: self.wall,
+            lambda: 0.0 if without_processor else self.shared.clock(),
+            lambda outputs: self.relayed.extend(outputs),
+        )
+        self.flow = Flow(self.shared, unsettled_max_bytes)
+        self.connections = Unplugged(self)
+        self.consumed, self.answered = self.connections.consumed, self.connections.published
+        self.proceed, self.resume = self.connections.proceed, self.connections._resume
+        self.pipelines: list[RelayingPipeline] = []
+        self._tags: dict[int, int] = {}
+        self._last_channel = 0
+
+    # ---- what the connections do -----------------------------------------------------------------
+
+    def write_publishes(self, data: bytes) -> None:
+        self.writes.append(("publish", len(data)))
+        self.published += publishes(data)
+
+    def write_acks(self, data: bytes) -> None:
+        self.writes.append(("ack", len(data)))
+        self.acked += acks(data)
+
+    def call_soon(self, _: Callable[[], None]) -> None:
+        self.again += 1
+
+    def end(self, why: str) -> None:
+        self.failures.append(why)
+
+    def carry_out(self, request: Request) -> None:
+        match request:
+            case Probe(output):
+                self.probes.append(output)
+            case CatchUp(queue):
+                self.behind.append(self.flow.pipelines[queue])
+            case Resubscribe(queue):
+                pipeline = self.flow.pipelines[queue]
+                (self.isolated if pipeline.prefetch == 1 else self.past).append(pipeline)
+            case Broken(failure):
+                self.broken.append(failure)
+            case Alarm(blocked):
+                self.blocks.append(blocked)
+            case ReadInputs(reading):
+                self.pauses.append(not reading)
+
+    def doubt(self, source: str, exchange: str, key: str, now: float) -> bool:
+        self.doubted.append((exchange, key))
+        return self.doubting
+
+    # ---- what the session does -------------------------------------------------------------------
+
+    def finish(self, output: Output, outcome: Outcome) -> None:
+        """As at the end of a half-open probe, or after the confirm timeout."""
+        everybody = (*self.pipelines, *self.flow.pipelines.values())
+        queue = output.delivery.queue
+        pipeline = next((each for each in everybody if each.inputs is output.delivery.ledger), None)
+        pipeline = pipeline or next(each for each in everybody if each.source.queue == queue)
+        self.flow.finish(pipeline, output, outcome, self.now)
+        self.proceed()
+
+    def answer(self, output: Output, outcome: Outcome) -> None:
+        """Of a publish in another vhost."""
+        self.flow.answered(self.flow.pipelines[output.delivery.queue], output, outcome, self.now)
+        self.proceed()
+
+    def catch_up(self, done: bool = True) -> None:
+        """What others told of vehicles is read, or cannot be."""
+        while self.behind:
+            self.flow.catch_up(self.behind.pop(), done)
+        self.proceed()
+
+    def late(self, seconds: float = 30.0) -> list[Output]:
+        """Outputs without a confirm for so long."""
+        return [output for _, output in self.flow.silent_outputs(self.now - seconds)]
+
+    def try_held(self) -> None:
+        self.flow.try_held()
+        self.proceed()
+
+    def replace_rules(self, changed: Rules) -> None:
+        self.flow.replace_rules(changed)
+        self.proceed()
+
+    def stop(self) -> None:
+        self.flow.stop()
+        self.proceed()
+
+    def leave(self, pipeline: RelayingPipeline) -> None:
+        """It decides nothing more."""
+        pipeline.stop()
+        self.proceed()
+
+    def abandon(self, pipeline: RelayingPipeline) -> None:
+        self.flow.abandon(pipeline)
+        self.proceed()
+
+    # ---- observer --------------------------------------------------------------------------------
+
+    def received(self, delivery: Delivery, wall: float) -> None:
+        self.received_from.append(delivery)
+
+    def settled(self, delivery: Delivery, latency_seconds: float) -> None:
+        self.settlements.append((delivery, latency_seconds))
+
+    def replaced(self, output: Output, outcome: Outcome, step: Step) -> None:
+        self.replacements.append((output.kind, outcome, step))
+
+    def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
+        self.outcomes.append((kind, outcome, latency_seconds))
+
+    def held(self, delivery: Delivery, reason: str) -> None:
+        self.held_up.append((delivery, reason))
+
+    def bug(self, delivery: Delivery, error: BaseException) -> None:
+        self.bugs.append(error)
+
+    # ---- the broker's part -----------------------------------------------------------------------
+
+    def pipeline(
+        self, shard: int = SHARD, role: Role = Role.SHARD, queue: str = "", prefetch: int = 256, alone: bool = False
+    ) -> RelayingPipeline:
+        """An open pipeline on a fresh channel of each connection."""
+        made = RelayingPipeline(Source(queue or shard_queue(shard), role, shard), self.shared, prefetch, alone=alone)
+        self.pipelines.append(made)
+        key = made.source.queue
+        self.flow.pipelines[key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"] = made
+        return self.reopen(made)
+
+    def reopen(self, pipeline: RelayingPipeline) -> RelayingPipeline:
+        """Both channels anew, as the session does it."""
+        self._last_channel += 1
+        channel = Channel(self._last_channel)
+        pipeline.publish_on(channel)  # type: ignore[arg-type]
+        pipeline.consume_on(channel)  # type: ignore[arg-type]
+        pipeline.restarting = False
+        self.flow.by_publish[channel.number] = self.flow.by_consume[channel.number] = pipeline
+        return pipeline
+
+    def content(
+        self,
+        pipeline: RelayingPipeline,
+        payload: bytes | None = None,
+        key: str = KEY,
+        *,
+        exchange: str = names.ENTRANCE,
+        redelivered: bool = False,
+        **values: Any,
+    ) -> Content:
+        """A delivery that the broker has for a pipeline, with the next tag."""
+        channel = pipeline.consume_number
+        tag = self._tags[channel] = self._tags.get(channel, 0) + 1
+        raw = raw_properties(**values)
+        return Content(channel, tag, redelivered, 0, exchange, key, raw, body() if payload is None else payload)
+
+    def from_hub(self, pipeline: RelayingPipeline, payload: bytes | None = None, **values: Any) -> Content:
+        """As `content`, given back by the hub itself."""
+        headers = {**published_by(KEY), **values.pop("headers", {})}
+        queue = pipeline.source.queue
+        return self.content(pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, headers=headers, **values)
+
+    def deliver(self, pipeline: RelayingPipeline, *payloads: bytes, **values: Any) -> None:
+        """A batch of deliveries."""
+        self.consumed([self.content(pipeline, payload, **values) for payload in payloads or (body(),)])
+
+    def confirm(
+        self, number: int, *, pipeline: RelayingPipeline | None = None, multiple: bool = False, stored: bool = True
+    ) -> None:
+        channel = (pipeline or self.pipelines[0]).outputs.channel
+        self.answered([Confirm(channel, number, multiple, stored)])
+
+    def give_back(self, publish: Publish) -> None:
+        """A mandatory publish without a queue: the return comes before its confirm."""
+        self.answered([self.return_of(publish), Confirm(publish.channel, publish.number, False, True)])
+
+    def return_of(self, publish: Publish) -> Content:
+        return Content(publish.channel, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body)
+
+    def block(self, blocked: bool = True) -> None:
+        self.answered([Blocked(blocked)])
+
+    def confirm_all(self, seen: int = 0) -> None:
+        """Confirm everything that is open, and what comes of it, until nothing is."""
+        while any(len(each.outputs) for each in self.pipelines):
+            for each in self.pipelines:
+                if len(each.outputs):
+                    self.confirm(each.outputs.last_number, pipeline=each, multiple=True)
+
+    # ---- what was seen ---------------------------------------------------------------------------
+
+    @property
+    def kinds(self) -> list[str]:
+        return [publish.kind for publish in self.published]
+
+    @property
+    def last(self) -> Publish:
+        return self.published[-1]
+
+    def acked_tags(self, pipeline: RelayingPipeline | None = None) -> list[int]:
+        channel = (pipeline or self.pipelines[0]).consume_number
+        return [tag for number, tag, _ in self.acked if number == channel]
+
+
+def message(name: str, **changes: Any) -> bytes:
+    """A message of SAMU to SDIS with an id of its own."""
+    return body(SAMU, changes.pop("recipient", SDIS), distributionID=f"{SAMU.id}_{name}", **changes)
+
+
+def identifiers(found: Iterable[Publish]) -> list[str]:
+    """The names that `message` gave."""
+    return [publish.about.rpartition("_")[2] for publish in found]

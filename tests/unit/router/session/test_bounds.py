@@ -1,0 +1,194 @@
+"""What stops deciding: silence, a resource alarm, and the bounds on memory."""
+
+import pytest
+
+from router.amqp.reader import Blocked
+from router.core.decisions import Forward
+from router.session.flow import SLICE_DELIVERIES
+from tests.unit.router.core.making import SAMU2, SDIS, when
+from tests.unit.router.session.stage import Stage, identifiers, message
+
+INBOX = SDIS.inboxes[0]
+
+
+# ---- silence, alarms -----------------------------------------------------------------------------
+
+
+def test_outputs_are_silent_from_their_own_moment_on(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.now += 10
+    stage.deliver(stage.pipelines[0], message("b"))
+    assert stage.late() == []
+    stage.now += 20.5
+    (late,) = stage.late()
+    assert late.queue == INBOX
+    stage.confirm(1)
+    assert stage.late() == []
+
+
+def test_every_inbox_that_was_silent_is_told(stage: Stage) -> None:
+    """Or each costs a reconnect of its own, and everything prefetched a delivery count with it."""
+    stage.deliver(stage.pipelines[0], message("a"), message("b", recipient=SAMU2), message("c"))
+    stage.now += 31
+    assert {output.queue for output in stage.late()} == {INBOX, SAMU2.inboxes[0]}
+
+
+def test_while_blocked_timers_stand_still(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.now += 20
+    stage.block()
+    stage.now += 3600
+    stage.block(False)
+    assert stage.late() == []
+    stage.now += 10.5
+    assert len(stage.late()) == 1
+
+
+def test_while_blocked_nothing_new_is_decided_and_confirms_are_still_taken(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.block()
+    assert stage.blocks == [True]
+    stage.deliver(stage.pipelines[0], message("b"))
+    assert identifiers(stage.published) == ["a"]
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True)]
+    stage.block(False)
+    assert stage.blocks == [True, False]
+    assert identifiers(stage.published) == ["a", "b"]
+
+
+def test_blocked_and_unblocked_in_one_batch_decide_at_its_end(stage: Stage) -> None:
+    stage.block()
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.answered([Blocked(False), Blocked(True)])
+    assert stage.published == []
+    stage.answered([Blocked(True), Blocked(False)])
+    assert identifiers(stage.published) == ["a"]
+
+
+@pytest.mark.parametrize("how", ("stopping", "not writable"))
+def test_what_stops_deciding_does_not_stop_settling(stage: Stage, how: str) -> None:
+    stage.deliver(stage.pipelines[0], message("a"), message("b"))
+    if how == "stopping":
+        stage.shared.stopping = True
+    else:
+        stage.flow.writable = False
+    stage.deliver(stage.pipelines[0], message("c"))
+    stage.confirm(1)
+    stage.confirm(2, stored=False)
+    assert identifiers(stage.published) == ["a", "b", "b"]
+    stage.confirm(3)
+    assert stage.acked_tags() == [1, 2]
+    stage.shared.stopping, stage.flow.writable = False, True
+    stage.proceed()
+    assert identifiers(stage.published)[-1] == "c"
+
+
+# ---- bounds --------------------------------------------------------------------------------------
+
+
+def test_undecided_bytes_above_their_bound_pause_reading_until_half_is_decided() -> None:
+    size = len(message("00"))
+    stage = Stage(pending_max_bytes=10 * size)
+    pipeline = stage.pipeline()
+    stage.block()
+    stage.deliver(pipeline, *(message(f"{at:02d}") for at in range(10)))
+    assert stage.pauses == [] and stage.shared.pending_bytes == 10 * size
+    stage.deliver(pipeline, message("10"))
+    assert stage.pauses == [True]
+    stage.deliver(pipeline, message("11"))  # was on its way already
+    assert stage.pauses == [True]
+    stage.block(False)
+    assert stage.pauses == [True, False] and stage.shared.pending_bytes == 0
+    assert identifiers(stage.published) == [f"{at:02d}" for at in range(12)]
+
+
+def test_unconfirmed_bytes_above_their_bound_stop_deciding_until_confirms_come() -> None:
+    size = len(message("00"))
+    stage = Stage(pending_max_bytes=5 * size, unsettled_max_bytes=3 * size)
+    pipeline = stage.pipeline()
+    for at in range(20):
+        stage.deliver(pipeline, message(f"{at:02d}"))
+    assert len(stage.published) == 3 and stage.shared.unsettled_bytes == 3 * size
+    assert stage.pauses == [True]
+    stage.confirm(1)
+    assert stage.shared.pending_bytes + stage.shared.unsettled_bytes <= 17 * size + SLICE_DELIVERIES * size
+    stage.confirm_all()
+    assert stage.shared.unsettled_bytes == stage.shared.pending_bytes == 0
+    assert len(stage.published) == 20 and stage.pauses[-1] is False
+    assert stage.acked_tags()[-1] == 20
+
+
+def test_every_body_is_counted_once_while_it_is_open_and_not_after(stage: Stage) -> None:
+    """Inputs, whatever becomes of them, and the reports, which have bodies of their own."""
+    pipeline = stage.pipelines[0]
+    inputs = message("a"), message("b", dateTimeExpires=when(-1)), message("c"), message("d")
+    stage.deliver(pipeline, *inputs[:3])
+    stage.deliver(pipeline, inputs[3], redelivered=True, headers={"x-delivery-count": 8})
+    stage.confirm(3, stored=False)
+    assert stage.kinds == ["forward", "report", "forward", "park", "retry"]
+    assert stage.shared.unsettled_bytes == sum(map(len, inputs)) + len(stage.published[1].body)
+    stage.confirm(1, stored=False)
+    assert stage.last.kind == "retry"
+    stage.give_back(stage.published[1])
+    stage.confirm_all()
+    assert stage.shared.unsettled_bytes == 0
+
+
+def in_hand(stage: Stage) -> int:
+    """Bytes of all the different bodies that the flow still refers to."""
+    deliveries = [one for pipeline in stage.pipelines for one in (*pipeline.pending, *pipeline.inputs._waiting)]
+    outputs_of = [one for each in stage.pipelines for one in each.outputs._open.values()]
+    decided = [one.decision.body for one in deliveries if isinstance(one.decision, Forward)]
+    bodies = [one.body for one in (*deliveries, *outputs_of)] + decided
+    return sum(len(body) for body in {id(body): body for body in bodies}.values())
+
+
+def test_refused_messages_are_in_hand_until_their_reports_are_confirmed() -> None:
+    """The reports are small; the messages are what fills the memory."""
+    size = 60_000
+    stage = Stage(pending_max_bytes=10 * size, unsettled_max_bytes=10 * size)
+    pipeline = stage.pipeline()
+    for _ in range(256):
+        stage.deliver(pipeline, b"x" * size)
+        if stage.pauses[-1:] == [True]:
+            break
+    assert in_hand(stage) == stage.shared.pending_bytes + stage.shared.unsettled_bytes <= 22 * size
+    stage.confirm_all()
+    assert in_hand(stage) == stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0
+    assert stage.pauses == [True, False]
+
+
+def test_what_is_settled_behind_an_unconfirmed_one_is_out_of_hand(stage: Stage) -> None:
+    """It cannot be acknowledged yet; its body is not needed for that."""
+    head = message("0")
+    stage.deliver(stage.pipelines[0], head, *(message(str(at), dateTimeExpires=when(-at % 2)) for at in range(1, 256)))
+    for number in range(2, 257):
+        stage.confirm(number)
+    assert stage.acked == [] and len(stage.pipelines[0].inputs) == 256
+    assert in_hand(stage) == stage.shared.unsettled_bytes == len(head)
+    stage.confirm(1)
+    assert stage.acked == [(1, 256, True)]
+
+
+def test_the_raw_properties_of_a_message_are_not_kept(stage: Stage) -> None:
+    """They may be as long as a frame, and nobody counts them."""
+    stage.deliver(stage.pipelines[0], message("a"), headers={"own": "x" * 100_000})
+    assert [one.raw_properties for one in stage.received_from] == [b""] and stage.last.code == 300
+
+
+@pytest.mark.parametrize("how", ("abandon", "isolate"))
+def test_a_pipeline_that_ends_while_reading_is_paused_lets_the_others_be_read_again(how: str) -> None:
+    """Nothing is left to decide, so no decision will ever resume it; unread, not even the channel's close-ok comes."""
+    size = len(message("0"))
+    stage = Stage(pending_max_bytes=2 * size)
+    pipeline = stage.pipeline()
+    stage.block()
+    stage.deliver(pipeline, *(message(str(at)) for at in range(4)), redelivered=True, headers={"x-delivery-count": 3})
+    assert stage.pauses == [True]
+    if how == "abandon":
+        stage.abandon(pipeline)
+    else:
+        stage.block(False)
+    assert stage.shared.pending_bytes == 0
+    assert stage.pauses == [True, False]

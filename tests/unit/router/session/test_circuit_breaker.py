@@ -1,0 +1,141 @@
+"""An inbox that is silent: one half-open probe at a time, and the others are retried."""
+
+import pytest
+
+from router.core.outcomes import Failure, Outcome, OutputKind, Step
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS, when
+from tests.unit.router.session.stage import Stage, identifiers, message
+
+INBOX = SDIS.inboxes[0]
+INFO = SAMU.inbox("info")
+
+
+def test_an_open_breaker_lets_one_half_open_probe_through_and_the_rest_is_retried_marked(stage: Stage) -> None:
+    stage.breaker.open.add(INBOX)
+    stage.deliver(stage.pipelines[0], message("a"), message("b"), message("c", recipient=SAMU2))
+    (probe,) = stage.probes
+    assert probe.kind is OutputKind.HALF_OPEN_PROBE and probe.delivery.possible_duplicate and probe.queue == INBOX
+    assert stage.kinds == ["retry", "forward"]
+    assert stage.published[0].headers["x-hub-history"].endswith(" inbox_silent;")
+    assert not stage.published[1].possible_duplicate
+    stage.confirm(2, multiple=True)
+    assert stage.acked == []
+    stage.breaker.probed(INBOX, answered=True)
+    stage.finish(probe, Outcome.CONFIRMED)
+    stage.proceed()
+    assert stage.acked == [(1, 3, True)]
+    stage.deliver(stage.pipelines[0], message("d"))
+    assert stage.last.kind == "forward" and not stage.last.possible_duplicate
+
+
+def test_a_half_open_probe_is_timed_from_its_start(stage: Stage) -> None:
+    stage.breaker.open.add(INBOX)
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.now += 3.0
+    stage.finish(stage.probes[0], Outcome.CONFIRMED)
+    assert stage.outcomes == [(OutputKind.HALF_OPEN_PROBE, Outcome.CONFIRMED, 3.0)]
+
+
+def test_the_half_open_probe_of_a_pipeline_that_is_gone_settles_nothing(stage: Stage) -> None:
+    stage.breaker.open.add(INBOX)
+    pipeline = stage.pipelines[0]
+    stage.deliver(pipeline, message("a"))
+    stage.abandon(pipeline)
+    stage.reopen(pipeline)
+    stage.finish(stage.probes[0], Outcome.CONFIRMED)
+    stage.proceed()
+    assert stage.acked == []
+
+
+def test_a_report_to_an_open_breaker_is_not_published_on_the_data_path(stage: Stage) -> None:
+    """The outputs of an inbox with an open breaker count as nacked until a probe is confirmed; reports are outputs. A
+    silent info inbox would otherwise end the connection every 30 s for as long as its client sends bad messages."""
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("b", dateTimeExpires=when(-1)))
+    assert INFO not in [publish.key for publish in stage.published]
+
+
+def test_a_parked_report_to_an_open_breaker_is_not_published_on_the_data_path(stage: Stage) -> None:
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    assert "park" in stage.kinds
+    assert INFO not in [publish.key for publish in stage.published]
+
+
+def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_the_rest_is_retried_marked(
+    stage: Stage,
+) -> None:
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], *(message(name, dateTimeExpires=when(-1)) for name in "abc"))
+    (probe,) = stage.probes
+    assert probe.kind is OutputKind.HALF_OPEN_PROBE and probe.queue == INFO and probe.delivery.possible_duplicate
+    assert stage.kinds == ["retry", "retry"] and identifiers(stage.published) == ["b", "c"]
+    stage.confirm(2, multiple=True)
+    assert stage.acked == []
+    stage.finish(probe, Outcome.CONFIRMED)
+    stage.proceed()
+    assert stage.acked == [(1, 3, True)]
+
+
+@pytest.mark.parametrize("outcome", (Outcome.NACKED, Outcome.SILENT, Outcome.LOST))
+def test_a_report_whose_half_open_probe_fails_makes_the_input_be_retried(stage: Stage, outcome: Outcome) -> None:
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
+    stage.finish(stage.probes[0], outcome)
+    stage.proceed()
+    assert stage.kinds == ["retry"] and stage.acked == []
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True)]
+
+
+def test_a_report_that_was_a_half_open_probe_and_comes_back_has_nobody_to_go_to(stage: Stage) -> None:
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
+    stage.finish(stage.probes[0], Outcome.RETURNED)
+    stage.proceed()
+    assert stage.published == [] and stage.acked == [(1, 1, True)]
+    assert stage.replacements[-1][2] is Step.DONE_UNREPORTED
+
+
+def test_a_501_report_to_an_open_breaker_is_a_half_open_probe_too(stage: Stage) -> None:
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
+    stage.give_back(stage.last)
+    (probe,) = stage.probes
+    assert probe.queue == INFO and stage.kinds == ["forward"] and stage.acked == []
+    stage.finish(probe, Outcome.CONFIRMED)
+    stage.proceed()
+    assert stage.acked == [(1, 1, True)]
+
+
+def test_what_is_parked_is_settled_by_its_copy_where_the_breaker_of_its_report_is_open(stage: Stage) -> None:
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    stage.consumed([stage.from_hub(stage.pipelines[0], message("b"), headers={"x-hub-attempt": 3})])
+    stage.confirm(2, stored=False)
+    assert stage.kinds == ["park", "forward", "park"] and stage.acked == []
+    stage.confirm(1)
+    stage.confirm(3)
+    assert stage.replacements.count((OutputKind.PARKED_REPORT, Outcome.NACKED, Step.DONE_UNREPORTED)) == 2
+    assert stage.acked_tags() == [1, 2]
+
+
+def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
+    """A delivery count grows by two at most. Each inbox that was silent is found out at once."""
+    pipeline = stage.pipelines[0]
+    clients = [f"fr.health.s{at}" for at in range(30)]
+    stage.deliver(pipeline, *(message(str(at), recipient=client) for at, client in enumerate(clients)))
+    stage.now += 31
+    for output in stage.late():
+        stage.finish(output, Outcome.SILENT)
+    assert stage.broken == [Failure.SILENT] * 30 and len(stage.breaker.open) == 30
+    stage.abandon(pipeline)
+    stage.reopen(pipeline)
+    before = len(stage.published)
+    stage.deliver(
+        pipeline, *(message(str(at), recipient=client) for at, client in enumerate(clients)), redelivered=True
+    )
+    assert {publish.kind for publish in stage.published[before:]} == {"retry"} and len(stage.probes) == 1
+    for publish in stage.published[before:]:
+        stage.confirm(publish.number)
+    assert stage.late(-1000) == []

@@ -1,0 +1,447 @@
+"""The data path without a loop: what is decided is written, what is confirmed is settled, and nothing else."""
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from router import names
+from router.amqp.reader import Confirm
+from router.core import decide as decide_module
+from router.core import outputs
+from router.core.delivery import Role
+from router.core.error_codes import cause
+from router.core.ledger import Target, UnconfirmedOutputs
+from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.outputs import Output
+from tests.unit.router.core.making import SAMU, SDIS, SHARDS, XML, EasyPack, body, error, rules, when
+from tests.unit.router.session.stage import Stage, identifiers, message
+from validators import Fault
+
+INBOX = SDIS.inboxes[0]
+OF_OTHER_VHOSTS = (OutputKind.RELAY, OutputKind.RECORD)
+"""Their cells are walked in test_relaying."""
+INFO = SAMU.inbox("info")
+
+
+# ---- one message ---------------------------------------------------------------------------------
+
+
+def test_a_message_is_published_and_acknowledged_once_it_is_confirmed(stage: Stage) -> None:
+    payload = message("a")
+    stage.deliver(stage.pipelines[0], payload)
+    (publish,) = stage.published
+    assert (publish.exchange, publish.key, publish.body) == (names.INBOX_EXCHANGE, INBOX, payload)
+    assert publish.mandatory and publish.number == 1 and not publish.possible_duplicate
+    assert stage.acked == []
+    stage.now += 0.25
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True)]
+    ((delivery, latency),) = stage.settlements
+    assert delivery.tag == 1 and latency == 0.25
+    assert stage.outcomes == [(OutputKind.FORWARD, Outcome.CONFIRMED, 0.25)]
+
+
+def test_a_batch_of_input_is_one_write_each_way(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(10)))
+    assert [what for what, _ in stage.writes] == ["publish"]
+    stage.confirm(10, multiple=True)
+    assert [what for what, _ in stage.writes] == ["publish", "ack"]
+    assert stage.acked == [(1, 10, True)]
+
+
+def test_publishes_are_numbered_as_they_are_written_in_the_order_of_the_input(stage: Stage) -> None:
+    other = stage.pipeline(SHARDS[SDIS.id])
+    for at in range(5):
+        stage.deliver(stage.pipelines[0], message(f"a{at}"), message(f"b{at}", dateTimeExpires=when(-1)))
+        stage.deliver(other, body(SDIS, SAMU, distributionID=f"x_{at}"), key=SDIS.publish_keys[0])
+    for pipeline in (stage.pipelines[0], other):
+        mine = [publish for publish in stage.published if publish.channel == pipeline.outputs.channel]
+        assert [publish.number for publish in mine] == list(range(1, len(mine) + 1))
+    mine = [publish for publish in stage.published if publish.channel == 1]
+    assert identifiers(mine) == [name for at in range(5) for name in (f"a{at}", f"b{at}")]
+
+
+def test_a_large_body_is_written_whole_in_frames_that_fit(stage: Stage) -> None:
+    stage.shared.max_frame_bytes = 4096
+    payload = message("a" + "x" * 20_000)
+    stage.deliver(stage.pipelines[0], payload)
+    assert stage.last.body == payload
+
+
+# ---- cumulative acknowledgements -----------------------------------------------------------------
+
+
+def test_acknowledgements_say_the_contiguous_settled_prefix(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(6)))
+    stage.confirm(2)
+    stage.confirm(3)
+    assert stage.acked == []
+    stage.confirm(1)
+    assert stage.acked == [(1, 3, True)]
+    stage.confirm(5)
+    assert stage.acked == [(1, 3, True)]
+    stage.confirm(6, multiple=True)
+    assert stage.acked == [(1, 3, True), (1, 6, True)]
+
+
+def test_each_pipeline_is_acknowledged_on_its_own_channel(stage: Stage) -> None:
+    other = stage.pipeline(SHARDS[SDIS.id])
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.deliver(other, body(SDIS, SAMU), key=SDIS.publish_keys[0])
+    stage.answered([Confirm(2, 1, False, True), Confirm(1, 1, False, True)])
+    assert sorted(stage.acked) == [(1, 1, True), (2, 1, True)]
+    assert [what for what, _ in stage.writes].count("ack") == 1
+
+
+def test_what_needs_no_output_is_settled_at_once_but_not_past_what_is_open(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    late_report = message("r", distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
+    stage.deliver(pipeline, late_report, key=SAMU.publish_keys[2])
+    assert stage.published == [] and stage.acked == [(1, 1, True)]
+    stage.consumed([stage.content(pipeline, message("a")), stage.content(pipeline, late_report, SAMU.publish_keys[2])])
+    assert stage.acked == [(1, 1, True)]
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True), (1, 3, True)]
+
+
+# ---- refusals, returns ---------------------------------------------------------------------------
+
+
+def test_a_refused_message_is_settled_by_its_reports_confirm(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
+    (report,) = stage.published
+    assert (report.kind, report.key, report.code) == ("report", INFO, 400)
+    assert report.error["referencedDistributionID"] == f"{SAMU.id}_a"
+    assert stage.acked == []
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True)]
+
+
+def test_a_returned_message_becomes_a_501_report_and_is_not_acknowledged_before_that_is_confirmed(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
+    stage.give_back(stage.last)
+    assert stage.kinds == ["forward", "report"] and stage.acked == []
+    assert (stage.last.key, stage.last.code) == (INFO, 501)
+    assert stage.last.error["errorCause"] == cause("no_inbox", queue="fr.health.nowhere.in.message")
+    stage.confirm(2)
+    assert stage.acked == [(1, 1, True)]
+
+
+def test_whatever_becomes_of_an_error_report_nobody_gets_a_report_about_it(stage: Stage) -> None:
+    pipeline, key = stage.pipelines[0], SAMU.publish_keys[2]
+    report = {"distributionKind": "Error", "content": [error()]}
+    stage.deliver(pipeline, message("returned", recipient="fr.health.nowhere", **report), key=key)
+    stage.give_back(stage.last)
+    stage.deliver(pipeline, message("late", dateTimeExpires=when(-1), **report), key=key)
+    stage.deliver(pipeline, message("poison", **report), key=key, redelivered=True, headers={"x-delivery-count": 8})
+    stage.confirm_all()
+    assert stage.kinds == ["forward", "park"] and stage.acked_tags() == [1, 2, 3]
+
+
+def test_27_two_messages_with_one_message_id_are_never_mixed_up(stage: Stage) -> None:
+    """One delivered, one 501: the return is matched by the publish number alone."""
+    pipeline = stage.pipelines[0]
+    stage.consumed(
+        [
+            stage.content(pipeline, message("there"), message_id="the-same"),
+            stage.content(pipeline, message("nowhere", recipient="fr.health.nowhere"), message_id="the-same"),
+        ]
+    )
+    there, nowhere = stage.published
+    assert there.properties.message_id == nowhere.properties.message_id == "the-same"
+    stage.answered([stage.return_of(nowhere), Confirm(1, 2, True, True)])
+    assert identifiers(stage.published) == ["there", "nowhere", "nowhere"]
+    assert (stage.last.code, stage.last.about) == (501, f"{SAMU.id}_nowhere")
+    assert stage.acked == [(1, 1, True)]
+    stage.confirm(3)
+    assert stage.acked == [(1, 1, True), (1, 2, True)]
+    assert stage.failures == []
+
+
+def test_many_returns_before_one_confirm_are_each_told_apart(stage: Stage) -> None:
+    recipients = [SDIS.id if at % 3 else "fr.health.nowhere" for at in range(12)]
+    stage.deliver(stage.pipelines[0], *(message(str(at), recipient=name) for at, name in enumerate(recipients)))
+    lost = [publish for publish in stage.published if "nowhere" in publish.key]
+    stage.answered([*(stage.return_of(publish) for publish in lost), Confirm(1, 12, True, True)])
+    reports = [publish for publish in stage.published if publish.kind == "report"]
+    assert identifiers(reports) == ["0", "3", "6", "9"]
+
+
+@pytest.mark.parametrize(
+    "events",
+    (
+        [Confirm(1, 2, False, True)],
+        [Confirm(1, 0, True, True)],
+        [Confirm(1, 1, False, True), Confirm(1, 1, False, True)],
+    ),
+)
+def test_confirms_that_do_not_add_up_end_the_connection(stage: Stage, events: list[Any]) -> None:
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.answered(events)
+    assert len(stage.failures) == 1
+
+
+def test_a_return_without_a_number_ends_the_connection(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.answered([replace(stage.return_of(stage.last), raw_properties=b"\x00\x00")])
+    assert len(stage.failures) == 1 and stage.acked == []
+
+
+# ---- the outcome table, cell by cell -------------------------------------------------------------
+
+
+def open_output(stage: Stage, kind: OutputKind) -> Output:
+    """An open output of this kind, by the shortest way there."""
+    pipeline = stage.pipelines[0]
+    if kind is OutputKind.HALF_OPEN_PROBE:
+        stage.breaker.open.add(INBOX)
+        stage.deliver(pipeline, message("a"))
+        return stage.probes[-1]
+    if kind is OutputKind.FORWARD:
+        stage.deliver(pipeline, message("a"))
+    elif kind is OutputKind.REPORT:
+        stage.deliver(pipeline, message("a", dateTimeExpires=when(-1)))
+    elif kind is OutputKind.RETRY:
+        stage.deliver(pipeline, message("a"))
+        stage.confirm(1, stored=False)
+        stage.replacements.clear()
+    else:
+        stage.deliver(pipeline, message("a"), redelivered=True, headers={"x-delivery-count": 8})
+        if kind is OutputKind.PARKED_REPORT:
+            stage.confirm(1)
+            stage.outcomes.clear()
+    found = [output for output in pipeline.outputs._open.values() if output.kind is kind]
+    return found[0]
+
+
+def finish(stage: Stage, output: Output, outcome: Outcome) -> None:
+    """As the broker or the session brings it about."""
+    number = stage.last.number if stage.published else 0
+    if output.kind is OutputKind.HALF_OPEN_PROBE or outcome in (Outcome.SILENT, Outcome.LOST):
+        stage.finish(output, outcome)
+        stage.proceed()
+    elif outcome is Outcome.RETURNED:
+        stage.give_back(stage.published[number - 1])
+    else:
+        stage.confirm(number, stored=outcome is Outcome.CONFIRMED)
+
+
+@pytest.mark.parametrize("kind, outcome", [cell for cell in TABLE if cell[0] not in OF_OTHER_VHOSTS])
+def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, outcome: Outcome) -> None:
+    output = open_output(stage, kind)
+    stage.now += 2.0
+    before = len(stage.published)
+    finish(stage, output, outcome)
+    step = TABLE[kind, outcome]
+    new = stage.published[before:]
+    assert (kind, outcome, 2.0) in stage.outcomes
+    settled = step in (Step.DONE, Step.DONE_UNREPORTED)
+    assert stage.acked == ([(1, 1, True)] if settled else [])
+    assert [delivery.settled for delivery in stage.received_from] == [settled]
+    assert stage.replacements == ([] if step in (Step.DONE, Step.PUBLISH_NEXT) else [(kind, outcome, step)])
+    expected = {Step.RETRY: "retry", Step.PARK: "park"} | dict.fromkeys(
+        (Step.REFUSE, Step.PUBLISH_NEXT, Step.RETURN_TO_SENDER), "report"
+    )
+    assert [publish.kind for publish in new] == ([expected[step]] if step in expected else [])
+    failures = {Step.OPEN_BREAKER: [Failure.SILENT], Step.RECONNECT: [Failure.NOT_STORED]}
+    assert stage.broken == failures.get(step, [])
+    assert (output.queue in stage.breaker.open) == (step is Step.OPEN_BREAKER or kind is OutputKind.HALF_OPEN_PROBE)
+    if new:
+        stage.confirm_all()
+        assert stage.acked == [(1, 1, True)]
+
+
+@pytest.mark.parametrize("second", (Outcome.CONFIRMED, Outcome.RETURNED, Outcome.NACKED))
+def test_what_replaces_an_output_has_outcomes_of_its_own(stage: Stage, second: Outcome) -> None:
+    """Nacked: retried. The retry queue full: parked. A report nacked: its input is retried."""
+    stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
+    stage.give_back(stage.last)
+    assert stage.last.kind == "report"
+    if second is Outcome.RETURNED:
+        stage.give_back(stage.last)
+        assert stage.acked == [(1, 1, True)]  # nobody has this inbox: counted, settled
+    elif second is Outcome.NACKED:
+        stage.confirm(stage.last.number, stored=False)
+        assert stage.last.kind == "retry" and stage.acked == []
+        stage.confirm(stage.last.number, stored=False)
+        assert stage.last.kind == "park" and stage.last.headers["x-hub-reason"] == "retry_queue_full"
+        stage.confirm(4)
+        assert stage.last.kind == "report" and stage.acked == []
+        stage.confirm(5)
+        assert stage.acked == [(1, 1, True)]
+    else:
+        stage.confirm(2)
+        assert stage.acked == [(1, 1, True)]
+
+
+# ---- the mark ------------------------------------------------------------------------------------
+
+
+def test_the_mark_is_on_what_may_be_a_copy_and_on_nothing_else(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    forged = {"x-hub-possible-duplicate": True, "x-hub-origin": "replay"}
+    stage.consumed(
+        [
+            stage.content(pipeline, message("fresh")),
+            stage.content(pipeline, message("forged"), headers=forged),
+            stage.content(pipeline, message("redelivered"), redelivered=True),
+            stage.from_hub(pipeline, message("retried"), headers={"x-hub-attempt": 1}),
+            stage.from_hub(pipeline, message("replay"), headers={"x-hub-origin": "replay"}),
+            stage.content(pipeline, message("fresh")),
+        ]
+    )
+    assert [publish.possible_duplicate for publish in stage.published] == [False, False, True, True, True, True]
+
+
+def test_a_repeat_is_marked_within_its_window_and_per_client(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    stage.deliver(pipeline, message("a"))
+    stage.now += 599
+    stage.deliver(pipeline, message("a"))
+    stage.now += 601
+    stage.deliver(pipeline, message("a"))
+    assert [publish.possible_duplicate for publish in stage.published] == [False, True, False]
+
+
+def test_a_refused_message_is_not_remembered_as_an_arrival(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("a"))
+    assert stage.kinds == ["report", "forward"] and not stage.last.possible_duplicate
+
+
+def test_a_redelivered_refusal_has_a_marked_report(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), redelivered=True)
+    assert stage.last.possible_duplicate
+
+
+# ---- our own faults ------------------------------------------------------------------------------
+
+
+class BrokenPack(EasyPack):
+    def judge(self, content: Any) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
+        if b"broken" in bytes(content):
+            raise ZeroDivisionError
+        return super().judge(content)
+
+
+def broken(name: str) -> bytes:
+    return message(name, content=["broken"])
+
+
+def test_an_exception_in_a_decision_parks_the_message_and_the_worker_goes_on() -> None:
+    stage = Stage(rules(BrokenPack()))
+    stage.deliver(stage.pipeline(), message("a"), broken("b"), message("c"))
+    assert [type(bug) for bug in stage.bugs] == [ZeroDivisionError]
+    assert stage.kinds == ["forward", "park", "forward"]
+    assert identifiers(stage.published) == ["a", "b", "c"]
+    assert stage.published[1].headers["x-hub-reason"] == "internal_error"
+    assert stage.published[1].body == broken("b")
+    stage.confirm(1)
+    stage.confirm(2)
+    assert stage.acked_tags() == [1] and stage.last.code == 500
+    stage.confirm(4, multiple=True)
+    assert stage.acked_tags() == [1, 3]
+
+
+def test_a_message_whose_report_cannot_be_made_is_parked_without_one_and_the_worker_goes_on(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(outputs, "report", lambda *_: 1 / 0)
+    stage = Stage(rules(BrokenPack()))
+    stage.deliver(stage.pipeline(), message("a"), broken("b"), message("c"))
+    assert stage.kinds == ["forward", "park", "forward"]
+    stage.confirm_all()
+    assert stage.acked_tags() == [3] and stage.published[1].body == broken("b")
+
+
+@pytest.mark.parametrize("levels", (600, 900, 20_000))
+def test_a_body_nested_deep_is_refused_or_parked_and_never_the_end_of_the_worker(levels: int) -> None:
+    from tests.unit.router.core.making import pack
+
+    stage = Stage(rules(pack()))
+    nested = body(content=None)[:-1] + b',"content":' + b"[" * levels + b"]" * levels + b"}"
+    stage.deliver(stage.pipeline(), nested, message("b"))
+    assert stage.kinds[-1] == "forward" and stage.kinds[0] in ("report", "park")
+    stage.confirm_all()
+    assert stage.acked_tags() == [2]
+
+
+def test_an_exception_while_an_output_is_made_leaves_the_numbers_in_step(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A number that is taken and not written would shift every later confirm to the wrong message."""
+    pipeline = stage.pipelines[0]
+    usual = UnconfirmedOutputs._new_target
+
+    def failing(channel: UnconfirmedOutputs, output: Output) -> Target:
+        if output.queue == XML.inboxes[0]:
+            raise ZeroDivisionError
+        return usual(channel, output)
+
+    monkeypatch.setattr(UnconfirmedOutputs, "_new_target", failing)
+    monkeypatch.setattr(decide_module, "_refused_recipient", lambda *_: None)
+    stage.deliver(pipeline, message("a"), message("b", recipient=XML), message("c"))
+    assert identifiers(stage.published) == ["a", "b", "c"]
+    assert [publish.number for publish in stage.published] == [1, 2, 3]
+    assert stage.shared.unsettled_bytes == sum(len(publish.body) for publish in stage.published)
+    stage.confirm_all()
+    assert stage.shared.unsettled_bytes == 0
+    assert stage.acked_tags() == [1, 3] and stage.failures == []
+
+
+# ---- the hub's own queues ------------------------------------------------------------------------
+
+
+def test_a_dead_letter_is_reported_or_retried_to_its_own_queue(stage: Stage) -> None:
+    pipeline = stage.pipeline(-1, Role.DEAD_INBOX, names.DEAD_INBOX)
+    headers = {"x-hub-client": SAMU.id, "x-death": [{"reason": "expired", "queue": INBOX}]}
+    stage.deliver(pipeline, message("a"), key=INBOX, exchange=names.DEAD_INBOX, headers=headers)
+    assert (stage.last.kind, stage.last.key, stage.last.code) == ("report", INFO, 500)
+    stage.confirm(1, pipeline=pipeline, stored=False)
+    assert (stage.last.kind, stage.last.exchange, stage.last.key) == ("retry", "hub.retry.1s", names.DEAD_INBOX)
+    stage.confirm(2, pipeline=pipeline)
+    assert stage.acked_tags(pipeline) == [1]
+
+
+def test_the_sender_of_a_parked_message_is_told_of_its_end_as_soon_as_its_inbox_takes_it(stage: Stage) -> None:
+    """It may never have heard that the message was parked: that report is let go when it is nacked."""
+    pipeline = stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
+    stage.deliver(
+        pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers={"x-hub-client": SAMU.id}
+    )
+    for delay in (*names.RETRY_QUEUES, names.RETRY_QUEUES[-1]):
+        assert (stage.last.key, stage.last.code, stage.last.about) == (INFO, 500, f"{SAMU.id}_a")
+        stage.confirm(stage.last.number, pipeline=pipeline, stored=False)
+        assert (stage.last.exchange, stage.last.key) == (delay.name, names.DEAD_PARKED)
+        stage.confirm(stage.last.number, pipeline=pipeline)
+        stage.consumed([stage.from_hub(pipeline, stage.last.body, headers=stage.last.headers)])
+    assert len(stage.acked_tags(pipeline)) == 4
+    stage.confirm(stage.last.number, pipeline=pipeline)
+    assert len(stage.acked_tags(pipeline)) == 5 and "park" not in stage.kinds
+
+
+def test_a_final_report_that_cannot_be_made_ends_there(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(outputs, "report", lambda *_: 1 / 0)
+    pipeline = stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
+    stage.deliver(
+        pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers={"x-hub-client": SAMU.id}
+    )
+    assert len(stage.bugs) == 1 and stage.published == [] and stage.acked_tags(pipeline) == [1]
+
+
+def test_an_unknown_key_is_parked(stage: Stage) -> None:
+    pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
+    stage.deliver(pipeline, message("a"), key="who.knows")
+    assert stage.kinds == ["park"] and stage.last.headers["x-hub-reason"] == "unknown_key"
+
+
+def test_the_observer_sees_each_delivery_received_and_settled(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"), message("b", dateTimeExpires=when(-1)), b"", message("c"))
+    assert [type(delivery.decision).__name__ for delivery in stage.received_from] == [
+        "Forward",
+        "Refuse",
+        "Refuse",
+        "Forward",
+    ]
+    stage.confirm_all()
+    assert [delivery.tag for delivery, _ in stage.settlements] == [1, 2, 3, 4]

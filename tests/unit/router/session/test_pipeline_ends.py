@@ -1,0 +1,108 @@
+"""Pipelines whose channels are gone: nothing more is written, settled or remembered."""
+
+import pytest
+from msgspec.structs import replace
+
+from router.amqp.reader import Blocked, Closed, Confirm
+from router.core.outcomes import Outcome
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS, SHARDS, body
+from tests.unit.router.session.stage import Stage, identifiers, message
+
+# ---- pipelines that go -------------------------------------------------------------------------------
+
+
+def test_confirms_of_an_abandoned_pipeline_settle_nothing(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    stage.deliver(pipeline, message("a"), message("b"))
+    stage.abandon(pipeline)
+    assert stage.shared.unsettled_bytes == 0
+    stage.answered([Confirm(1, 2, True, True)])
+    stage.answered([stage.return_of(stage.published[0])])
+    assert stage.acked == [] and stage.failures == [] and stage.settlements == []
+
+
+def test_a_pipeline_that_starts_anew_counts_from_one_and_takes_no_old_confirm(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    stage.deliver(pipeline, message("a"), message("b"))
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True)]
+    stage.abandon(pipeline)
+    stage.reopen(pipeline)
+    stage.deliver(pipeline, message("b"), redelivered=True)
+    assert (stage.last.channel, stage.last.number, stage.last.possible_duplicate) == (2, 1, True)
+    stage.answered([Confirm(1, 2, False, True)])
+    assert stage.acked == [(1, 1, True)]
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True), (2, 1, True)]
+
+
+def test_an_output_finished_after_its_pipeline_was_abandoned_settles_nothing(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    stage.deliver(pipeline, message("a"))
+    output = pipeline.outputs.older_than(float("inf"))[0]
+    assert output is not None
+    stage.abandon(pipeline)
+    stage.reopen(pipeline)
+    for outcome in Outcome:
+        stage.finish(output, outcome)
+    stage.proceed()
+    assert stage.acked == [] and len(stage.published) == 1 and stage.broken == []
+
+
+def test_deliveries_for_a_channel_that_is_going_or_gone_are_the_brokers(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    late = stage.content(pipeline, message("late"))
+    stage.leave(pipeline)
+    stage.consumed([late])
+    stage.abandon(pipeline)
+    stage.consumed([late, replace(late, channel=99)])
+    assert stage.published == [] and stage.shared.pending_bytes == 0
+
+
+def test_what_is_no_delivery_on_the_consuming_connection_is_passed_over(stage: Stage) -> None:
+    stage.consumed([Blocked(True), Confirm(1, 1, False, True), stage.content(stage.pipelines[0], message("a"))])
+    assert identifiers(stage.published) == ["a"] and stage.blocks == [] and stage.failures == []
+
+
+def test_what_waited_for_a_decision_is_forgotten_with_its_pipeline(stage: Stage) -> None:
+    pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+    stage.block()
+    stage.deliver(pipeline, message("a"))
+    stage.deliver(other, body(SDIS, SAMU, distributionID="x_b"), key=SDIS.publish_keys[0])
+    stage.abandon(pipeline)
+    stage.reopen(pipeline)
+    stage.block(False)
+    assert identifiers(stage.published) == ["b"]
+    stage.deliver(pipeline, message("a"), redelivered=True)
+    assert identifiers(stage.published) == ["b", "a"]
+
+
+def test_an_abandoned_pipeline_does_not_touch_the_other(stage: Stage) -> None:
+    pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+    stage.deliver(pipeline, message("a"))
+    stage.deliver(other, body(SDIS, SAMU, distributionID="x_b"), key=SDIS.publish_keys[0])
+    stage.abandon(pipeline)
+    stage.confirm(1, pipeline=other)
+    assert stage.acked == [(2, 1, True)]
+
+
+# ---- a channel closed by the broker --------------------------------------------------------------
+
+
+@pytest.mark.parametrize("side", ("consuming", "publishing"))
+def test_not_a_byte_follows_on_a_pipeline_whose_channel_the_broker_closed(stage: Stage, side: str) -> None:
+    """Not even before aiormq has told: a frame on a closed channel costs the connection."""
+    pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SAMU2.id])
+    stage.deliver(pipeline, message("a"), message("b"))
+    assert stage.kinds == ["forward", "forward"]
+    if side == "consuming":
+        stage.consumed([stage.content(pipeline, message("c")), Closed(pipeline.consume_number)])
+    else:
+        stage.answered([Closed(pipeline.outputs.channel)])
+    stage.confirm(1)
+    stage.give_back(stage.published[1])
+    stage.deliver(pipeline, message("d"))
+    assert stage.kinds == ["forward", "forward"] and stage.acked == []
+    assert len(pipeline.inputs) == 0 and stage.shared.pending_bytes == 0
+    stage.deliver(other, body(SAMU2, SDIS), key=SAMU2.publish_keys[0])
+    assert len(stage.published) == 3, "the others go on"

@@ -1,0 +1,63 @@
+"""Messages that may have crashed a worker are decided on one at a time."""
+
+import pytest
+
+from router import names
+from router.session.shared import State
+from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body
+from tests.unit.router.session.stage import Stage, identifiers, message
+
+
+@pytest.mark.parametrize("count", (3, 4, 7))
+def test_what_may_be_poison_makes_the_pipeline_start_with_a_prefetch_of_one(stage: Stage, count: int) -> None:
+    pipeline = stage.pipelines[0]
+    stage.consumed(
+        [
+            stage.content(pipeline, message("before")),
+            stage.content(pipeline, message("poison"), redelivered=True, headers={"x-delivery-count": count}),
+            stage.content(pipeline, message("behind")),
+        ]
+    )
+    assert stage.isolated == [pipeline]
+    assert identifiers(stage.published) == ["before"]
+    assert stage.shared.pending_bytes == 0 and pipeline.state is State.CLOSING
+    stage.deliver(pipeline, message("later"))
+    assert identifiers(stage.published) == ["before"]
+    stage.confirm(1)
+    assert stage.acked == [(1, 1, True)]
+
+
+@pytest.mark.parametrize("count", (0, 1, 2))
+def test_a_message_that_came_back_twice_is_not_taken_for_poison(stage: Stage, count: int) -> None:
+    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": count})
+    assert stage.isolated == [] and stage.last.possible_duplicate
+
+
+def test_what_may_be_poison_does_not_hold_up_another_shard(stage: Stage) -> None:
+    poison, calm = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+    stage.block()
+    stage.deliver(poison, message("poison"), redelivered=True, headers={"x-delivery-count": 3})
+    stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
+    stage.block(False)
+    assert stage.isolated == [poison] and identifiers(stage.published) == ["calm"]
+
+
+def test_what_may_be_poison_is_decided_alone_and_left_behind_by_the_next_fresh_message() -> None:
+    stage = Stage()
+    pipeline = stage.pipeline(alone=True)
+    stage.deliver(pipeline, message("poison"), redelivered=True, headers={"x-delivery-count": 5})
+    assert stage.isolated == [] and stage.last.possible_duplicate
+    stage.confirm(1)
+    assert stage.past == [] and stage.acked == [(1, 1, True)]
+    stage.deliver(pipeline, message("neighbour"), redelivered=True, headers={"x-delivery-count": 1})
+    stage.confirm(2)
+    assert stage.past == []
+    stage.deliver(pipeline, message("fresh"))
+    stage.confirm(3)
+    assert stage.past == [pipeline]
+
+
+def test_parked_poison_needs_no_isolation(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    assert stage.isolated == [] and stage.kinds == ["park"]
+    assert stage.published[0].headers["x-hub-reason"] == names.REASON_POISON

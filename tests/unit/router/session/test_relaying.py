@@ -1,0 +1,406 @@
+"""Messages to clients of another vhost: one unit of outputs, the record about vehicles, and what comes if one fails."""
+
+import gc
+import json
+import zlib
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from router import names
+from router.amqp.properties import parse
+from router.conversions.convert import PERIMETERS, Side
+from router.core.assignment import shard_of
+from router.core.decisions import OtherVhost, Relay, Rules
+from router.core.delivery import Role
+from router.core.directory import Client, Directory, Ordering
+from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.outputs import Output
+from router.core.sharing import Policy, Sharing, SharingRule
+from router.core.strict import AGAIN_SECONDS, AWAY_SECONDS
+from router.topology.desired import CASES_MAX_BYTES
+from tests.unit.router.conversions.making import conversion, use_case_in, whole
+from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2, pack, rules
+from tests.unit.router.session.stage import Stage
+
+HERE, THERE = Side("v3"), Side("v3", PERIMETERS[1])
+KINDS = (OutputKind.RELAY, OutputKind.RECORD)
+SAMPLES: dict[str, Any] = json.loads((Path(__file__).parents[1] / "conversions/samples.json").read_text("utf-8"))
+CASE = "fr.health.samu440.C1"
+
+
+def rules_between(here: Side, there: Side) -> Rules:
+    """SAMU and SAMU2 here, FIRE and FLAT there."""
+    clients = Directory((replace(FIRE, speaks_for=("fr.fire",)), FLAT), "there")
+    other = OtherVhost("there", clients, pack(), conversion(here, there))
+    return rules(pack(), (SAMU, SAMU2), other_vhosts=(other,))
+
+
+@pytest.fixture
+def stage() -> Stage:
+    made = Stage(rules_between(HERE, THERE))
+    made.pipeline()
+    return made
+
+
+def vehicle(name: str, status: str, minute: int = 0) -> dict[str, Any]:
+    found: dict[str, Any] = dict(SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0])
+    state = {"datetime": f"2026-01-12T08:{minute:02d}:00+01:00", "status": status}
+    return found | {"resourceId": f"fr.health.samu440.resource.{name}", "vehicleType": "SMUR.VLM", "state": [state]}
+
+
+def listed(identifier: str, *vehicles: dict[str, Any]) -> bytes:
+    body = {"resourcesInfo": {"caseId": CASE, "resource": list(vehicles)}}
+    return whole(body, SAMU.id, FIRE.id, f"{SAMU.id}_{identifier}")
+
+
+def changed(identifier: str, of: dict[str, Any], status: str, minute: int) -> bytes:
+    state = {"datetime": f"2026-01-12T08:{minute:02d}:00+01:00", "status": status}
+    body = {"resourcesStatus": {"caseId": CASE, "resourceId": of["resourceId"], "state": state}}
+    return whole(body, SAMU.id, FIRE.id, f"{SAMU.id}_{identifier}")
+
+
+def engine_leaves(identifier: str) -> bytes:
+    """The fire service lists its only vehicle: two messages for the health service, which does not know it yet."""
+    engine = {**vehicle("a", "DEPART"), "vehicleType": "SIS"}
+    engine["state"] = engine["state"][0]
+    case = {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}}
+    return whole(case, SAMU.id, FLAT.id, f"{SAMU.id}_{identifier}")
+
+
+def a_case(identifier: str = "1") -> bytes:
+    return whole(SAMPLES["RS-EDA"], SAMU.id, FIRE.id, f"{SAMU.id}_{identifier}")
+
+
+def statuses(output: Output) -> list[str]:
+    return [each["state"]["status"] for each in use_case_in(output.body)["resourcesInfoCisu"]["resource"]]
+
+
+def settled(stage: Stage) -> bool:
+    """Every input is acknowledged, and no byte is counted any more."""
+    return stage.shared.unsettled_bytes == stage.shared.pending_bytes == 0 and not stage.bugs
+
+
+def test_a_case_goes_to_its_recipients_vhost_and_only_its_confirm_settles_it(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], a_case())
+    (output,) = stage.relayed
+    assert (output.vhost, output.queue, list(use_case_in(output.body))) == ("there", FIRE.inboxes[0], ["createCase"])
+    assert stage.acked == [] and stage.published == []
+    stage.answer(output, Outcome.CONFIRMED)
+    assert stage.acked == [(1, 1, True)] and settled(stage)
+
+
+@pytest.mark.parametrize("speaks_for", ((), ("fr.health",)))
+def test_the_mark_of_a_partner_hub_goes_along_and_nobody_elses(speaks_for: tuple[str, ...]) -> None:
+    between = rules_between(HERE, THERE)
+    stage = Stage(replace(between, directory=Directory((replace(SAMU, speaks_for=speaks_for), SAMU2), "v")))
+    stage.deliver(stage.pipeline(), a_case(), headers={names.HEADER_POSSIBLE_DUPLICATE: True})
+    (output,) = stage.relayed
+    marked = parse(output.properties(1)).value(names.HEADER_POSSIBLE_DUPLICATE)
+    assert marked is (True if speaks_for else None)
+
+
+@pytest.mark.parametrize("there, recipient", ((THERE, FIRE), (HERE, FLAT)))
+def test_headers_and_properties_of_a_client_stay_in_its_perimeter(there: Side, recipient: Client) -> None:
+    stage = Stage(rules_between(HERE, there))
+    body = whole(SAMPLES["RS-EDA"], SAMU.id, recipient.id, f"{SAMU.id}_1")
+    stage.deliver(stage.pipeline(), body, headers={"patient": "CANARY"}, message_id="CANARY")
+    assert stage.relayed[0].properties(1).count(b"CANARY") == (0 if there is THERE else 2)
+
+
+@pytest.mark.parametrize("use_case", ("RS-EDA", "RC-EDA"))
+def test_the_sharing_policy_judges_a_message_as_sent_and_as_delivered(use_case: str) -> None:
+    no = Policy(rule=(SharingRule("no", False, use_cases=(use_case,)),))
+    stage = Stage(replace(rules_between(HERE, THERE), sharing=Sharing(no, (SAMU, FIRE))))
+    stage.deliver(stage.pipeline(), a_case())
+    assert stage.relayed == [] and stage.last.code == 501 and use_case in stage.last.error["errorCause"]
+
+
+def test_a_client_in_strict_order_keeps_it_towards_another_vhost() -> None:
+    strict = Directory((replace(SAMU, ordering=Ordering.STRICT), SAMU2), "v")
+    stage = Stage(replace(rules_between(HERE, THERE), directory=strict))
+    stage.deliver(stage.pipeline(), a_case("1"), a_case("2"))
+    stage.answer(stage.relayed[0], Outcome.NACKED)
+    assert len(stage.relayed) == 1, "the second waits for the first"
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    stage.answer(stage.relayed[1], Outcome.CONFIRMED)
+    stage.answer(stage.relayed[2], Outcome.CONFIRMED)
+    ids = [json.loads(output.body)["distributionID"][-1] for output in stage.relayed]
+    assert ids == ["1", "1", "2"] and stage.acked_tags() == [1, 2]
+
+
+@pytest.mark.parametrize("kind, outcome", [cell for cell in TABLE if cell[0] in KINDS])
+def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, outcome: Outcome) -> None:
+    pipeline = stage.pipelines[0]
+    if kind is OutputKind.RELAY:
+        stage.deliver(pipeline, a_case())
+        stage.answer(stage.relayed[0], outcome)
+    else:
+        stage.deliver(pipeline, listed("1", vehicle("a", "DEPART")))
+        stage.catch_up()
+        stage.answer(stage.relayed[0], Outcome.CONFIRMED)
+        (record,) = pipeline.outputs._open.values()
+        assert (record.kind, record.exchange) == (OutputKind.RECORD, names.CASES)
+        stage.finish(record, outcome)
+    step = TABLE[kind, outcome]
+    assert stage.acked == ([(1, 1, True)] if outcome is Outcome.CONFIRMED else [])
+    assert stage.broken == ([Failure.NOT_STORED] if step is Step.RECONNECT else [])
+    if step is Step.REFUSE:
+        assert stage.last.code == 501
+    if step is Step.RETRY and kind is OutputKind.RELAY:
+        assert stage.last.kind == "retry"
+    elif step is Step.RETRY:  # in its place: its client's next messages wait behind it
+        stage.now += AGAIN_SECONDS
+        stage.try_held()
+        assert len(stage.relayed) == 2 and stage.relayed[0].body == stage.relayed[1].body
+
+
+def test_what_a_vehicle_does_next_waits_until_its_last_status_is_recorded(stage: Stage) -> None:
+    pipeline, first = stage.pipelines[0], vehicle("a", "DEPART")
+    stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
+    assert stage.relayed == [] and stage.behind == [pipeline]
+    stage.catch_up()
+    stage.answer(stage.relayed[0], Outcome.CONFIRMED)
+    assert len(stage.relayed) == 1, "the record is not confirmed"
+    stage.confirm(1)
+    assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"]]
+    stage.answer(stage.relayed[1], Outcome.CONFIRMED)
+    stage.confirm(2)
+    assert stage.acked_tags() == [1, 2] and settled(stage)
+
+
+def test_vehicles_of_a_client_that_becomes_known_go_out_one_after_the_other() -> None:
+    """They waited for a version of the directory that knows it, which gives them back all at once."""
+    known, first = rules_between(HERE, THERE), vehicle("a", "DEPART")
+    stage = Stage(replace(known, directory=Directory((SAMU2,), "v")))
+    stage.deliver(
+        stage.pipeline(), listed("1", first), changed("2", first, "ARRIVEE", 1), changed("3", first, "PEC", 2)
+    )
+    stage.replace_rules(known)
+    stage.catch_up()
+    for number in (1, 2, 3):
+        assert len(stage.relayed) == number
+        stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
+        stage.confirm_all()
+    assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
+    assert stage.acked_tags() == [1, 2, 3] and settled(stage)
+
+
+def test_a_message_that_comes_again_after_its_record_becomes_the_same(stage: Stage) -> None:
+    """As after a crash between the record's confirm and the acknowledgement."""
+    first = vehicle("a", "DEPART")
+    messages = [listed("1", first), changed("2", first, "ARRIVEE", 1)]
+    for body in (*messages, messages[-1]):
+        stage.deliver(stage.pipelines[0], body)
+        stage.catch_up()
+        stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
+        stage.confirm_all()
+    assert stage.relayed[1].body == stage.relayed[2].body and settled(stage)
+
+
+def sent(stage: Stage, body: bytes, outcome: Outcome = Outcome.CONFIRMED) -> list[Output]:
+    """What a message became in the other vhost, which answers each with `outcome`."""
+    before = len(stage.relayed)
+    stage.deliver(stage.pipelines[0] if stage.pipelines else stage.pipeline(), body)
+    stage.catch_up()
+    made = stage.relayed[before:]
+    for output in made:
+        stage.answer(output, outcome)
+    return made
+
+
+@pytest.mark.parametrize("nacked", KINDS)
+@pytest.mark.parametrize("here, there", ((HERE, THERE), (THERE, HERE)))
+def test_after_a_retry_the_input_still_waits_for_its_record(here: Side, there: Side, nacked: OutputKind) -> None:
+    stage = Stage(rules_between(here, there))
+    body = listed("1", vehicle("a", "DEPART")) if here is HERE else engine_leaves("1")
+    first = sent(stage, body, Outcome.NACKED if nacked is OutputKind.RELAY else Outcome.CONFIRMED)
+    for record in stage.pipelines[0].outputs.drain():
+        stage.finish(record, Outcome.NACKED)
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    for output in stage.relayed[len(first) :]:
+        stage.answer(output, Outcome.CONFIRMED)
+    assert stage.acked == [] and stage.last.exchange == names.CASES
+    stage.confirm(len(stage.published))
+    assert stage.acked_tags() == [1]
+
+
+def test_vehicles_that_did_not_reach_their_recipient_are_told_by_the_next_message() -> None:
+    stage = Stage(rules_between(THERE, HERE))
+    sent(stage, engine_leaves("1"), Outcome.RETURNED)
+    assert stage.last.code == 501
+    stage.confirm_all()
+    assert len(sent(stage, engine_leaves("2"))) == 2
+
+
+def test_vehicles_are_acknowledged_although_an_earlier_input_is_not_settled(stage: Stage) -> None:
+    """Otherwise a crash brings back more of them than a record remembers."""
+    stage.deliver(stage.pipelines[0], a_case("0"))
+    sent(stage, listed("1", vehicle("a", "DEPART")))
+    stage.confirm_all()
+    assert stage.acked == [(1, 2, False)]
+    stage.answer(stage.relayed[0], Outcome.CONFIRMED)
+    assert stage.acked_tags() == [2, 1] and settled(stage)
+
+
+@pytest.mark.parametrize("middle", ("x" * 300, "\\u0078"), ids=("long", "escaped"))
+def test_each_case_has_vehicles_of_its_own_however_its_id_is_written(middle: str) -> None:
+    stage = Stage(rules_between(THERE, HERE))
+    for number in "12":
+        assert len(sent(stage, engine_leaves(number).replace(CASE.encode(), f"{CASE}{middle}{number}".encode()))) == 2
+        stage.confirm_all()
+
+
+def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
+    first = vehicle("a", "DEPART")
+    for body in (listed("1", first), changed("2", first, "ARRIVEE", 1), changed("2", first, "PEC", 2)):
+        sent(stage, body)
+        stage.confirm_all()
+    assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
+
+
+def test_no_record_is_longer_than_the_broker_takes() -> None:
+    stage, first = Stage(replace(rules_between(HERE, THERE), max_message_bytes=1 << 20)), vehicle("a", "DEPART")
+    assert sent(stage, listed("long", first | {"freetext": ["x" * 220_000]})) == [] and stage.last.code == 600
+    changes = (changed(str(minute), first, "ARRIVEE", minute) for minute in range(1, 7))
+    for body in (listed("0", first | {"freetext": ["x" * 208_000]}), *changes):
+        stage.confirm_all()
+        assert len(sent(stage, body)) == 1
+        assert stage.last.exchange == names.CASES and len(zlib.decompress(stage.last.body)) <= 1 << 20
+
+
+def test_the_stream_has_room_for_twenty_thousand_records(stage: Stage) -> None:
+    three = [vehicle(name, "DEPART") for name in "abc"]
+    for body in (listed("0", *three), *(changed(str(at), three[at % 3], "ARRIVEE", at) for at in range(1, 7))):
+        sent(stage, body)
+        stage.confirm_all()
+    assert stage.last.exchange == names.CASES and 20_000 * len(stage.last.body) <= CASES_MAX_BYTES
+
+
+def test_vehicles_from_the_queue_of_unbound_keys_go_out_one_after_the_other(stage: Stage) -> None:
+    """They wait there during a resharding."""
+    pipeline, first = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE), vehicle("a", "DEPART")
+    stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
+    stage.catch_up()
+    for number in (1, 2):
+        assert len(stage.relayed) == number
+        stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
+        stage.confirm_all()
+    assert statuses(stage.relayed[1]) == ["ARRIVEE"] and stage.acked_tags(pipeline) == [1, 2] and settled(stage)
+
+
+def test_vehicles_wait_while_what_others_told_cannot_be_read_and_cases_pass(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], listed("1", vehicle("a", "DEPART")))
+    stage.catch_up(done=False)
+    assert [reason for _, reason in stage.held_up] == ["cases_unread"] and stage.relayed == []
+    body = whole(SAMPLES["RS-EDA"], SAMU2.id, FIRE.id)
+    stage.deliver(stage.pipelines[0], body, key=SAMU2.publish_keys[0])
+    assert len(stage.relayed) <= 1
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    stage.catch_up()
+    assert statuses(stage.relayed[-1]) == ["DEPART"]
+
+
+def test_a_vehicle_that_nobody_announced_is_refused_and_its_sender_goes_on(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1), a_case("2"))
+    stage.catch_up()
+    assert (stage.last.code, stage.last.about) == (600, f"{SAMU.id}_1")
+    stage.confirm_all()
+    assert len(stage.relayed) == 1
+
+
+def test_several_outputs_are_one_unit() -> None:
+    stage = Stage(rules_between(THERE, HERE))
+    stage.pipeline()
+    stage.deliver(stage.pipelines[0], engine_leaves("1"), engine_leaves("1"))
+    stage.catch_up()
+    first, second = stage.relayed
+    assert [list(use_case_in(output.body)) for output in stage.relayed] == [["resourcesInfo"], ["resourcesStatus"]]
+    stage.answer(second, Outcome.CONFIRMED)
+    assert stage.published == [] and stage.acked == []
+    stage.answer(first, Outcome.CONFIRMED)
+    assert stage.last.exchange == names.CASES and stage.acked == []
+    stage.confirm(1)
+    assert stage.acked_tags() == [1]
+
+
+def test_what_is_settled_leaves_nothing_for_the_garbage_collector() -> None:
+    """Which comes so seldom that a worker would hold a hundred megabytes of settled messages."""
+    gc.collect()
+    gc.disable()
+    try:
+        for source, target, body, count in ((HERE, THERE, a_case(), 1), (THERE, HERE, engine_leaves("1"), 2)):
+            stage = Stage(rules_between(source, target))
+            stage.deliver(stage.pipeline(), body)
+            stage.catch_up()
+            assert len(stage.relayed) == count
+            while stage.relayed:
+                stage.answer(stage.relayed.pop(), Outcome.CONFIRMED)
+            assert [made for made in gc.get_objects() if type(made) is Output and made.kind is OutputKind.RELAY] == []
+    finally:
+        gc.enable()
+
+
+def test_nothing_new_is_settled_without_an_output() -> None:
+    stage = Stage(rules_between(THERE, HERE))
+    stage.pipeline()
+    for number in (1, 2):
+        stage.deliver(stage.pipelines[0], engine_leaves(f"{number}"))
+        stage.catch_up()
+        for output in stage.relayed[:2] if number == 1 else ():
+            stage.answer(output, Outcome.CONFIRMED)
+        stage.confirm_all()
+    assert len(stage.relayed) == 2 and stage.acked_tags() == [1, 2] and settled(stage)
+
+
+def test_nothing_new_keeps_its_place_when_its_record_is_nacked() -> None:
+    """Back from a retry queue, it would tell an old status after newer ones."""
+    stage = Stage(rules_between(THERE, HERE))
+    sent(stage, engine_leaves("1"))
+    stage.confirm_all()
+    sent(stage, engine_leaves("2"))
+    (record,) = stage.pipelines[0].outputs.drain()
+    stage.finish(record, Outcome.NACKED)
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    assert [each.exchange for each in stage.published] == [names.CASES] * 3
+    stage.confirm(3)
+    assert stage.acked_tags() == [1, 2]
+
+
+def test_who_is_behind_a_partner_hub_of_another_vhost_is_reached_through_it(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], whole(SAMPLES["RS-EDA"], SAMU.id, "fr.fire.sdis99", f"{SAMU.id}_1"))
+    (output,) = stage.relayed
+    assert (output.vhost, output.queue, list(use_case_in(output.body))) == ("there", FIRE.inboxes[0], ["createCase"])
+
+
+def test_a_partner_hub_does_not_speak_for_a_client_of_another_vhost() -> None:
+    between, partner = rules_between(HERE, HERE), replace(FIRE, id="fr.fire.partner", speaks_for=("fr.fire",))
+    stage = Stage(replace(between, directory=Directory((partner, SAMU), "v")))
+    body = whole(SAMPLES["RC-EDA"], FIRE.id, SAMU.id, f"{FIRE.id}_1")
+    stage.deliver(stage.pipeline(shard_of(partner.id, between.shards)), body, key=partner.publish_keys[0])
+    assert stage.last.code == 200 and FIRE.id in stage.last.error["errorCause"]
+
+
+def test_no_more_of_a_patient_arrives_than_the_perimeter_allows(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], a_case())
+    assert isinstance(stage.received_from[0].decision, Relay)
+    assert b"medicalNote" not in stage.relayed[0].body and b"birthDate" not in stage.relayed[0].body
+
+
+def test_a_vhost_that_is_away_for_seconds_parks_nothing_however_many_wait() -> None:
+    stage, first = Stage(rules_between(HERE, THERE)), vehicle("a", "DEPART")
+    pipeline = stage.pipeline(prefetch=4)
+    stage.deliver(pipeline, listed("0", first), *(changed(str(turn), first, "ARRIVEE", turn) for turn in (1, 2, 3)))
+    stage.catch_up()
+    for turn in range(int(AWAY_SECONDS / AGAIN_SECONDS) + 1):
+        assert stage.published == [], turn
+        stage.answer(stage.relayed[-1], Outcome.NACKED)
+        stage.now += AGAIN_SECONDS
+        stage.try_held()
+    assert [each.kind for each in stage.published] == ["park"]

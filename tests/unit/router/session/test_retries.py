@@ -1,0 +1,181 @@
+"""What an inbox does not take: retried, then parked and reported, and what happens when nothing has room."""
+
+import pytest
+
+from router import names
+from router.core import decide as decide_module
+from router.core.delivery import Role
+from router.core.outcomes import Failure, Outcome, OutputKind
+from router.core.strict import AGAIN_SECONDS
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS
+from tests.unit.router.session.stage import SHARD, Stage, identifiers, message
+
+INBOX = SDIS.inboxes[0]
+
+
+# ---- retry queues and parking ------------------------------------------------------------------------
+
+
+def test_a_nack_that_may_be_spurious_leaves_the_input_to_the_broker(stage: Stage) -> None:
+    stage.doubting = True
+    stage.deliver(stage.pipelines[0], message("a"), message("b"))
+    stage.confirm(1, stored=False)
+    assert stage.doubted == [(names.INBOX_EXCHANGE, INBOX)]
+    assert stage.outcomes[-1][:2] == (OutputKind.FORWARD, Outcome.LOST)
+    stage.confirm(2)
+    assert stage.kinds == ["forward", "forward"] and stage.acked == []
+    assert stage.broken == [Failure.NACK_DOUBTED]
+
+
+def test_a_nacked_message_is_retried_as_it_came_and_acknowledged_once_the_retry_queue_has_it(stage: Stage) -> None:
+    payload = message("a")
+    stage.consumed([stage.content(stage.pipelines[0], payload, headers={"own": 1}, correlation_id="c")])
+    stage.confirm(1, stored=False)
+    retried = stage.last
+    assert (retried.kind, retried.exchange, retried.key) == ("retry", "hub.retry.1s", f"dispatch.{SHARD:02d}")
+    assert retried.body == payload and retried.headers["own"] == 1 and retried.properties.correlation_id == "c"
+    assert (retried.headers["x-hub-attempt"], retried.headers["x-hub-client"]) == (1, SAMU.id)
+    assert retried.headers["x-hub-history"].endswith(" publish_nacked;")
+    assert stage.acked == []
+    stage.confirm(2)
+    assert stage.acked == [(1, 1, True)]
+
+
+def test_a_message_passes_each_retry_queue_and_is_parked_after_the_last(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    stage.deliver(pipeline, message("a"))
+    for attempt, delay in enumerate(names.RETRY_QUEUES, start=1):
+        stage.confirm(stage.last.number, stored=False)
+        assert (stage.last.exchange, stage.last.headers["x-hub-attempt"]) == (delay.name, attempt)
+        stage.confirm(stage.last.number)
+        assert stage.acked_tags()[-1] == attempt
+        stage.consumed([stage.from_hub(pipeline, stage.last.body, headers=stage.last.headers)])
+        assert stage.last.kind == "forward" and stage.last.possible_duplicate
+    stage.confirm(stage.last.number, stored=False)
+    copy = stage.last
+    assert copy.kind == "park"
+    assert copy.headers["x-hub-reason"] == "publish_nacked" and copy.headers["x-hub-history"].count(";") == 4
+    stage.confirm(copy.number)
+    report = stage.last
+    assert (report.kind, report.code) == ("report", 500) and "publish_nacked" in report.error["errorCause"]
+    assert stage.acked_tags()[-1] == 3
+    stage.confirm(report.number)
+    assert stage.acked_tags()[-1] == 4
+
+
+def test_a_sender_is_told_that_its_message_is_parked_when_it_is(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], redelivered=True, headers={"x-delivery-count": 8})
+    assert stage.kinds == ["park"]
+    stage.confirm(1)
+    assert stage.kinds == ["park", "report"] and stage.acked == []
+    stage.confirm(2)
+    assert stage.acked == [(1, 1, True)]
+
+
+# ---- no room to park -----------------------------------------------------------------------------
+
+
+def without_room(stage: Stage, *names_of: str) -> None:
+    """Messages after their last retry whose recipient and the parking queue take nothing."""
+    pipeline = stage.pipelines[0]
+    stage.consumed([stage.from_hub(pipeline, message(name), headers={"x-hub-attempt": 3}) for name in names_of])
+    refuse_all(stage, "forward", "park")
+
+
+def refuse_all(stage: Stage, *kinds: str) -> None:
+    """Nack every open publish of these kinds, and what comes of it."""
+    pipeline = stage.pipelines[0]
+    while numbers := [at for at in pipeline.outputs._open if stage.published[at - 1].kind in kinds]:
+        stage.confirm(numbers[0], stored=False)
+
+
+def test_what_cannot_be_parked_goes_back_to_its_sender_and_the_others_go_on(stage: Stage) -> None:
+    without_room(stage, "a")
+    assert stage.kinds == ["forward", "park", "report"] and stage.broken == [] and stage.acked == []
+    assert (stage.last.code, stage.last.about) == (500, f"{SAMU.id}_a")
+    assert "will not be delivered" in stage.last.error["errorCause"]
+    stage.deliver(stage.pipelines[0], message("b", recipient=SAMU2))
+    assert stage.last.kind == "forward"
+    stage.confirm(4)
+    assert stage.acked == []
+    stage.confirm(3)
+    assert stage.acked == [(1, 2, True)]
+
+
+def test_what_can_neither_be_parked_nor_reported_is_tried_again_each_minute(stage: Stage) -> None:
+    without_room(stage, "a")
+    stage.confirm(3, stored=False)
+    assert (stage.last.kind, stage.last.exchange, stage.last.headers["x-hub-attempt"]) == ("retry", "hub.retry.60s", 4)
+    assert stage.acked == []
+    stage.confirm(4)
+    assert stage.acked == [(1, 1, True)]
+    stage.consumed([stage.from_hub(stage.pipelines[0], stage.last.body, headers=stage.last.headers)])
+    assert stage.last.kind == "forward"
+    stage.confirm(5)
+    assert stage.acked_tags() == [1, 2]
+
+
+def test_a_message_that_is_kept_nowhere_is_not_settled_by_a_report_without_an_inbox(stage: Stage) -> None:
+    without_room(stage, "a")
+    stage.give_back(stage.last)
+    assert stage.last.kind == "retry" and stage.acked == []
+
+
+def test_where_nothing_takes_a_message_it_waits_in_its_place_and_others_pass(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    without_room(stage, "a")
+    refuse_all(stage, "report", "retry")
+    published = len(stage.published)
+    assert pipeline.inputs.held == 1 and stage.acked == [] and len(stage.held_up) == 1
+    stage.deliver(pipeline, message("b", recipient=SAMU2), message("c", recipient=SAMU2))
+    stage.confirm(published + 2, multiple=True)
+    assert stage.acked == [(1, 2, False), (1, 3, False)]
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    assert stage.last.kind == "forward" and identifiers([stage.last]) == ["a"]
+    stage.confirm(stage.last.number)
+    assert stage.acked[2:] == [(1, 1, True)] and pipeline.inputs.held == 0
+
+
+def test_what_waits_in_its_place_is_retried_as_soon_as_a_retry_queue_has_room(stage: Stage) -> None:
+    without_room(stage, "a")
+    refuse_all(stage, "report", "retry")
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    refuse_all(stage, "forward", "park", "report")
+    assert stage.last.kind == "retry" and stage.pipelines[0].inputs.held == 0
+    stage.confirm(stage.last.number)
+    assert stage.acked == [(1, 1, True)]
+
+
+def test_poison_that_nothing_takes_waits_in_its_place_and_is_never_decoded(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Back from a retry queue it would have no count, and end the workers anew."""
+    monkeypatch.setattr(decide_module, "read_json", lambda *_: pytest.fail("decoded"))
+    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    for _ in range(100):
+        refuse_all(stage, "park", "report")
+        stage.now += AGAIN_SECONDS
+        stage.try_held()
+    assert set(stage.kinds) == {"park", "report"} and stage.kinds.count("park") == 101 and stage.acked == []
+    stage.confirm_all()
+    assert stage.acked == [(1, 1, True)]
+
+
+def test_many_that_nothing_takes_are_tried_once_a_second_however_crowded() -> None:
+    stage = Stage()
+    stage.pipeline(prefetch=4)
+    without_room(stage, *"abcd")
+    refuse_all(stage, "report", "retry")
+    assert stage.pipelines[0].inputs.held == 4 and stage.acked == []
+
+
+def test_an_unknown_key_that_can_neither_be_parked_nor_reported_is_retried(stage: Stage) -> None:
+    pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
+    stage.deliver(pipeline, message("a"), key="who.knows")
+    stage.confirm(1, pipeline=pipeline, stored=False)
+    assert (stage.last.kind, stage.last.key) == ("report", "who.knows.info")
+    stage.give_back(stage.last)
+    assert (stage.last.exchange, stage.last.key) == ("hub.retry.1s", names.UNKNOWN_QUEUE)
+    assert stage.acked == []

@@ -1,0 +1,422 @@
+"""The law of settlement, against random interleavings: an input is never acknowledged before every output's confirm.
+
+The machine is the broker. It delivers, redelivers what was not acknowledged when a channel goes, confirms one by one or
+many at once, nacks, returns, blocks. It keeps its own books from what is written on the wire alone, and checks each
+acknowledgement against them.
+"""
+
+from collections.abc import Iterable
+from typing import Any
+
+from hypothesis import settings
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
+from msgspec import structs
+
+from router import names
+from router.amqp.reader import Confirm, Content
+from router.core.decisions import Rules
+from router.core.delivery import Delivery, Role
+from router.core.directory import Client, Ordering
+from router.core.outcomes import Outcome, OutputKind
+from router.core.outputs import Output
+from router.session.flow import TURN_SECONDS
+from router.session.pipeline import Pipeline
+from router.session.shared import State
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, published_by, rules, when
+from tests.unit.router.session.stage import KEY, SHARD, Publish, Stage, message
+
+NEW = Client("fr.health.new")
+"""Known by some versions of the directory."""
+OPEN, STORED, RETURNED, NACKED, VOID = "open", "stored", "returned", "nacked", "void"
+ENDED = "parked until it expired"
+KINDS = ("good", "good", "good", "nowhere", "expired", "rubbish", "poison", "unknown", "copy", "late in a retry queue")
+
+
+class Input:
+    """A message in a shard's queue, and what the books say of it in its present channel."""
+
+    def __init__(self, name: str, kind: str, pipeline: Pipeline) -> None:
+        self.name, self.kind, self.pipeline = name, kind, pipeline
+        self.deliveries = 0
+        self.done = False
+        self.tag = 0
+        self.channel = 0
+        self.publishes: list[Publish] = []
+        self.trials: list[tuple[Output, str]] = []
+
+    def begin(self, content: Content) -> None:
+        self.tag, self.channel = content.tag, content.channel
+        self.deliveries += 1
+        self.publishes, self.trials = [], []
+
+
+class Books(RuleBasedStateMachine):
+    ordering = Ordering.RELAXED
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.knows = False
+        self.stage = Stage(
+            self.in_force(),
+            pending_max_bytes=20_000,
+            unsettled_max_bytes=20_000,
+            decision_seconds=TURN_SECONDS / 3,
+        )
+        self.inputs: dict[str, Input] = {}
+        self.state: dict[tuple[int, int], str] = {}
+        self.seen_publishes = self.seen_acks = self.seen_trials = 0
+        self.orphans: list[Output] = []
+        """Trials whose pipeline lost its channels meanwhile: they go on, on a connection of their own."""
+        self.made = 0
+
+    def in_force(self) -> Rules:
+        """By the version of the directory in force."""
+        clients = (structs.replace(SAMU, ordering=self.ordering), SAMU2, SDIS, *[NEW] * self.knows)
+        return rules(EasyPack(), clients=clients)
+
+    @rule(knows=st.booleans())
+    def another_version_of_the_directory_comes(self, knows: bool) -> None:
+        self.knows = knows
+        self.stage.replace_rules(self.in_force())
+        self.look()
+
+    @initialize()
+    def open_pairs(self) -> None:
+        self.stage.pipeline(SHARD)
+        self.stage.pipeline(0)
+        self.stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
+
+    # ---- what the broker does --------------------------------------------------------------------
+
+    def content(self, found: Input) -> Content:
+        again = found.deliveries > 0
+        payload, key = message(found.name), KEY
+        values: dict[str, Any] = {"redelivered": again}
+        if found.kind == "nowhere":
+            payload = message(found.name, recipient="fr.health.nowhere")
+        elif found.kind == "expired":
+            payload = message(found.name, dateTimeExpires=when(-1))
+        elif found.kind == "rubbish":
+            payload = b'{"distributionID":"x_' + found.name.encode() + b'"'
+        elif found.kind == "poison":
+            values = {"redelivered": True, "headers": {"x-delivery-count": 8}}
+        elif found.kind == "unknown":
+            payload, key = body(NEW, SDIS, distributionID=f"{NEW.id}_{found.name}"), NEW.publish_keys[0]
+        elif found.kind == "copy":
+            payload, key = body(SAMU2, SDIS, distributionID=f"{SAMU2.id}_{found.name}"), SAMU2.publish_keys[0]
+        elif found.kind == ENDED:
+            values["headers"] = published_by(KEY)
+            return self.stage.content(found.pipeline, payload, names.PARKED, exchange=names.DEAD_PARKED, **values)
+        if found.kind == "late in a retry queue":
+            return self.stage.from_hub(found.pipeline, payload, headers={"x-hub-attempt": 3}, redelivered=again)
+        if found.kind != "copy" and found.pipeline is self.stage.pipelines[1]:
+            # The other shard's clients are others: given back by the hub, they may be anybody's.
+            values["headers"] = {**values.get("headers", {}), **published_by(key)}
+            queue = found.pipeline.source.queue
+            return self.stage.content(found.pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, **values)
+        return self.stage.content(found.pipeline, payload, key, **values)
+
+    @rule(kinds=st.lists(st.sampled_from(KINDS), min_size=1, max_size=8), other=st.booleans())
+    def deliver(self, kinds: list[str], other: bool) -> None:
+        self.deliver_to(self.stage.pipelines[int(other)], kinds)
+
+    @rule(count=st.integers(1, 4))
+    def parked_messages_expire(self, count: int) -> None:
+        self.deliver_to(self.stage.pipelines[2], [ENDED] * count)
+
+    def deliver_to(self, pipeline: Pipeline, kinds: list[str]) -> None:
+        if pipeline.state is not State.OPEN:
+            return
+        contents = []
+        for kind in kinds:
+            self.made += 1
+            found = self.inputs[f"{self.made}"] = Input(f"{self.made}", kind, pipeline)
+            contents.append(self.content(found))
+            found.begin(contents[-1])
+        self.stage.consumed(contents)
+        self.look()
+
+    def open_publishes(self, *states: str) -> list[Publish]:
+        wanted = states or (OPEN,)
+        return [one for one in self.stage.published if self.state.get((one.channel, one.number)) in wanted]
+
+    @precondition(lambda self: self.open_publishes())
+    @rule(data=st.data(), stored=st.sampled_from((True, True, True, False)), multiple=st.booleans())
+    def confirm(self, data: st.DataObject, stored: bool, multiple: bool) -> None:
+        chosen = data.draw(st.sampled_from(self.open_publishes(OPEN, RETURNED)))
+        if self.state[chosen.channel, chosen.number] == RETURNED:
+            stored = True  # the broker acknowledges what it returned
+        self.tell([(chosen, multiple, stored)])
+
+    @precondition(lambda self: self.open_publishes())
+    @rule(data=st.data())
+    def return_and_confirm_in_one_batch(self, data: st.DataObject) -> None:
+        chosen = data.draw(st.sampled_from(self.open_publishes()))
+        self.state[chosen.channel, chosen.number] = RETURNED
+        self.stage.answered([self.stage.return_of(chosen)])
+        self.tell([(chosen, False, True)])
+
+    @precondition(lambda self: self.open_publishes())
+    @rule(data=st.data())
+    def return_now_and_confirm_later(self, data: st.DataObject) -> None:
+        chosen = data.draw(st.sampled_from(self.open_publishes()))
+        self.state[chosen.channel, chosen.number] = RETURNED
+        self.stage.answered([self.stage.return_of(chosen)])
+        self.look()
+
+    def tell(self, confirms: Iterable[tuple[Publish, bool, bool]]) -> None:
+        events = []
+        for chosen, multiple, stored in confirms:
+            first = 1 if multiple else chosen.number
+            for number in range(first, chosen.number + 1):
+                place = (chosen.channel, number)
+                if self.state[place] == OPEN:
+                    self.state[place] = STORED if stored else NACKED
+                elif self.state[place] == RETURNED:
+                    self.state[place] = "returned and closed"
+            events.append(Confirm(chosen.channel, chosen.number, multiple, stored))
+        self.stage.answered(list(events))
+        self.look()
+
+    @precondition(lambda self: self.stage.again)
+    @rule()
+    def go_on_after_a_turn(self) -> None:
+        self.stage.again = 0
+        self.stage.resume()
+        self.look()
+
+    @rule(blocked=st.booleans())
+    def block(self, blocked: bool) -> None:
+        self.stage.block(blocked)
+        self.look()
+
+    @rule(seconds=st.sampled_from((0.1, 2.0, 40.0)))
+    def wait(self, seconds: float) -> None:
+        self.stage.now += seconds
+        self.stage.wall += seconds / 100
+        self.stage.try_held()
+        self.look()
+
+    @rule(which=st.integers(0, 2))
+    def lose_the_channels_of_a_pair(self, which: int) -> None:
+        self.lose(self.stage.pipelines[which])
+
+    def lose(self, pipeline: Pipeline) -> None:
+        """The broker takes everything unsettled back and delivers it again, in its place."""
+        self.stage.abandon(pipeline)
+        self.look()
+        for one in self.stage.published:
+            place = (one.channel, one.number)
+            if one.channel == pipeline.outputs.channel and self.state[place] in (OPEN, RETURNED):
+                self.state[place] = VOID
+        self.stage.reopen(pipeline)
+        contents = []
+        for found in self.inputs.values():
+            if found.pipeline is pipeline and not found.done:
+                self.orphans += [output for output, state in found.trials if state == OPEN]
+                contents.append(self.content(found))
+                found.begin(contents[-1])
+        self.stage.consumed(contents)
+        self.look()
+
+    @rule(queue=st.sampled_from((SDIS.inboxes[0], SAMU.inbox("info"), "fr.health.nowhere.in.message")))
+    def suspect(self, queue: str) -> None:
+        self.stage.breaker.open.add(queue)
+
+    @precondition(lambda self: self.open_trials())
+    @rule(outcome=st.sampled_from(Outcome))
+    def end_the_trial(self, outcome: Outcome) -> None:
+        found, output = self.open_trials()[-1]
+        answered = outcome in (Outcome.CONFIRMED, Outcome.NACKED, Outcome.RETURNED)
+        found.trials = [(one, outcome.name if one is output else state) for one, state in found.trials]
+        self.stage.breaker.probed(output.queue, answered)
+        self.stage.finish(output, outcome)
+        self.stage.proceed()
+        self.look()
+
+    @precondition(lambda self: self.orphans)
+    @rule(outcome=st.sampled_from(Outcome))
+    def end_an_orphaned_trial(self, outcome: Outcome) -> None:
+        """Its input was given back to the broker: whatever became of it settles and publishes nothing."""
+        output = self.orphans.pop()
+        published, settled = len(self.stage.published), len(self.stage.settlements)
+        self.stage.breaker.probed(output.queue, outcome is Outcome.CONFIRMED)
+        self.stage.finish(output, outcome)
+        self.stage.proceed()
+        self.look()
+        assert (len(self.stage.published), len(self.stage.settlements)) == (published, settled)
+
+    def open_trials(self) -> list[tuple[Input, Output]]:
+        return [(found, one) for found in self.inputs.values() for one, state in found.trials if state == OPEN]
+
+    # ---- what the books say ----------------------------------------------------------------------
+
+    def look(self) -> None:
+        """Enter what was written since; check each acknowledgement by what was entered before it."""
+        assert self.stage.failures == [] and self.stage.bugs == []
+        for one in self.stage.published[self.seen_publishes :]:
+            self.state[one.channel, one.number] = OPEN
+            self.input_of(one.body if one.kind != "report" else one.about.encode()).publishes.append(one)
+        for output in self.stage.probes[self.seen_trials :]:
+            self.inputs[self.name_of(output)].trials.append((output, OPEN))
+        self.seen_publishes, self.seen_trials = len(self.stage.published), len(self.stage.probes)
+        for channel, tag, multiple in self.stage.acked[self.seen_acks :]:
+            said = [one for one in self.inputs.values() if one.channel == channel and not one.done]
+            said = [one for one in said if one.tag == tag or (multiple and one.tag < tag)]
+            assert tag in [one.tag for one in said]  # a tag that is acknowledged twice costs the channel
+            for found in said:
+                self.check_settled(found)
+                found.done = True
+        self.seen_acks = len(self.stage.acked)
+        if self.stage.broken:
+            # A retry queue or a parking queue that does not take what it must: the session cuts both connections.
+            self.stage.broken.clear()
+            for pipeline in self.stage.pipelines:
+                self.lose(pipeline)
+
+    def name_of(self, output: Output) -> str:
+        """Of the input that a trial comes from; a report's body names it last."""
+        delivery = output.delivery
+        here = next(each for each in self.stage.pipelines if each.inputs is delivery.ledger)
+        place = (here.consume_number, delivery.tag)
+        return next(name for name, found in self.inputs.items() if (found.channel, found.tag) == place)
+
+    def input_of(self, about: bytes) -> Input:
+        text = about.decode()
+        if text.startswith("{"):
+            text = text.partition('"distributionID":"')[2].partition('"')[0]
+        return self.inputs[text.rpartition("_")[2]]
+
+    def check_settled(self, found: Input) -> None:
+        states = [(one.kind, self.state[one.channel, one.number]) for one in found.publishes]
+        trials = [state for _, state in found.trials]
+        story = (found.name, found.kind, states, trials)
+        assert OPEN not in [state for _, state in states] + trials, story
+        assert RETURNED not in [state for _, state in states], story  # its confirm has not come yet
+        stored = {kind for kind, state in states if state == STORED}
+        if any(kind == "park" for kind, _ in states):
+            # Kept nowhere, it goes by a report that is stored, or is retried; never by one that has no inbox.
+            assert stored or "CONFIRMED" in trials, story
+        if found.kind == "copy":
+            assert {kind for kind, _ in states} <= {"report"} and trials == [], story
+        elif not stored and "CONFIRMED" not in trials:
+            # Only a report with no inbox to go to is let go: the last word was a report, and it was returned.
+            assert [*states, *(("report", state.lower()) for state in trials)][-1] in (
+                ("report", "returned and closed"),
+                ("report", "returned"),
+            ), story
+        for at, (kind, state) in enumerate(states):
+            if kind != "report" and state in ("returned and closed", NACKED):
+                assert len(states) > at + 1 or trials, story  # something took its place
+
+    @invariant()
+    def numbers_are_in_step_with_what_is_written(self) -> None:
+        by_channel: dict[int, list[int]] = {}
+        for one in self.stage.published:
+            by_channel.setdefault(one.channel, []).append(one.number)
+        for numbers in by_channel.values():
+            assert numbers == list(range(1, len(numbers) + 1))
+
+    @invariant()
+    def bytes_are_counted(self) -> None:
+        shared, pipelines = self.stage.shared, self.stage.pipelines
+        in_line = [one for pipeline in pipelines for one in (*waiting_in_line(pipeline), *pipeline.ready)]
+        undecided = [one for pipeline in pipelines for one in pipeline.pending] + in_line
+        assert shared.pending_bytes == sum(len(one.body) for one in undecided)
+        decided = {id(one): one for pipeline in pipelines for one in pipeline.inputs._waiting if not one.settled}
+        for one in in_line:
+            decided.pop(id(one))
+        reports = [
+            one
+            for pipeline in pipelines
+            for one in pipeline.outputs.older_than(float("inf"))
+            if one.kind in (OutputKind.REPORT, OutputKind.PARKED_REPORT)
+        ]
+        assert shared.unsettled_bytes == sum(len(one.body) for one in (*decided.values(), *reports))
+        assert shared.unsettled_bytes <= 20_000 + 20 * 2_000
+
+    @invariant()
+    def what_is_overtaken_is_marked(self) -> None:
+        """First forwards of one client on one channel come in the order of the queue."""
+        for pipeline in self.stage.pipelines:
+            newest: dict[str, int] = {}
+            seen: set[int] = set()
+            for one in self.stage.published:
+                if one.kind != "forward" or one.channel != pipeline.outputs.channel:
+                    continue
+                found, client = self.input_of(one.body), one.headers[names.HEADER_CLIENT]
+                if found.channel == pipeline.consume_number and found.tag not in seen:
+                    seen.add(found.tag)  # what nothing takes is tried again later
+                    assert found.tag > newest.get(client, 0) or one.possible_duplicate, (found.name, found.kind)
+                    newest[client] = max(found.tag, newest.get(client, 0))
+
+    def teardown(self) -> None:
+        """When the broker answers everything, everything is settled: nothing waits for ever."""
+        if not self.stage.pipelines:
+            return
+        self.stage.block(False)
+        for _ in range(10 * self.made + 10):
+            self.look()
+            for found, output in self.open_trials():
+                found.trials = [(one, "CONFIRMED" if one is output else state) for one, state in found.trials]
+                self.stage.breaker.probed(output.queue, True)
+                self.stage.finish(output, Outcome.CONFIRMED)
+                self.stage.proceed()
+            self.stage.now += 10.0
+            self.stage.try_held()
+            self.stage.resume()
+            self.look()
+            waiting = self.open_publishes(OPEN, RETURNED)
+            if not waiting and all(found.done for found in self.inputs.values()):
+                break
+            if not waiting:
+                continue
+            self.tell([(max(waiting, key=lambda one: (one.channel, one.number)), True, True)])
+        self.stage.proceed()
+        self.look()
+        assert [found.name for found in self.inputs.values() if not found.done] == []
+        assert self.stage.shared.unsettled_bytes == self.stage.shared.pending_bytes == 0
+        assert self.stage.pauses[-1:] in ([], [False])
+
+
+class StrictBooks(Books):
+    """The same law, and nothing of a client in strict order goes out before what came before it is settled."""
+
+    ordering = Ordering.STRICT
+
+    @invariant()
+    def nothing_overtakes(self) -> None:
+        for pipeline in self.stage.pipelines:
+            tags = [
+                found.tag
+                for one in self.stage.published
+                if one.channel == pipeline.outputs.channel and one.kind != "retry"
+                for found in [self.input_of(one.body if one.kind != "report" else one.about.encode())]
+                if found.channel == pipeline.consume_number and found.kind not in ("unknown", "copy", ENDED)
+            ]
+            assert tags == sorted(tags)
+
+
+class ChangingBooks(Books):
+    """The same law while its client changes its ordering, whatever it has under way."""
+
+    @rule(ordering=st.sampled_from(Ordering))
+    def the_client_gets_an_ordering(self, ordering: Ordering) -> None:
+        self.ordering = ordering
+        self.stage.replace_rules(self.in_force())
+        self.look()
+
+
+def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
+    """Followers, and heads that wait for another attempt."""
+    lines = pipeline.order.clients.values()
+    return [one for line in lines for one in (*line.followers, *([line.head] if line.held else []))]
+
+
+TestBooks = Books.TestCase
+TestBooks.settings = settings(stateful_step_count=40)
+TestStrictBooks = StrictBooks.TestCase
+TestStrictBooks.settings = settings(stateful_step_count=40)
+TestChangingBooks = ChangingBooks.TestCase
+TestChangingBooks.settings = settings(stateful_step_count=40)

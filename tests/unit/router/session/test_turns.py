@@ -1,0 +1,156 @@
+"""Whose turn it is, seen at what the data path writes: fair to those who have few, and seldom a write for a flood."""
+
+import pytest
+
+from router.session.flow import SLICE_DELIVERIES
+from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body
+from tests.unit.router.session.stage import Stage, identifiers, message
+
+
+def test_a_flooding_shard_delays_another_by_at_most_a_slice(stage: Stage) -> None:
+    flood, calm = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+    stage.block()
+    stage.deliver(flood, *(message(str(at)) for at in range(200)))
+    stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
+    stage.block(False)
+    order = identifiers(stage.published)
+    assert order.index("calm") == SLICE_DELIVERIES
+    assert [name for name in order if name != "calm"] == [str(at) for at in range(200)]
+
+
+def test_shards_take_turns_in_slices(stage: Stage) -> None:
+    flood, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+    stage.block()
+    stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
+    payloads = [body(SDIS, SAMU, distributionID=f"x_b{at}") for at in range(40)]
+    stage.deliver(other, *payloads, key=SDIS.publish_keys[0])
+    stage.block(False)
+    runs = "".join(name[0] for name in identifiers(stage.published))
+    assert runs == ("a" * 16 + "b" * 16) * 2 + "a" * 8 + "b" * 8
+
+
+def test_after_its_time_the_loop_gets_its_turn_and_the_next_shard_comes_first() -> None:
+    stage = Stage(decision_seconds=0.02)
+    flood, calm = stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
+    stage.block()
+    stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
+    stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
+    stage.flow.blocked_since = None
+    stage.proceed()
+    assert (len(stage.published), stage.again) == (1, 1)  # sixteen that cost a second each would be a worker that hangs
+    assert stage.writes[-1][0] == "publish"  # what was decided is written, not held back
+    stage.resume()
+    assert identifiers(stage.published)[1] == "calm"
+
+
+def test_what_is_read_before_the_next_turn_takes_part_in_it_and_decides_nothing() -> None:
+    """However many reads there are: a flood's bytes do not keep the others' in the socket, a turn for each read."""
+    stage = Stage(decision_seconds=0.02)
+    flood, calm = stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
+    stage.block()
+    stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
+    stage.block(False)
+    for at in range(40, 60):
+        stage.deliver(flood, message(f"a{at}"))
+    stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
+    assert (len(stage.published), stage.again) == (1, 1)
+    stage.confirm(1)
+    assert stage.acked_tags() == [1]  # what is settled is acknowledged meanwhile
+    for turn in range(1, 3):
+        stage.resume()
+        assert (len(stage.published), stage.again) == (turn + 1, turn + 1)
+    assert "calm" in identifiers(stage.published)
+
+
+def test_a_costly_message_ends_the_turn_and_whoever_has_few_goes_before_those_who_have_many() -> None:
+    stage = Stage(decision_seconds=0.0025)
+    flood, other, calm = stage.pipeline(), stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
+    stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
+    assert (len(stage.published), stage.again) == (1, 1)
+    stage.deliver(other, *(message(f"b{at}") for at in range(40)))
+    stage.resume()
+    stage.resume()
+    stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
+    stage.resume()
+    assert identifiers(stage.published) == ["a0", "b0", "a1", "calm"]
+    for _ in range(4):
+        stage.resume()
+    assert identifiers(stage.published) == ["a0", "b0", "a1", "calm", "b1", "a2", "b2", "a3"]
+
+
+def test_a_message_that_waited_for_a_processor_does_not_end_the_turn() -> None:
+    stage = Stage(decision_seconds=0.0025, without_processor=True)
+    stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(40)))
+    assert (len(stage.published), stage.again) == (4, 1)  # the turn's 10 ms ended it
+
+
+@pytest.fixture
+def costly() -> Stage:
+    """A flood of forty that cost 2.5 ms each: the first is published, two more wait for the turn's end."""
+    stage = Stage(decision_seconds=0.0025)
+    stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(40)))
+    for _ in range(2):
+        stage.resume()
+    assert (len(stage.received_from), identifiers(stage.published)) == (3, ["a0"])
+    return stage
+
+
+def test_what_a_flood_has_published_is_written_once_a_turn(costly: Stage) -> None:
+    costly.confirm(1)
+    assert costly.acked_tags() == [1]  # acknowledgements wait for nothing
+    written = len(costly.writes)
+    for _ in range(2):
+        costly.resume()
+    assert [kind for kind, *_ in costly.writes[written:]] == ["publish"]
+    assert identifiers(costly.published) == [f"a{at}" for at in range(5)]
+
+
+def test_what_was_gathered_is_written_when_nothing_more_may_be_decided(costly: Stage) -> None:
+    costly.stop()
+    costly.resume()
+    assert identifiers(costly.published) == ["a0", "a1", "a2"]
+
+
+def test_what_was_gathered_is_written_before_a_channel_may_be_closed(costly: Stage) -> None:
+    """A publish on a closed channel would end the connection."""
+    costly.leave(costly.pipelines[0])
+    assert identifiers(costly.published) == ["a0", "a1", "a2"]
+
+
+@pytest.fixture
+def backlog() -> Stage:
+    """250 messages that take 3 ms each, so four a turn: one turn is written, the second is gathered."""
+    stage = Stage(decision_seconds=0.003, without_processor=True)
+    stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(250)))
+    stage.resume()
+    assert (len(stage.received_from), len(stage.published)) == (8, 4)
+    return stage
+
+
+def test_a_backlog_is_written_every_50_ms_and_its_end_after_each_turn(backlog: Stage) -> None:
+    batches = []
+    while backlog.flow.must_read:
+        before = len(backlog.published)
+        backlog.resume()
+        batches.append(len(backlog.published) - before)
+    assert batches[:9] == [0, 0, 0, 20, 0, 0, 0, 0, 20]
+    assert batches[-15:] == [4] * 14 + [2]
+    assert identifiers(backlog.published) == [f"a{at}" for at in range(250)]
+
+
+def test_another_shard_does_not_wait_for_the_batch_of_a_backlog(backlog: Stage) -> None:
+    calm = backlog.pipeline(SHARDS[SDIS.id])
+    for name in ("first", "second"):  # the second comes while its pipeline still counts as busy
+        backlog.deliver(calm, body(SDIS, SAMU, distributionID=f"x_{name}"), key=SDIS.publish_keys[0])
+        backlog.resume()
+        assert name in identifiers(backlog.published)
+
+
+def test_a_shard_with_a_little_each_time_does_not_shut_out_one_with_much() -> None:
+    stage = Stage(decision_seconds=0.0025)
+    flood, steady = stage.pipeline(), stage.pipeline()
+    stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
+    for at in range(10):
+        stage.deliver(steady, message(f"b{at}"))
+        stage.resume()
+    assert [name[0] for name in identifiers(stage.published)].count("a") >= 5

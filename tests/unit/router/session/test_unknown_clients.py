@@ -1,0 +1,219 @@
+"""Clients that the directory does not know yet: their messages wait for a version that does, and keep their order."""
+
+from typing import Any
+
+import pytest
+from msgspec import structs
+
+from router import names
+from router.core.decisions import Rules
+from router.core.delivery import Role
+from router.core.directory import Client, Naming, Ordering
+from router.core.strict import AGAIN_SECONDS, HELD_MAX_SECONDS
+from router.session.flow import TURN_SECONDS
+from tests.unit.router.core.making import CLIENTS, SDIS, EasyPack, body, rules
+from tests.unit.router.session.stage import Stage, identifiers, message
+
+IN_OUT, FLAT = Client("fr.health.new"), Client("fr.health.new", naming=Naming.FLAT)
+NEW = IN_OUT.id
+NAMINGS = pytest.mark.parametrize("client", (IN_OUT, FLAT), ids=("in-out", "flat"))
+
+
+def known(*clients: Client) -> Rules:
+    """All clients have one shard."""
+    return rules(EasyPack(), clients=(*CLIENTS, *clients), shards=1)
+
+
+def sent(*names_of: str, **changes: Any) -> list[bytes]:
+    return [body(NEW, SDIS, distributionID=f"{NEW}_{name}", **changes) for name in names_of]
+
+
+@pytest.fixture
+def stage() -> Stage:
+    made = Stage(known())
+    made.pipeline(0, prefetch=16)
+    return made
+
+
+def wait(stage: Stage, seconds: float) -> None:
+    stage.now += seconds
+    stage.wall += seconds
+    stage.try_held()
+
+
+@NAMINGS
+def test_they_are_delivered_in_order_when_a_version_with_their_client_comes(stage: Stage, client: Client) -> None:
+    (pipeline,), key = stage.pipelines, client.publish_keys[0]
+    stage.deliver(pipeline, *sent("a", "b"), key=key)
+    stage.deliver(pipeline, message("x"))
+    assert identifiers(stage.published) == ["x"], "others pass"
+    stage.confirm(1)
+    assert stage.acked == [(1, 3, False)]
+    wait(stage, AGAIN_SECONDS)
+    stage.deliver(pipeline, *sent("c"), key=key)
+    assert len(stage.published) == 1 and pipeline.inputs.held == 3 and len(stage.held_up) == 1
+    stage.replace_rules(known(client))
+    stage.deliver(pipeline, *sent("d"), key=key)
+    assert identifiers(stage.published) == ["x", "a", "b", "c", "d"]
+    assert not any(publish.possible_duplicate for publish in stage.published), (
+        "none of them may have a copy, or was overtaken"
+    )
+    stage.confirm_all()
+    assert stage.acked[1:] == [(1, 5, True)]
+    assert [delivery.tag for delivery in stage.received_from] == [3, 1, 2, 4, 5]
+    assert stage.shared.pending_bytes == stage.shared.unsettled_bytes == len(pipeline.order.clients) == 0
+
+
+@pytest.mark.parametrize("how", ("blocked", "not writable"))
+def test_nothing_overtakes_them_when_the_version_comes_while_nothing_may_be_decided(stage: Stage, how: str) -> None:
+    (pipeline,), key = stage.pipelines, IN_OUT.publish_keys[0]
+    stage.deliver(pipeline, *sent("a", "b"), key=key)
+    if how == "blocked":
+        stage.block()
+    else:
+        stage.flow.writable = False
+    stage.replace_rules(known(IN_OUT))
+    stage.deliver(pipeline, *sent("c"), key=key)
+    assert stage.published == []
+    stage.flow.writable = True
+    stage.block(False)
+    assert identifiers(stage.published) == ["a", "b", "c"]
+
+
+def test_each_is_decided_on_once_though_the_version_comes_when_its_turn_has_come() -> None:
+    """Its second copy would be published without its body, which is let go with the first."""
+    stage = Stage(known(), decision_seconds=2 * TURN_SECONDS)
+    pipeline = stage.pipeline(0)
+    stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0])
+    stage.deliver(pipeline, message("x"), message("y"))
+    assert stage.again == 1, "the turn is over: nothing is decided until the loop has read"
+    wait(stage, AGAIN_SECONDS)
+    stage.replace_rules(known(IN_OUT))
+    stage.replace_rules(known(IN_OUT))
+    for _ in range(10):
+        stage.resume()
+    assert sorted(identifiers(stage.published)) == ["a", "b", "x", "y"]
+    stage.confirm_all()
+    assert stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0 and stage.failures == []
+
+
+def test_many_that_become_known_leave_the_loop_its_turns() -> None:
+    stage = Stage(known(), decision_seconds=TURN_SECONDS)
+    stage.deliver(stage.pipeline(0), *sent(*"abcd"), key=IN_OUT.publish_keys[0])
+    stage.replace_rules(known(IN_OUT))
+    for at in range(1, 5):
+        assert identifiers(stage.published) == list("abcd")[:at]
+        stage.resume()
+    assert len(stage.published) == 4
+
+
+def test_a_client_that_becomes_known_in_strict_order_has_it_at_once(stage: Stage) -> None:
+    (pipeline,), key = stage.pipelines, IN_OUT.publish_keys[0]
+    stage.deliver(pipeline, *sent("a", "b"), key=key)
+    stage.replace_rules(known(structs.replace(IN_OUT, ordering=Ordering.STRICT)))
+    stage.deliver(pipeline, *sent("c"), key=key)
+    assert identifiers(stage.published) == ["a"]
+    stage.confirm(1, stored=False)
+    wait(stage, AGAIN_SECONDS)
+    assert identifiers(stage.published) == ["a", "a"]
+    stage.confirm_all()
+    assert identifiers(stage.published) == ["a", "a", "b", "c"] and stage.acked_tags() == [1, 2, 3]
+
+
+@NAMINGS
+def test_after_a_minute_they_are_parked_and_reported_where_their_key_says(stage: Stage, client: Client) -> None:
+    (pipeline,), key = stage.pipelines, client.publish_keys[0]
+    stage.deliver(pipeline, *sent("a", "b"), key=key)
+    for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS) - 1):
+        wait(stage, AGAIN_SECONDS)
+    assert stage.published == []
+    wait(stage, AGAIN_SECONDS)
+    stage.confirm_all()
+    assert stage.kinds == ["park", "report"] * 2 and identifiers(stage.published) == ["a", "a", "b", "b"]
+    for copy, report in zip(stage.published[::2], stage.published[1::2], strict=True):
+        assert copy.headers[names.HEADER_REASON] == names.REASON_UNKNOWN_KEY
+        assert (report.key, report.code) == (client.inbox("info"), 500)
+        assert names.REASON_UNKNOWN_KEY in report.error["errorCause"]
+    assert stage.acked_tags() == [1, 2] and stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0
+    stage.deliver(pipeline, *sent("c"), key=key)
+    assert len(stage.published) == 4 and pipeline.inputs.held == 1, "the next one waits for a minute of its own"
+
+
+def test_they_leave_half_of_the_prefetch_to_the_others(stage: Stage) -> None:
+    (pipeline,) = stage.pipelines
+    stage.deliver(pipeline, *sent(*"abcdefgh"), key=IN_OUT.publish_keys[0])
+    assert stage.published == []
+    stage.deliver(pipeline, *sent("i"), key=IN_OUT.publish_keys[0])
+    stage.deliver(pipeline, message("x"))
+    assert [(one.kind, *identifiers([one])) for one in stage.published] == [("park", "a"), ("forward", "x")]
+    stage.confirm_all()
+    assert identifiers(one for one in stage.published if one.kind == "park") == list("abcdefghi")
+    assert identifiers(one for one in stage.published if one.kind == "report") == list("abcdefghi")
+    assert sorted(stage.acked_tags()) == [*range(1, 11)]
+
+
+def test_who_becomes_known_while_its_line_is_parked_has_the_rest_delivered(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], *sent("a", "b", "c"), key=IN_OUT.publish_keys[0])
+    wait(stage, HELD_MAX_SECONDS / 2)
+    wait(stage, HELD_MAX_SECONDS / 2)
+    assert stage.kinds == ["park"]
+    stage.replace_rules(known(IN_OUT))
+    stage.confirm_all()
+    assert [(one.kind, *identifiers([one])) for one in stage.published] == [
+        ("park", "a"),
+        ("forward", "b"),
+        ("forward", "c"),
+        ("report", "a"),
+    ]
+    assert stage.acked_tags()[-1] == 3
+
+
+def test_a_copy_in_another_shard_is_known_as_one_when_its_client_is(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], *sent("a"), key=IN_OUT.publish_keys[0])
+    more = rules(EasyPack(), clients=(*CLIENTS, IN_OUT))
+    stage.replace_rules(more)
+    stage.confirm_all()
+    assert "forward" not in stage.kinds and stage.acked == [(1, 1, True)]
+
+
+@NAMINGS
+def test_their_dead_letters_are_reported_to_the_inbox_that_they_turn_out_to_have(stage: Stage, client: Client) -> None:
+    """Another worker knew them already, and forwarded the message."""
+    pipeline = stage.pipeline(-1, Role.DEAD_INBOX, names.DEAD_INBOX)
+    headers = {names.HEADER_CLIENT: NEW, "x-death": [{"reason": "rejected", "queue": SDIS.inboxes[0]}]}
+    stage.deliver(pipeline, *sent("a", "b"), key=SDIS.inboxes[0], exchange=names.DEAD_INBOX, headers=headers)
+    assert stage.published == [] and pipeline.inputs.held == 2
+    stage.replace_rules(known(client))
+    assert [(one.key, one.code, one.about) for one in stage.published] == [
+        (client.inbox("info"), 500, f"{NEW}_a"),
+        (client.inbox("info"), 500, f"{NEW}_b"),
+    ]
+    stage.confirm_all()
+    assert stage.acked_tags(pipeline) == [2] and stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0
+
+
+def test_with_their_channel_they_are_the_brokers_again(stage: Stage) -> None:
+    (pipeline,) = stage.pipelines
+    stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0])
+    stage.leave(pipeline)
+    assert len(pipeline.inputs) == 0 and stage.shared.pending_bytes == 0
+    stage.replace_rules(known(IN_OUT))
+    assert stage.published == []
+    stage.abandon(pipeline)
+    stage.reopen(pipeline)
+    stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0], redelivered=True)
+    assert identifiers(stage.published) == ["a", "b"] and all(one.possible_duplicate for one in stage.published)
+
+
+def test_a_client_that_becomes_known_while_its_messages_are_parked_has_the_rest_delivered(stage: Stage) -> None:
+    """The next one is ready, and waits for the end of a resource alarm."""
+    stage.deliver(stage.pipelines[0], *sent("a", "b"), key=IN_OUT.publish_keys[0])
+    while not stage.published:
+        wait(stage, AGAIN_SECONDS)
+    stage.block()
+    stage.confirm_all()
+    stage.replace_rules(known(IN_OUT))
+    stage.block(False)
+    stage.confirm_all()
+    assert (stage.kinds[0], stage.last.kind, identifiers([stage.last])) == ("park", "forward", ["b"])
+    assert stage.acked_tags() == [1, 2] and stage.bugs == []

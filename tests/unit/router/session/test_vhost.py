@@ -1,0 +1,393 @@
+"""What a session makes of its flow's requests, without a connection. (The rest is for the tests on a broker.)"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from yarl import URL
+
+from router import names
+from router.broker.queue_consumers import nobody_tells
+from router.core.assignment import Assignment, QueueConsumers, shard_number
+from router.core.delivery import Role
+from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Outcome, Scope
+from router.errors import BrokerError
+from router.session import vhost
+from router.session.channels import Channels
+from router.session.connections import Connections, Settings
+from router.session.flow import Flow
+from router.session.life import Life
+from router.session.other_vhosts import OtherVhosts
+from router.session.outbox import Alarm, Broken, Probe, ReadInputs, Resubscribe
+from router.session.queues import Queues, may_hand_over
+from router.session.relaying import RelayingPipeline
+from router.session.shared import Source
+from router.session.vhost import VhostSession
+from tests.unit.router.core.making import EasyPack, delivery, rules
+from tests.unit.router.session.stage import SHARD, Stage, message
+
+QUEUE = names.shard_queue(SHARD)
+
+
+class Slow:
+    """A link that opens no channel before `due` are asked for; `subscribed` are the queues that were."""
+
+    def __init__(self, due: int) -> None:
+        self._due, self._asked, self._all = due, 0, asyncio.Event()
+        self.subscribed: list[str] = []
+        self.written: list[bytes] = []
+        self.write = self.written.append
+
+    async def channel(self, confirms: bool, timeout_seconds: float | None = None) -> Any:
+        self._asked += 1
+        if self._asked == self._due:
+            self._all.set()
+        await self._all.wait()
+        return SimpleNamespace(
+            number=self._asked,
+            closing=asyncio.get_running_loop().create_future(),
+            on_consumer_cancel_callbacks=set(),
+            basic_qos=self._nothing,
+            basic_consume=self._subscribe,
+        )
+
+    async def close_channel(self, channel: Any) -> None: ...
+
+    async def _nothing(self, **_: Any) -> None: ...
+
+    async def _subscribe(self, queue: str, *_: Any, **__: Any) -> None:
+        self.subscribed.append(queue)
+
+
+def run(play: Callable[[Life], Awaitable[None]]) -> dict[Failure, int]:
+    """One life, to its end; what broke in it."""
+    broken = dict.fromkeys(Failure, 0)
+
+    async def live() -> None:
+        life = Life(broken)
+        try:
+            await asyncio.wait_for(play(life), 10.0)
+        finally:
+            await life.cancel_tasks()
+
+    asyncio.run(live())
+    return broken
+
+
+async def soon(done: Callable[[], bool]) -> None:
+    for _ in range(1000):
+        if done():
+            return
+        await asyncio.sleep(0.005)
+    raise AssertionError("not within five seconds")
+
+
+def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Queues:
+    sources = [Source(queue, Role.SHARD, shard_number(queue) or 0) for queue in queues]
+    return Queues(sources, Assignment("me", siblings, (queues,), "v"), nobody_tells, 256, cautious=False)
+
+
+# ---- one life of the connections ------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("failure", Failure)
+def test_each_failure_is_counted_and_ends_what_its_scope_says(failure: Failure) -> None:
+    async def play(life: Life) -> None:
+        assert life.broke(failure, "why")
+        assert life.ended.done() is (SCOPES[failure] is Scope.SESSION)
+
+    assert run(play) == dict.fromkeys(Failure, 0) | {failure: 1}
+
+
+def test_what_follows_from_the_end_of_a_life_does_not_count() -> None:
+    async def play(life: Life) -> None:
+        life.broke(Failure.HEARTBEAT_MISSED, "first")
+        assert not life.broke(Failure.CONNECTION_LOST, "its socket was cut")
+        assert await life.ended == "first"
+
+    assert sum(run(play).values()) == 1
+
+
+def test_a_task_that_fails_ends_the_life() -> None:
+    async def fail() -> None:
+        raise ZeroDivisionError
+
+    async def play(life: Life) -> None:
+        life.spawn(fail())
+        assert await life.ended == "ZeroDivisionError"
+
+    run(play)
+
+
+@pytest.mark.parametrize("alarm_seconds", [0.1, 0.3])
+def test_after_an_alarm_the_broker_has_a_whole_timeout_to_answer(alarm_seconds: float) -> None:
+    timeout_seconds = 0.2
+
+    async def play(life: Life) -> None:
+        clock = asyncio.get_running_loop().time
+        waiting = asyncio.create_task(life.answer(asyncio.Event().wait(), timeout_seconds, "silent"))
+        life.alarm(True)
+        await asyncio.sleep(alarm_seconds)
+        unblocked_at = clock()
+        life.alarm(False)
+        with pytest.raises(BrokerError):
+            await waiting
+        assert clock() - unblocked_at >= timeout_seconds
+        assert life.ended.result() == "silent"
+
+    run(play)
+
+
+# ---- requests -------------------------------------------------------------------------------------
+
+
+class Carrying(Connections):
+    """Connections that only note which of their parts they ask."""
+
+    def __init__(self, stage: Stage, life: Life) -> None:
+        self.asked: list[Any] = []
+        self.life, self.flow = life, stage.flow
+        self._alarm = lambda *facts: self.asked.append(facts)
+        self._consuming = SimpleNamespace(pause_reading=self.asked.append)  # type: ignore[assignment]
+        self.channels = SimpleNamespace(  # type: ignore[assignment]
+            restart=lambda pipeline, failure: self.asked.append((pipeline, failure)), resubscribe=self._resubscribe
+        )
+
+    async def _resubscribe(self, pipeline: Any) -> None:
+        self.asked.append(pipeline)
+
+
+def test_each_request_of_a_flow_is_carried_out() -> None:
+    async def play(life: Life) -> None:
+        stage = Stage()
+        pipeline = stage.pipeline()
+        made = Carrying(stage, life)
+        for request in (
+            Resubscribe(QUEUE),
+            Broken(Failure.NACK_DOUBTED, queue=QUEUE),
+            ReadInputs(False),
+            Alarm(True),
+            Alarm(False, 2.0),
+        ):
+            made._carry_out(request)
+        assert not life.blocked and not life.ended.done()
+        made._carry_out(Broken(Failure.SILENT, "why"))
+        assert await life.ended == "why"
+        await asyncio.sleep(0)
+        assert made.asked == [(pipeline, Failure.NACK_DOUBTED), True, (True, 0.0), (False, 2.0), pipeline]
+
+    assert run(play) == dict.fromkeys(Failure, 0) | {Failure.BLOCKED: 1, Failure.SILENT: 1}
+
+
+def test_a_half_open_probe_that_ends_before_its_first_step_leaves_the_next_one_free() -> None:
+    """Otherwise no inbox would be probed again in this worker."""
+
+    async def play(life: Life) -> None:
+        stage = Stage()
+        stage.breaker.open.add("x.in.message")
+        assert stage.breaker.may_probe()
+        made = Carrying(stage, life)
+        gone = SimpleNamespace(abort=lambda: None)
+        made._consuming = made._publishing = made._probing = gone  # type: ignore[assignment]
+        made._carry_out(Probe(SimpleNamespace(queue="x.in.message")))  # type: ignore[arg-type]
+        await made.close(polite=False)
+        assert stage.breaker.may_probe()
+
+    run(play)
+
+
+# ---- channels and queues --------------------------------------------------------------------------
+
+
+def test_all_assigned_queues_are_subscribed_to_at_once() -> None:
+    """One queue after the other, a start with a backlog took seconds: each answer came behind the messages so far."""
+    queues = [names.shard_queue(shard) for shard in range(8)]
+
+    async def play(life: Life) -> None:
+        stage, consuming = Stage(), Slow(len(queues))
+        channels = Channels(life, stage.flow, Slow(len(queues)), consuming, "me")  # type: ignore[arg-type]
+        await queues_of(*queues).follow(life, stage.flow, channels)
+        assert sorted(consuming.subscribed) == queues
+
+    run(play)
+
+
+def test_a_resend_after_the_hubs_own_connections_broke_is_marked() -> None:
+    """What was read from a queue outlives its channels: a client sends again what it saw no confirm of, on its own."""
+    queues, marked = queues_of(QUEUE), []
+
+    async def play(life: Life) -> None:
+        stage = Stage()
+        await queues.follow(life, stage.flow, Channels(life, stage.flow, Slow(1), Slow(1), "me"))  # type: ignore[arg-type]
+        stage.deliver(stage.flow.pipelines[QUEUE], message("a"))
+        marked.extend(publish.possible_duplicate for publish in stage.published)
+
+    run(play)
+    run(play)
+    assert marked == [False, True]
+
+
+def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -> None:
+    """The channel would be closed without the broker, and its consumer would hold the queue, read by nobody."""
+
+    async def play(life: Life) -> None:
+        stage, consuming, order = Stage(), Slow(1), []
+        answer = asyncio.Event()
+
+        async def subscribe(*_: Any, **__: Any) -> None:
+            order.append("asked")
+            await answer.wait()
+            order.append("answered")
+
+        async def close(_: Any) -> None:
+            order.append("closed")
+
+        consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
+        channels = Channels(life, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
+        pipeline = stage.flow.pipelines[QUEUE] = RelayingPipeline(Source(QUEUE, Role.SHARD, SHARD), stage.shared, 16)
+        life.spawn(channels.open(pipeline))
+        await soon(lambda: order == ["asked"])
+        leaving = life.spawn(channels.leave(pipeline))
+        await asyncio.sleep(0.01)
+        answer.set()
+        await leaving
+        assert order == ["asked", "answered", "closed"] and stage.flow.pipelines == {}
+
+    run(play)
+
+
+def test_a_spurious_nack_opens_both_channels_again() -> None:
+    async def play(life: Life) -> None:
+        stage, consuming = Stage(), Slow(1)
+        pipeline = stage.pipeline()
+        channels = Channels(life, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
+        stage.doubting = True
+        stage.deliver(pipeline, message("a"), message("b"))
+        stage.confirm(2, multiple=True, stored=False)
+        assert stage.broken == [Failure.NACK_DOUBTED] and pipeline.restarting and stage.kinds == ["forward"] * 2
+        assert {outcome for _, outcome, _ in stage.outcomes} == {Outcome.LOST}, "what comes meanwhile is void"
+        channels.restart(pipeline, Failure.NACK_DOUBTED)
+        await soon(lambda: bool(consuming.subscribed))
+        assert not pipeline.restarting and len(pipeline.inputs) == len(pipeline.outputs) == 0
+
+    run(play)
+
+
+def test_with_a_prefetch_of_one_no_nack_is_doubted() -> None:
+    """What it gave back would come after its own followers."""
+    stage = Stage()
+    stage.doubting = True
+    stage.deliver(stage.pipeline(alone=True))
+    stage.confirm(1, stored=False)
+    assert stage.kinds == ["forward", "retry"] and stage.broken == []
+
+
+def test_a_configured_prefetch_of_one_is_not_a_poison_for_ever() -> None:
+    """Each settled message would make the pipeline subscribe anew."""
+    stage = Stage()
+    stage.deliver(stage.pipeline(prefetch=1))
+    stage.confirm(1)
+    assert stage.isolated == stage.past == []
+
+
+def test_messages_held_in_strict_order_put_a_hand_over_off_for_a_minute() -> None:
+    pipeline, held = Stage().pipeline(), delivery(b"{}")
+    pipeline.inputs.add(held)
+    assert may_hand_over(pipeline, 100.0)
+    pipeline.inputs.hold(held)
+    assert [may_hand_over(pipeline, now) for now in (100.0, 159.9, 160.0)] == [False, False, True]
+    pipeline.inputs.release(held)
+    assert may_hand_over(pipeline, 160.0)
+    pipeline.inputs.hold(held)
+    assert not may_hand_over(pipeline, 170.0), "the minute counts from the next time"
+
+
+# ---- the session ----------------------------------------------------------------------------------
+
+
+def session(status: Callable[[bool, str], None], assignment: Assignment, read: Any) -> VhostSession:
+    return VhostSession(
+        lambda role: URL("amqp://nowhere"),
+        rules(EasyPack()),
+        [Source(QUEUE, Role.SHARD, SHARD)],
+        assignment,
+        read,
+        Settings("me", 256, 30.0, 1000, 1000, 1000, False),
+        None,  # type: ignore[arg-type]
+        status,
+        lambda: None,
+        OtherVhosts("v", (), lambda _, __: URL("amqp://nowhere"), lambda: None, 1000, 30.0, print),
+    )
+
+
+class Brief(Connections):
+    """Connections to a broker that is always there."""
+
+    def __init__(self, _: Any, __: Any, settings: Settings, life: Life, flow: Flow, *___: Any) -> None:
+        self.life, self.flow = life, flow
+        self.channels = Channels(life, flow, Slow(1), Slow(1), settings.worker)  # type: ignore[arg-type]
+
+    async def open(self) -> None: ...
+
+    async def close(self, polite: bool) -> None:
+        await self.life.cancel_tasks()
+
+    async def probe_often(self) -> None: ...
+
+    def proceed(self) -> None: ...
+
+
+@pytest.mark.parametrize("comes", (True, False))
+def test_a_session_is_ready_when_its_queues_are_delivered_to_it_or_others_let_it_wait(
+    comes: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise the first messages after `ready` would come again from the other worker, as possible duplicates."""
+    monkeypatch.setattr(vhost, "Connections", Brief)
+    monkeypatch.setattr(vhost, "READ_SECONDS", 0.01)
+    monkeypatch.setattr(vhost, "SETTLING_MAX_SECONDS", 0.1)
+    readings = 0
+    said: list[tuple[bool, int]] = []
+
+    async def read() -> dict[str, QueueConsumers]:
+        nonlocal readings
+        readings += 1
+        return {QUEUE: QueueConsumers(frozenset(("me", "other")), "me" if comes and readings > 3 else "other")}
+
+    made = session(lambda ready, _: said.append((ready, readings)), Assignment("me", {"me"}, ((QUEUE,),), "v"), read)
+
+    async def play() -> None:
+        running = asyncio.create_task(made.run())
+        await soon(lambda: bool(said))
+        await made.stop(1.0)
+        await running
+
+    monkeypatch.setattr(made._queues.assignment, "owned", lambda: 1)
+    owner = made._queues.assignment._wanted
+    monkeypatch.setattr(
+        made._queues.assignment,
+        "_wanted",
+        lambda now: {queue: type(each)("me", "other") for queue, each in owner(now).items()},
+    )
+    asyncio.run(play())
+    ready, after = said[0]
+    assert ready and (after == 4 if comes else after > 4)
+
+
+def test_a_queue_that_is_full_of_held_messages_is_told() -> None:
+    stage, made = Stage(), session(lambda *_: None, Assignment("me", {"me"}, (), "v"), nobody_tells)
+    for count in (2, 1):
+        pipeline = stage.pipeline(prefetch=2)
+        for _ in range(count):
+            pipeline.inputs.add(one := delivery(b"", "a.out.message"))
+            pipeline.inputs.hold(one)
+    made._connections = stage.connections
+    assert (made.gauges()["held_messages"], made.gauges()["stalled_queues"]) == (3, 1)
+
+
+def test_circuit_breakers_outlive_connections() -> None:
+    made = session(lambda *_: None, Assignment("me", {"me"}, (), "v"), nobody_tells)
+    assert isinstance(made._breaker, CircuitBreaker)
+    made._breaker.open.add("x.in.message")
+    assert made.gauges()["suspect_inboxes"] == 1

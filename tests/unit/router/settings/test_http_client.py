@@ -1,0 +1,80 @@
+"""Requests go directly, whatever the environment says of proxies, and through one that the configuration names."""
+
+import urllib.error
+import urllib.request
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from threading import Thread
+
+import pytest
+
+from router.observe.log_reader import ElasticLogs, LogsError
+from router.observe.spans import SpanExport
+from router.settings.config import load_config
+from router.settings.http_client import opener
+from router.settings.sections import ConfigError
+from tests.support.collector import Collector
+from tests.support.spans import a_span
+
+NOWHERE = "http://127.0.0.1:9"
+AWAY = "http://logs.example.invalid"
+
+
+@pytest.mark.parametrize(
+    "environment",
+    [
+        {"http_proxy": NOWHERE},
+        {"http_proxy": NOWHERE, "no_proxy": "localhost"},
+        {"HTTP_PROXY": NOWHERE, "HTTPS_PROXY": NOWHERE, "ALL_PROXY": NOWHERE},
+        {"all_proxy": "socks5://127.0.0.1:9"},
+    ],
+)
+def test_the_environment_names_no_proxy(environment: dict[str, str], monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in environment.items():
+        monkeypatch.setenv(name, value)
+    with Collector() as collector:
+        request = urllib.request.Request(collector.url, b"[]")
+        with opener().open(request, timeout=5) as answer:
+            assert answer.status == 200
+        config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": collector.url, "HUBEX_ELASTICSEARCH__API_KEY": "key"})
+        with pytest.raises(LogsError):  # a collector of spans finds no lines
+            ElasticLogs(config.elasticsearch).find(["a"])
+        assert [path for path, _ in collector.posts] == ["/v1/traces", "/v1/traces/hubex-logs-*/_search"]
+
+
+def test_a_proxy_of_the_configuration_is_used_whatever_the_environment_excepts(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("no_proxy", "*")
+    with Collector() as proxy:
+        address = proxy.url.removesuffix("/v1/traces")
+        config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": AWAY, "HUBEX_ELASTICSEARCH__PROXY": address})
+        with pytest.raises(LogsError):
+            ElasticLogs(config.elasticsearch).find(["a"])
+        export = SpanExport(f"{AWAY}/v1/traces", 0, address)
+        export.add(a_span())
+        export.close(30.0)
+        assert export.lost_spans == 0
+        assert [path for path, _ in proxy.posts] == [f"{AWAY}/hubex-logs-*/_search", f"{AWAY}/v1/traces"]
+
+
+@pytest.mark.parametrize("proxy", ["proxy:3128", "https://proxy:3128", "http://user:password@proxy:3128", "http://"])
+def test_what_is_no_address_of_a_proxy(proxy: str) -> None:
+    with pytest.raises(ConfigError, match="otlp.proxy"):
+        load_config(None, {"HUBEX_OTLP__PROXY": proxy})
+
+
+def test_a_redirect_is_not_followed() -> None:
+    class Elsewhere(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response(302)
+            self.send_header("Location", "/elsewhere")
+            self.end_headers()
+
+        def log_message(self, format: str, *args: object) -> None: ...
+
+    with HTTPServer(("127.0.0.1", 0), Elsewhere) as server:
+        thread = Thread(target=server.handle_request)
+        thread.start()
+        with pytest.raises(urllib.error.HTTPError) as raised:
+            opener().open(f"http://127.0.0.1:{server.server_address[1]}/", timeout=5)
+        raised.value.close()
+        thread.join()
+        assert raised.value.code == 302

@@ -1,0 +1,46 @@
+"""A disk that was full at one start spoils no later one."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.needs import need_mounts
+
+ROOT = Path(__file__).parents[3]
+START_TWICE = """
+mount -t tmpfs -o size=2m tmpfs /mnt || exit
+"$@" && "$@"
+"""
+
+
+def test_bytecode_that_a_full_disk_would_cut_is_not_written(monkeypatch: pytest.MonkeyPatch) -> None:
+    need_mounts()
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+    command = [
+        "unshare",
+        "--mount",
+        "sh",
+        "-c",
+        START_TWICE,
+        "sh",
+        sys.executable,
+        "-c",
+        "import cli.app, router.process.worker",
+    ]
+    done = subprocess.run(
+        command, cwd=ROOT, env=os.environ | {"PYTHONPYCACHEPREFIX": "/mnt"}, capture_output=True, text=True
+    )
+    assert done.returncode == 0, done.stderr[-300:]
+
+
+def test_where_there_is_room_it_is_written() -> None:
+    free = os.statvfs(ROOT)
+    if free.f_bavail * free.f_frsize < 2**30:
+        pytest.skip("the disk of this checkout is nearly full")
+    code = "import sys, router; print(sys.dont_write_bytecode)"
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
+    said = subprocess.run([sys.executable, "-c", code], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True)
+    assert said.stdout == "False\n"

@@ -1,0 +1,480 @@
+"""The difference: nothing missing, nothing more, in an order that is safe; and the reasons to refuse."""
+
+from collections.abc import Iterable
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from router import names
+from router.core.assignment import shard_of
+from router.core.directory import Client, Naming
+from router.core.version import Version
+from router.names import shard_queue
+from router.settings.config import Config
+from router.topology.broker_state import (
+    Actual,
+    ActualExchange,
+    ActualQueue,
+    ActualVhost,
+    Binding,
+    Policy,
+    Queue,
+    Rights,
+    UserLimits,
+)
+from router.topology.desired import client_rights, desired_vhost
+from router.topology.diff import Plan, plan
+from router.topology.operations import (
+    Bind,
+    CreateQueue,
+    CreateUser,
+    DeleteExchange,
+    DeletePolicy,
+    DeleteQueue,
+    DeleteUser,
+    LockOut,
+    Operation,
+    PutPolicy,
+    SetRights,
+    SetTopicRights,
+    SetUserLimits,
+    Unbind,
+)
+from tests.support.applied import GIB, _applied_vhost, applied
+from tests.unit.router.topology.support import VHOST, A, B, config_in, version
+
+C = Client("fr.health.c")
+
+
+@pytest.fixture
+def config() -> Config:
+    return config_in()
+
+
+def changed(actual: Actual, **parts: Any) -> Actual:
+    return replace(actual, vhosts={VHOST: replace(actual.vhosts[VHOST], **parts)})
+
+
+def planned(config: Config, now: Version, *clients: Client, hours: float = 0) -> Plan:
+    """From a broker where `now` is applied to these clients."""
+    return plan(config, version(*clients, after=now, hours=hours), now, applied(config, now))
+
+
+def repaired(config: Config, actual: Actual, *clients: Client) -> Plan:
+    """What puts right a broker where these clients should be."""
+    now = version(*clients)
+    return plan(config, now, now, actual)
+
+
+def texts(operations: Iterable[Operation]) -> list[str]:
+    return [str(operation) for operation in operations]
+
+
+def refusals(result: Plan) -> list[str]:
+    return [str(fault) for fault in result.faults]
+
+
+def test_what_is_as_it_should_be_is_not_touched(config: Config) -> None:
+    assert repaired(config, applied(config, version(A, B)), A, B) == Plan()
+
+
+def test_an_empty_broker_gets_everything_in_a_safe_order(config: Config) -> None:
+    actual = Actual({VHOST: ActualVhost(VHOST, False)}, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
+    result = plan(config, version(A, B), None, actual)
+    assert not result.faults and not result.lock_out and not result.take_away
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make))
+    assert order[:2] == ["CreateVhost", "SetRights"]  # without rights of its own the administrator declares nothing
+    assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind", "CreateUser"]
+    # Before the version is written nobody publishes whom it does not name.
+    assert not any(names.ENTRANCE in text and "policy" not in text for text in texts(result.make))
+    assert not any(isinstance(each, CreateUser | SetRights) and A.id in str(each) for each in result.make)
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.let_in))
+    assert order == ["CreateExchange", "Bind", "CreateUser", "SetTopicRights", "SetRights"]
+    assert all(len(text.splitlines()) == 1 for text in texts(result.operations))
+
+
+def test_a_new_client_is_just_the_difference(config: Config) -> None:
+    result = planned(config, version(A), A, C)
+    assert [type(each) for each in result.make] == [CreateQueue] * 3 + [Bind] * 3
+    assert [type(each) for each in result.let_in] == [Bind] * 3 + [CreateUser, SetTopicRights, SetRights]
+    assert all(C.id in text for text in texts(result.operations)) and not result.take_away
+
+
+def test_a_user_of_two_vhosts_is_made_once() -> None:
+    operations = planned(config_in("v", "w"), version(A), A, C).operations
+    assert sum(isinstance(operation, CreateUser) for operation in operations) == 1
+    assert {o.vhost for o in operations if isinstance(o, SetRights)} == {"v", "w"}
+
+
+def test_a_changed_limit_is_one_policy(config: Config) -> None:
+    (operation,) = repaired(config_in(inbox_max_bytes=GIB // 2), applied(config, version(A)), A).operations
+    assert str(operation) == "~ [v] policy hub-inbox: max-length-bytes 1073741824 -> 536870912"
+
+
+def test_wrong_rights_and_lost_bindings_are_mended(config: Config) -> None:
+    actual = applied(config, version(A))
+    vhost = actual.vhosts[VHOST]
+    lost = Binding(names.INBOX_EXCHANGE, A.inboxes[0], A.inboxes[0])
+    wide = Rights(A.id, "^$", ".*", ".*")
+    broken = changed(
+        actual,
+        bindings=vhost.bindings - {lost},
+        rights=frozenset(right for right in vhost.rights if right.user != A.id) | {wide},
+    )
+    bind, rights = repaired(config, broken, A).operations
+    assert bind == Bind(VHOST, lost)
+    assert isinstance(rights, SetRights) and rights.before == wide and str(rights).startswith("~ ")
+
+
+def test_stray_bindings_of_the_hubs_exchanges_go_and_others_stay(config: Config) -> None:
+    actual = applied(config, version(A))
+    stray = Binding(names.ENTRANCE, "dispatch.00", "#")
+    wrong = Binding(names.INBOX_EXCHANGE, A.inboxes[0], "other")
+    tap = Binding(names.ENTRANCE, "tap", "#")
+    more = changed(
+        actual,
+        bindings=actual.vhosts[VHOST].bindings | {stray, wrong, tap},
+        queues=(*actual.vhosts[VHOST].queues, ActualQueue("tap")),
+    )
+    result = repaired(config, more, A)
+    assert result.operations == (Unbind(VHOST, wrong), Unbind(VHOST, stray))
+    assert result.left_alone == ("[v] queue tap: not the hub's",)
+
+
+def test_who_listens_to_the_event_stream_is_left_alone_and_not_spoken_of(config: Config) -> None:
+    actual = applied(config, version(A))
+    bound = Binding(names.EVENTS, "hub.events.watch", "#")
+    more = changed(
+        actual,
+        bindings=actual.vhosts[VHOST].bindings | {bound},
+        queues=(*actual.vhosts[VHOST].queues, ActualQueue("hub.events.watch")),
+    )
+    assert repaired(config, more, A) == Plan()
+
+
+def test_an_old_policy_of_the_hub_goes_and_a_weak_foreign_one_stays(config: Config) -> None:
+    actual = applied(config, version(A))
+    old = Policy("hub-old", "^x$", "queues", 1, {})
+    foreign = Policy("ours", ".*", "all", 0, {"max-length": 1})
+    more = changed(actual, policies=(*actual.vhosts[VHOST].policies, old, foreign))
+    assert repaired(config, more, A).operations == (DeletePolicy(VHOST, "hub-old"),)
+
+
+# ---- limits of users ------------------------------------------------------------------------------
+
+
+def test_each_client_is_limited_once_before_it_has_rights_and_the_hubs_own_users_are_not() -> None:
+    config = config_in("v", "w")
+    result = plan(config, version(A, B), None, replace(applied(config, version()), user_limits={}))
+    limited = [each for each in result.operations if isinstance(each, SetUserLimits)]
+    assert limited == [SetUserLimits(user, UserLimits(20, 100)) for user in (A.id, B.id)]
+    for user in (A.id, B.id):
+        kinds = [type(each) for each in result.operations if user in (getattr(each, "user", ""), _user_of(each))]
+        assert kinds == [CreateUser, SetUserLimits, SetTopicRights, SetRights, SetTopicRights, SetRights]
+
+
+def _user_of(operation: Operation) -> str:
+    return operation.rights.user if isinstance(operation, SetRights | SetTopicRights) else ""
+
+
+def test_a_changed_limit_is_one_change_and_a_foreign_one_is_put_right(config: Config) -> None:
+    actual = replace(applied(config, version(A)), user_limits={A.id: UserLimits(20, 5)})
+    assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 20 connections, 100 channels"]
+    config = config_in(client_max_connections=3, client_max_channels=5)
+    assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 3 connections, 5 channels"]
+
+
+def test_a_broker_without_limits_is_asked_for_none(config: Config) -> None:
+    assert not any(isinstance(each, SetUserLimits) for each in planned(config, version(A), A, C).operations)
+
+
+# ---- shards ---------------------------------------------------------------------------------------
+
+
+def test_resharding_binds_every_key_anew_and_takes_leftover_queues_away(config: Config) -> None:
+    now, after = version(A, B), version(A, B, shards=5)
+    result = plan(config, after, now, applied(config, now), resharding=True)
+    assert {each.binding for each in result.let_in if isinstance(each, Bind)} == {
+        Binding(names.ENTRANCE, shard_queue(shard_of(client.id, 5)), key)
+        for client in (A, B)
+        for key in client.publish_keys
+    }
+    gone = [each.name for each in result.take_away if isinstance(each, DeleteQueue)]
+    assert gone == ["dispatch.05", "dispatch.06", "dispatch.07"]
+
+
+def test_a_leftover_dispatch_queue_goes_once_it_is_idle_and_keeps_no_command_from_working(config: Config) -> None:
+    actual = applied(config, version(A))
+    for messages, operations in ((0, (DeleteQueue(VHOST, "dispatch.08"),)), (1, ()), (None, ())):
+        left = ActualQueue("dispatch.08", messages=messages)
+        result = repaired(config, changed(actual, queues=(*actual.vhosts[VHOST].queues, left)), A)
+        assert not result.faults and result.operations == operations
+        assert bool(result.left_alone) is not bool(operations)
+
+
+def test_on_an_older_releases_hub_nobody_gets_another_shard(config: Config) -> None:
+    """But for resharding, which wants it at rest."""
+    first, actual = version(A, B), applied(config, version(A, B))
+    other = shard_queue((shard_of(A.id, 8) + 1) % 8)
+    moved = {Binding(b.source, other, b.key) if b.key in A.publish_keys else b for b in actual.vhosts[VHOST].bindings}
+    for wrong, after, told in (
+        (actual, version(A, B, shards=5), "topology.shards: is 5, but [v] has 8"),
+        (actual, version(A, B, shards=9), "topology.shards: is 9, but [v] has 8"),
+        (changed(actual, bindings=frozenset(moved)), first, f"[v] key {A.publish_keys[0]}: goes to {other}"),
+    ):
+        result = refusals(plan(config, after, None, wrong))
+        assert any(refusal.startswith(told) and "hubex topology reshard" in refusal for refusal in result)
+        assert not plan(config, after, None, wrong, resharding=True).faults
+    assert not plan(config, first, None, actual).faults
+
+
+def test_a_vhost_of_an_older_release_is_checked_beside_one_that_has_a_directory() -> None:
+    config, now = config_in("v", "w"), version(A)
+    actual = applied(config, now)
+    older = _applied_vhost(config, "w", version(A, B, shards=5))
+    older = replace(older, exchanges=(*older.exchanges, ActualExchange("hub.moves", "topic")))
+    result = refusals(plan(config, now, now, replace(actual, vhosts={**actual.vhosts, "w": older})))
+    assert [refusal.partition(":")[0] for refusal in result] == [f"[w] client {B.id}", "topology.shards"]
+
+
+def test_what_an_older_release_made_for_moving_clients_goes_last(config: Config) -> None:
+    actual = applied(config, version(A))
+    vhost = actual.vhosts[VHOST]
+    old = changed(
+        actual,
+        exchanges=(*vhost.exchanges, ActualExchange("hub.moves", "topic")),
+        queues=(*vhost.queues, ActualQueue("hub.moves", messages=3)),
+        bindings=vhost.bindings | {Binding("hub.moves", queue, "home.3.x") for queue in (names.PROBE, "hub.moves")},
+    )
+    result = plan(config, version(A), None, old)
+    assert result == Plan(take_away=(DeleteExchange(VHOST, "hub.moves"),))
+
+
+# ---- removal --------------------------------------------------------------------------------------
+
+
+def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_its_reports_for_a_day(config: Config) -> None:
+    now = version(A, B)
+    without = version(A, after=now)
+    result = plan(config, without, now, applied(config, now))
+    assert result.lock_out == (LockOut(B.id, VHOST),) and not result.make and not result.let_in
+    message, ack, info = B.inboxes
+    assert result.take_away == (
+        *(Unbind(VHOST, Binding(names.INBOX_EXCHANGE, inbox, inbox)) for inbox in (ack, message)),
+        Unbind(VHOST, Binding(names.ENTRANCE, shard_queue(shard_of(B.id, 8)), B.id)),
+        DeleteUser(B.id),
+    )
+    assert repaired_by(config, without, applied(config, without)) == Plan()
+
+    later = replace(without, former=())
+    result = plan(config, later, without, applied(config, without))
+    assert result == Plan(
+        take_away=(
+            Unbind(VHOST, Binding(names.INBOX_EXCHANGE, info, info)),
+            *(DeleteQueue(VHOST, inbox) for inbox in B.inboxes),
+        )
+    )
+
+
+def repaired_by(config: Config, now: Version, actual: Actual) -> Plan:
+    return plan(config, now, now, actual)
+
+
+@pytest.mark.parametrize("busy", ({"messages": 1}, {"messages": None}, {"consumers": 1}))
+def test_an_inbox_that_is_nobodys_stays_while_it_is_in_use(config: Config, busy: dict[str, Any]) -> None:
+    actual = applied(config, version(A))
+    queues = (*actual.vhosts[VHOST].queues, replace(ActualQueue("fr.health.x.in.ack", messages=0), **busy))
+    result = repaired(config, changed(actual, queues=queues), A)
+    assert result.operations == () and "fr.health.x.in.ack" in result.left_alone[0]
+
+
+def test_a_client_with_rights_only_is_locked_out_and_removed(config: Config) -> None:
+    actual = applied(config, version(A), C.id)
+    more = changed(actual, rights=actual.vhosts[VHOST].rights | {client_rights(C)})
+    assert repaired(config, more, A).operations == (LockOut(C.id, VHOST), DeleteUser(C.id))
+
+
+def test_a_foreign_user_is_left_alone(config: Config) -> None:
+    actual = applied(config, version(A), "monitoring")
+    right = Rights("monitoring", "", "", ".*")
+    assert repaired(config, changed(actual, rights=actual.vhosts[VHOST].rights | {right}), A) == Plan()
+
+
+@pytest.mark.parametrize("tags, elsewhere", [(("monitoring",), ()), ((), (B.id,))])
+def test_a_user_with_more_than_the_hub_gave_it_is_not_deleted(
+    config: Config, tags: tuple[str, ...], elsewhere: tuple[str, ...]
+) -> None:
+    now = version(A, B)
+    actual = applied(config, now)
+    kept = replace(actual, users={**actual.users, B.id: tags}, other_rights=frozenset(elsewhere))
+    result = plan(config, version(A, after=now), now, kept)
+    assert result.lock_out and not any(isinstance(each, DeleteUser) for each in result.take_away)
+
+
+def test_a_client_that_leaves_one_vhost_keeps_its_user_and_the_other() -> None:
+    result = planned(config_in("v", "w"), version(A, B), A, replace(B, vhosts=("w",)))
+    assert result.lock_out == (LockOut(B.id, "v"),)
+    assert {type(each) for each in result.take_away} == {Unbind}
+    assert all(isinstance(each, Unbind) and each.vhost == "v" for each in result.take_away)
+
+
+def test_a_client_with_another_naming_has_both_for_a_day(config: Config) -> None:
+    renamed = replace(B, naming=Naming.IN_OUT)
+    now = version(A, B)
+    after = version(A, renamed, after=now)
+    result = plan(config, after, now, applied(config, now))
+    assert not result.lock_out and not result.take_away
+    (rights,) = (each.rights for each in result.make if isinstance(each, SetRights))
+    (keys,) = (each.rights for each in result.make if isinstance(each, SetTopicRights))
+    assert rights.read == names.exactly(*renamed.inboxes, *B.inboxes)
+    assert keys.write == names.exactly(*renamed.publish_keys, *B.publish_keys)
+    assert sum(isinstance(each, CreateQueue) for each in result.make) == 3
+
+    later = replace(after, former=())
+    result = plan(config, later, after, applied(config, after))
+    (rights,) = (each.rights for each in result.make if isinstance(each, SetRights))
+    assert rights.read == names.exactly(*renamed.inboxes)
+    assert [each.name for each in result.take_away if isinstance(each, DeleteQueue)] == list(B.inboxes)
+
+
+# ---- blocked clients ------------------------------------------------------------------------------
+
+
+def test_a_blocked_client_loses_its_rights_before_all_else_and_nothing_more(config: Config) -> None:
+    blocked = replace(A, blocked=True)
+    result = planned(config, version(A), blocked, C)
+    assert result.operations[0] == LockOut(A.id, VHOST)
+    assert not any(A.id in text for text in texts(result.operations[1:]))
+    # With its inboxes and its keys it goes on receiving, and what it has sent is still its own.
+    kept, before = desired_vhost(config, VHOST, version(blocked)), desired_vhost(config, VHOST, version(A))
+    assert (kept.queues, kept.bindings) == (before.queues, before.bindings)
+    assert A.id not in {rights.user for rights in (*kept.rights, *kept.topic_rights)}
+
+
+def test_a_blocked_client_gets_nothing_back_but_by_its_mark(config: Config) -> None:
+    blocked = replace(A, blocked=True)
+    now = version(blocked)
+    for users in ((A.id,), ()):
+        out = replace(applied(config, now), user_limits={})
+        out = replace(out, users={name: out.users[name] for name in out.users if name != A.id or name in users})
+        assert plan(config, now, now, out) == Plan()
+        back = plan(config, version(A, after=now), now, out)
+        assert {SetRights, SetTopicRights} <= {type(each) for each in back.operations}
+
+
+def test_a_blocked_client_with_another_naming_gets_no_rights(config: Config) -> None:
+    result = planned(config, version(B), replace(B, naming=Naming.IN_OUT, blocked=True))
+    assert result.lock_out and not any(isinstance(each, SetRights | SetTopicRights) for each in result.operations)
+
+
+# ---- refusals -------------------------------------------------------------------------------------
+
+
+def test_clients_of_an_older_release_that_the_first_version_does_not_name_are_a_fault(config: Config) -> None:
+    actual = applied(config, version(A, B))
+    (refusal,) = refusals(plan(config, version(A), None, actual))
+    assert refusal.startswith(f"[v] client {B.id}: is on the broker, and not in the clients directory here")
+    assert not plan(config, version(A, B), None, actual).faults
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        {"arguments": {"x-queue-type": "classic"}},
+        {"arguments": {"x-queue-type": "quorum", "x-single-active-consumer": True}},
+        {"arguments": {"x-queue-type": "quorum", "x-max-length": 1}},
+        {"durable": False},
+    ],
+)
+def test_a_queue_with_other_arguments_is_refused_by_name(config: Config, wrong: dict[str, Any]) -> None:
+    actual = applied(config, version(A))
+    queues = tuple(
+        replace(queue, **wrong) if queue.name == A.inboxes[0] else queue for queue in actual.vhosts[VHOST].queues
+    )
+    (refusal,) = refusals(repaired(config, changed(actual, queues=queues), A))
+    assert refusal.startswith(f"[v] queue {A.inboxes[0]}: exists with ")
+
+
+@pytest.mark.parametrize("wrong", [{"type": "direct"}, {"internal": True}, {"arguments": {"alternate-exchange": "x"}}])
+def test_an_exchange_of_another_kind_is_refused_by_name(config: Config, wrong: dict[str, Any]) -> None:
+    actual = applied(config, version(A))
+    exchanges = tuple(
+        replace(each, **wrong) if each.name == names.ENTRANCE else each for each in actual.vhosts[VHOST].exchanges
+    )
+    (refusal,) = refusals(repaired(config, changed(actual, exchanges=exchanges), A))
+    assert refusal.startswith("[v] exchange hubsante: ")
+
+
+@pytest.mark.parametrize(
+    "pattern, apply_to, priority, caught",
+    [
+        (".*", "all", 100, True),
+        (".*", "queues", 999, True),
+        (r"^hubsante", "exchanges", 100, True),
+        (r"\.in\.message$", "quorum_queues", 100, True),
+        ("(?unreadable", "queues", 100, True),
+        (".*", "queues", 99, False),
+        ("^other", "all", 999, False),
+        (".*", "exchanges", 99, False),
+    ],
+)
+def test_a_foreign_policy_that_would_rule_is_refused(
+    config: Config, pattern: str, apply_to: str, priority: int, caught: bool
+) -> None:
+    actual = applied(config, version(A))
+    foreign = Policy("foreign", pattern, apply_to, priority, {})
+    result = repaired(config, changed(actual, policies=(*actual.vhosts[VHOST].policies, foreign)), A)
+    assert bool(result.faults) == caught
+    if caught:
+        assert "[v] policy foreign: would rule " in refusals(result)[0]
+
+
+def test_clients_that_cannot_be_are_refused(config: Config) -> None:
+    clients = (
+        Client("fr.health.x", vhosts=("typo",)),
+        Client("hubex-router"),
+        Client("hubex-monitor"),
+        Client("tagged"),
+    )
+    actual = applied(config, version(), "tagged")
+    actual = replace(actual, users={**actual.users, "tagged": ("administrator",)})
+    result = refusals(repaired(config, actual, *clients))
+    assert [refusal.partition(":")[0] for refusal in result] == [
+        "client fr.health.x",
+        "client hubex-router",
+        "client hubex-monitor",
+        "client tagged",
+    ]
+    assert "'typo'" in result[0]
+
+
+@pytest.mark.parametrize("tags", ((), ("administrator",), ("administrator", "monitoring"), ("monitoring",)))
+def test_a_monitoring_user_that_may_more_or_less_is_refused(config: Config, tags: tuple[str, ...]) -> None:
+    actual = applied(config, version())
+    actual = replace(actual, users={**actual.users, "hubex-monitor": tags})
+    assert not repaired(config, actual).faults  # nobody logs in as it
+    config = replace(config, monitor=replace(config.monitor, password="secret"))
+    result = repaired(config, actual)
+    assert result.operations == ()
+    assert [fault.path for fault in result.faults] == ([] if tags == ("monitoring",) else ["monitor.user"])
+
+
+def test_a_monitoring_user_is_made_where_it_has_a_secret(config: Config) -> None:
+    actual = applied(config, version())
+    assert repaired(config, actual).operations == ()
+    config = replace(config, monitor=replace(config.monitor, password="secret"))
+    (made,) = repaired(config, actual).operations
+    assert made == CreateUser("hubex-monitor", True, "monitoring")
+    assert str(made) == "+ user hubex-monitor (with a password, monitoring)"
+
+
+def test_the_disk_is_asked_only_when_limits_change(config: Config) -> None:
+    now = version(A)
+    poor = replace(applied(config, now), disk_free_bytes=0)
+    assert not plan(config, version(A, C, after=now), now, poor).faults
+    lost = tuple(queue for queue in poor.vhosts[VHOST].queues if queue.name != "dispatch.00")
+    result = repaired(config, changed(poor, queues=lost), A)
+    assert result.operations == (CreateQueue(VHOST, Queue("dispatch.00", True)),) and result.faults
+    raised = repaired(config_in(shard_max_bytes=GIB), poor, A)
+    assert [type(o) for o in raised.operations] == [PutPolicy] and raised.faults

@@ -1,0 +1,88 @@
+"""The shovels of a link: made once, with a client's rights on both sides, and gone with the link."""
+
+from urllib.parse import parse_qs, urlsplit
+
+import pytest
+from msgspec.structs import replace
+
+from router.core.directory import Client, Naming, Ordering
+from router.settings.config import Config
+from router.topology.broker_state import Shovel
+from router.topology.desired import NO_DELIVERY_LIMIT, PRIORITY, desired_vhost
+from router.topology.diff import plan
+from router.topology.operations import DeleteShovel, PutShovel, SetRights
+from tests.support.applied import applied
+from tests.unit.router.topology.support import FIRE, LINK, VHOST, A, config_in, version
+
+
+@pytest.fixture
+def config() -> Config:
+    return replace(config_in(VHOST, "w"), links=(LINK,))
+
+
+def shovels(config: Config, client: Client = FIRE) -> dict[str, Shovel]:
+    return {shovel.name: shovel for shovel in desired_vhost(config, VHOST, version(A, client)).shovels}
+
+
+def test_what_is_for_the_partner_goes_to_its_entrance_and_back(config: Config) -> None:
+    made = shovels(config)
+    assert len(made) == 6 and not desired_vhost(config, "w", version(A, FIRE)).shovels
+    out, back = made["hub-link-to-fr.fire.hub-ack"].value, made["hub-link-from-fr.fire.hub-ack"].value
+    assert (out["src-queue"], out["dest-exchange-key"]) == ("fr.fire.hub.in.ack", "fr.health.hub.out.ack")
+    assert (back["src-queue"], back["dest-exchange-key"]) == ("fr.health.hub.in.ack", "fr.fire.hub.out.ack")
+    assert out["src-uri"] == back["dest-uri"] == f"amqp://fr.fire.hub@/{VHOST}", "no secret, and the client's rights"
+    there = urlsplit(str(out["dest-uri"]))
+    assert (there.scheme, there.netloc, there.path) == ("amqps", "mq.fire.example:5671", f"/{VHOST}")
+    options = {name: values[0] for name, values in parse_qs(there.query).items()}
+    assert options["cacertfile"] == "/ca.pem" and options["certfile"] == options["keyfile"] == "/link.pem"
+    assert (options["verify"], options["auth_mechanism"]) == ("verify_peer", "external")
+
+
+def test_strict_order_has_one_message_under_way(config: Config) -> None:
+    assert {shovel.value["src-prefetch-count"] for shovel in shovels(config).values()} == {100}
+    strict = shovels(config, replace(FIRE, ordering=Ordering.STRICT))
+    assert {shovel.value["src-prefetch-count"] for shovel in strict.values()} == {1}
+
+
+def test_a_flat_partner_publishes_with_its_one_key(config: Config) -> None:
+    made = shovels(config, replace(FIRE, naming=Naming.FLAT))
+    assert made["hub-link-from-fr.fire.hub-info"].value["dest-exchange-key"] == FIRE.id
+
+
+def test_shovels_come_after_the_rights_and_once(config: Config) -> None:
+    now = version(A, FIRE)
+    without = applied(replace(config, links=()), now)
+    todo = plan(config, now, now, without)
+    assert [type(each) for each in todo.operations] == [PutShovel] * 6 and todo.let_in == todo.operations
+    assert not plan(config, now, now, applied(config, now)).operations
+    first = plan(config, now, version(A), applied(config_in(VHOST, "w"), version(A)))
+    kinds = [type(each) for each in first.let_in]
+    assert kinds.index(PutShovel) > max(at for at, kind in enumerate(kinds) if kind is SetRights) - len(kinds)
+
+
+@pytest.mark.parametrize("why", ("link", "blocked"))
+def test_a_link_that_is_taken_out_and_a_blocked_partner_have_no_shovel(config: Config, why: str) -> None:
+    now = version(A, FIRE)
+    after = replace(config, links=()) if why == "link" else config
+    then = version(A, replace(FIRE, blocked=why == "blocked"), after=now)
+    foreign = Shovel("somebody-elses", {})
+    there = applied(config, now)
+    vhost = replace(there.vhosts[VHOST], shovels=(*there.vhosts[VHOST].shovels, foreign))
+    todo = plan(after, then, now, replace(there, vhosts={**there.vhosts, VHOST: vhost}))
+    assert sorted(each.name for each in todo.take_away if isinstance(each, DeleteShovel)) == sorted(shovels(config))
+
+
+def test_a_link_needs_a_client_that_speaks_for_others(config: Config) -> None:
+    for clients, said in (((A,), "no such client"), ((A, Client(FIRE.id)), "speaks for nobody")):
+        now = version(*clients)
+        (fault,) = plan(config, now, now, applied(config, now)).faults
+        assert fault.path == "links[0].client" and said in fault.problem
+
+
+def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
+    """Whoever connects: a shovel gives back in a moment what the far hub has no room for."""
+    policy, *others = desired_vhost(config, VHOST, version(A, FIRE)).policies
+    assert policy.definition["delivery-limit"] == NO_DELIVERY_LIMIT and policy.priority > PRIORITY
+    inbox = next(each for each in others if each.name == "hub-inbox")
+    assert {**policy.definition, "delivery-limit": 20} == inbox.definition
+    assert not any(each.name == "hub-partner" for each in desired_vhost(config, VHOST, version(A)).policies)

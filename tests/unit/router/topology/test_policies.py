@@ -1,0 +1,61 @@
+"""Policies of others that lose or refuse messages, by every key and for every queue; and those that do no harm."""
+
+import pytest
+
+from router.topology.broker_state import Policy
+from router.topology.desired import POLICY_PREFIX, desired_vhost
+from router.topology.policies import overruled
+from tests.unit.router.topology.support import VHOST, A, config_in, version
+
+DESIRED = desired_vhost(config_in(), VHOST, version(A))
+QUORUM = [queue.name for queue in DESIRED.queues if not queue.stream_max_bytes]
+HARMFUL = {
+    "expires": 15_000, "message-ttl": 900, "max-length": 10, "max-length-bytes": 1_000, "delivery-limit": 5,
+    "overflow": "drop-head", "dead-letter-exchange": "elsewhere", "dead-letter-routing-key": "x",
+    "dead-letter-strategy": "at-most-once",
+}  # fmt: skip
+
+
+def told(*, others: tuple[Policy, ...] = (), operators: tuple[Policy, ...] = ()) -> list[str]:
+    return [str(fault) for fault in overruled(VHOST, DESIRED.policies, others, operators, DESIRED.queues)]
+
+
+@pytest.mark.parametrize("key", HARMFUL)
+def test_each_key_of_an_operator_policy_is_named_for_each_queue(key: str) -> None:
+    for queue in QUORUM:
+        policy = Policy("housekeeping", f"^{queue}$", "queues", 0, {key: HARMFUL[key]})
+        (fault,) = told(operators=(policy,))
+        assert fault.startswith(f"[v] operator policy housekeeping: sets {key}={HARMFUL[key]} for {queue}:")
+
+
+def test_one_for_all_queues_is_one_fault() -> None:
+    (fault,) = told(operators=(Policy("housekeeping", ".*", "queues", 0, {"expires": 15_000, "max-length": 10}),))
+    more = len(QUORUM) - 1
+    assert f"expires=15000 for dispatch.unknown and {more} more, max-length=10 for" in fault
+
+
+@pytest.mark.parametrize("definition", [{"max-length-bytes": 1_000}, {"max-age": "1s"}])
+def test_the_stream_of_the_directory_is_a_queue_too(definition: dict[str, str | int]) -> None:
+    """The hub has no policy for it: one of any priority rules it."""
+    policy = Policy("weak", r"^hub\.dir", "all", 0, definition)
+    for found in (told(others=(policy,)), told(operators=(policy,))):
+        assert len(found) == 1 and "for hub.directory" in found[0]
+
+
+def test_an_alternate_exchange_would_swallow_what_has_no_inbox() -> None:
+    (fault,) = told(others=(Policy("weak", ".*", "exchanges", 0, {"alternate-exchange": "all"}),))
+    assert "alternate-exchange=all for hub.unknown and" in fault
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [{"max-length-bytes": 1 << 50}, {"message-ttl": 1 << 40, "max-length-bytes": 1 << 50}, {"max-in-memory-length": 1}],
+)
+def test_limits_above_the_hubs_own_do_no_harm(definition: dict[str, str | int]) -> None:
+    pattern = "^hub\\.(parked|retry)" if "message-ttl" in definition else ".*"
+    assert told(operators=(Policy("roomy", pattern, "queues", 0, definition),)) == []
+
+
+def test_a_weak_policy_rules_nothing_that_has_the_hubs_own() -> None:
+    assert told(others=(Policy("weak", ".*", "queues", 99, HARMFUL),)) == []
+    assert all(policy.name.startswith(POLICY_PREFIX) for policy in DESIRED.policies)

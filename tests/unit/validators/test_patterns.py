@@ -1,0 +1,204 @@
+"""Patterns: the meaning of ECMA-262, and no text that takes long."""
+
+import json
+import re
+import time
+from collections.abc import Callable
+from random import Random
+
+import pytest
+
+from tests.unit.validators.generate import text_of
+from tests.unit.validators.reference import ecma_search
+from tests.unit.validators.support import PACK_FOLDER, PACKS
+from validators.patterns import PatternError, matcher
+
+PACK_PATTERNS = sorted(
+    {
+        json.loads(text)
+        for name in PACKS
+        for path in PACK_FOLDER.with_name(name).rglob("*.json")
+        for text in re.findall(r'"pattern": (".*")', path.read_text())
+    }
+)
+OTHER_PATTERNS = [  # another release's, and what the language holds besides
+    r"fr(\.[a-zA-Z0-9_-]+){3,4}",
+    r"([a-zA-Z0-9_-]+\.){3,4}request(\.[a-zA-Z0-9_-]+){1,2}",
+    r"\d{4}-\d{2}-\d{2}",
+    r"^(a|ab)(c|bcd)?$",
+    r"^(?:a|b)*?c{2,}$",
+    r"^a$|^b+$",
+    r"a|^b|c$",
+    r"^(a|b)*c$",
+    r"^\S(.*\S)?$",
+    r"^[A-Za-zÀ-ÿ' -]{1,80}$",
+    r"^[a-z]+(-[a-z]+)*$",
+    r"",
+    r"^$",
+    r"x*",
+]
+# (pattern, text, whether ECMA-262 finds it): checked with a JavaScript engine.
+ECMA_TABLE = [
+    (r"^[A-Z]+$", "AB\n", False),
+    (r"^[A-Z]+$", "AB", True),
+    (r"^\d{2}$", "٢٢", False),
+    (r"^\w$", "é", False),
+    (r"^\W$", "é", True),
+    (r"^\s$", "\ufeff", True),
+    (r"^\s$", "\u0085", False),
+    (r"^\s$", "\u001c", False),
+    (r"^\S$", "\u001c", True),
+    (r"^.$", "\u2028", False),
+    (r"^.$", "\u0085", True),
+    (r"^.$", "\r", False),
+    (r"^[^a]$", "\n", True),
+    (r"^[\d\-x]$", "-", True),
+    (r"^[a-]$", "-", True),
+    (r"^Aé\t\/$", "Aé\t/", True),
+    (r"^[\s]$", "\u2003", True),
+    (r"^[^\s]$", "\u2003", False),
+    (r"^[[&|]+$", "[&|", True),
+    (r"^a$|^b$", "b", True),
+    (r"^a$|^b$", "ab", False),
+    (r"b", "abc", True),
+    (r"^b", "abc", False),
+    (r"b$", "ab", True),
+    (r"b$", "ab\n", False),
+    (r"^a{2,3}?$", "aaa", True),
+    (r"^.$", "🚒", True),
+]
+HOSTILE = [
+    "a" * 10_000,
+    "a" * 9_999 + "!",
+    "a." * 5_000,
+    "a." * 4_999 + "!!",
+    "." * 10_000,
+    "-" * 10_000,
+    "0" * 10_000,
+    "0" * 9_999 + "x",
+    "a@" * 5_000,
+    "a@" + "b." * 4_998 + "!",
+    "resource." * 1_111,
+    "a.b.c.resource." + "x" * 9_980 + "!",
+    "+" + "0" * 9_999,
+    "é" * 10_000,
+    "fr" + ".a" * 5_000,
+    "aaaa" + "\n" * 9_996,
+    "".join(map(chr, range(0x4E00, 0x4E00 + 10_000))),
+]
+
+
+@pytest.mark.parametrize(("pattern", "text", "found"), ECMA_TABLE)
+def test_ecma_semantics(pattern: str, text: str, found: bool) -> None:
+    assert bool(matcher(pattern)(text)) is found
+
+
+@pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
+def test_a_pattern_means_the_same_as_in_a_plain_reading(pattern: str) -> None:
+    rnd, match = Random(3), matcher(pattern)
+    hits = 0
+    for _ in range(2_000):
+        text = "".join(rnd.choice("aabcZ09.-_+@:TfrPR\né") for _ in range(rnd.randrange(12)))
+        if rnd.random() < 0.5:
+            text = text_of(pattern, rnd)
+            if text and rnd.random() < 0.5:
+                cut = rnd.randrange(len(text))
+                text = text[:cut] + rnd.choice(["", "x", ".", "0", "\n"]) + text[cut + 1 :]
+        expected = ecma_search(pattern, text)
+        assert bool(match(text)) is expected, text
+        hits += expected
+    assert hits > 20
+
+
+@pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
+def test_hostile_texts_cost_little(pattern: str) -> None:
+    for text in HOSTILE:
+        best = min(_seconds(matcher(pattern), text) for _ in range(5))
+        assert best < 0.010, (text[:20], best)
+
+
+def _random_pattern(rnd: Random, depth: int = 2) -> str:
+    atoms = ["a", "b", "c", "[ab]", "[bc]", r"\.", "[^a]", ".", r"\w"]
+    text = ""
+    for _ in range(rnd.randint(1, 4)):
+        group = "|".join(_random_pattern(rnd, depth - 1) for _ in range(rnd.choice((1, 1, 2)))) if depth else ""
+        text += f"({group})" if depth and rnd.random() < 0.4 else rnd.choice(atoms)
+        text += rnd.choice(("", "", "", "+", "*", "?", "{2}", "{1,3}", "{2,}", "+?"))
+    return text
+
+
+def test_whatever_pattern_is_taken_no_text_makes_it_slow(scale: Callable[[int, int], int]) -> None:
+    rnd, taken, wanted = Random(8), 0, scale(300, 10_000)
+    while taken < wanted:
+        pattern = rnd.choice(("^", "")) + _random_pattern(rnd) + rnd.choice(("$", ""))
+        try:
+            match = matcher(pattern)
+        except PatternError:
+            continue
+        taken += 1
+        for _ in range(10):
+            begin, piece = ("".join(rnd.choice("abc.") for _ in range(rnd.randint(1, 4))) for _ in range(2))
+            text = (begin + piece * 4_000)[:4_000] + "\n"
+            assert any(_seconds(match, text) < 0.010 for _ in range(5)), (pattern, text[:9])
+
+
+def _seconds(search: object, text: str) -> float:
+    begun = time.process_time()
+    search(text)  # type: ignore[operator]
+    return time.process_time() - begun
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    [
+        "(",
+        ")",
+        "a)",
+        "[a",
+        "a{2",
+        "a{3,2}",
+        "*",
+        "a**",
+        "^*",
+        r"(?=a)",
+        r"(?<n>a)",
+        r"\1",
+        r"\b",
+        r"\p{L}",
+        r"\u12",
+        "a{9999}",
+        "[b-a]",
+        r"[\d-x]",
+        "]",
+        "\\",
+        r"[\b]",
+        r"\x41",
+        "[]",
+        "[^]",
+        "a^b",
+        "(a*)*",
+        "^(a|)$",
+    ],
+)
+def test_what_is_malformed_or_not_regular_is_refused(pattern: str) -> None:
+    with pytest.raises(PatternError):
+        matcher(pattern)
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    (
+        "^(a+)+b?$",
+        "^(a|a)*$",
+        "^(a|ab)*$",
+        "^a*a*$",
+        "[a-z]+[0-9]*x+y",
+        "^(a{1,9}){1,9}$",
+        "^a*b*a*b*a*$",
+        "(ab)+c",
+        "c*b{2,}$",
+    ),
+)
+def test_what_a_text_could_make_slow_is_refused(pattern: str) -> None:
+    with pytest.raises(PatternError, match="very long"):
+        matcher(pattern)

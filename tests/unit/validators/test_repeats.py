@@ -1,0 +1,81 @@
+"""A field that stands twice is refused where the hub judges, however it is written; deeper, the last one counts."""
+
+import json
+
+import pytest
+
+from tests.support.repeated import Place, doubled, judged_by, places
+from tests.unit.validators.support import (
+    at,
+    content_bytes,
+    faults_of,
+    message_of,
+    own_bodies,
+    own_message,
+    pack,
+    wrapped,
+)
+
+WAY: Place = ("content", 0, "jsonContent", "embeddedJsonContent", "message")
+CASES = {case.root for case in pack().manifest.use_cases}
+
+
+def is_judged(place: Place) -> bool:
+    """Whether the hub judges by it: the envelope, its address, the way to the message, the name of the use case."""
+    in_envelope = len(place) == 1 or place[0] == "descriptor"
+    return in_envelope or place == WAY[: len(place)] or (place[:-1] == WAY and place[-1] in CASES)
+
+
+@pytest.mark.parametrize("escaped", (False, True))
+@pytest.mark.parametrize("first", (False, True))
+def test_each_field_of_a_message_twice(escaped: bool, first: bool) -> None:
+    whole, judged = own_message(), 0
+    for place in places(whole):
+        same = whole
+        for key in place:
+            same = same[key]
+        body = doubled(whole, place, same, escaped=escaped, first=first)
+        rules = {fault.rule for fault in pack().check_message(body)}
+        assert rules == ({"repeated"} if is_judged(place) else set()), place
+        judged += is_judged(place)
+    assert judged == 16
+
+
+def test_the_accept_path_takes_no_second_message_or_use_case() -> None:
+    """Even an empty one, which the decoder takes and replaces."""
+    for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
+        content = content_bytes(whole).decode()
+        root = next(
+            name for name in whole["content"][0]["jsonContent"]["embeddedJsonContent"]["message"] if name in CASES
+        )
+        for name in ("jsonContent", "embeddedJsonContent", "message", root):
+            spelled = f'"{name}"'
+            start = content.index(spelled)
+            value, end = json.JSONDecoder().raw_decode(content, start + len(spelled) + 2)
+            for again in (json.dumps(value), "{}"):
+                for before in (spelled, f'"\\u{ord(name[0]):04x}{name[1:]}"'):
+                    text = f"{content[:start]}{before}:{again},{content[start:]}".encode()
+                    assert pack()._accept(text) is None and pack()._accept_listed(text) is None, name
+                    assert "repeated" in {rule for _, rule in at(faults_of(text))}, name
+
+
+def test_quotes_in_texts_hide_nothing() -> None:
+    """Two that are written without their sign make up for the name that is there once more."""
+    whole = own_message()
+    message_of(whole)["messageId"] = "@@"
+    body = doubled(whole, ("distributionStatus",), 1, first=True).replace(b"@@", rb"\u0022\u0022")
+    assert {("$.distributionStatus", "repeated")} == at(pack().check_message(body))
+
+
+def test_repeats_are_told_beside_the_other_faults() -> None:
+    whole = own_message() | {"senderID": 7}
+    body = doubled(whole, ("distributionID",), "x")
+    assert at(pack().check_message(body)) == {("$.distributionID", "repeated"), ("$.senderID", "type")}
+    assert at(pack().check_envelope(body)) == {("$.distributionID", "repeated"), ("$.senderID", "type")}
+
+
+def test_what_readers_see() -> None:
+    """The helper of the fuzz tests tells a forged sender."""
+    body = doubled(own_message(), ("senderID",), "fr.health.victim")
+    assert judged_by(body, first=True) != judged_by(body, first=False)
+    assert judged_by(body, first=False)[0]["senderID"] == "fr.health.victim"

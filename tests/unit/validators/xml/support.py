@@ -1,0 +1,50 @@
+"""What the XML tests share: the judgement of an XML text, and what of it counts in a comparison."""
+
+from functools import cache, partial
+from random import Random
+from typing import Any
+
+import orjson
+from lxml import etree
+
+from tests.unit.validators.generate import value_of
+from tests.unit.validators.support import PACK_FOLDER, envelope_of, header, pack
+from validators import ContentFaults, Fault, Pack, load_pack
+
+
+@cache
+def _pack(version: str) -> Pack:
+    return load_pack(PACK_FOLDER.parent / version)
+
+
+PACKS = {version: partial(_pack, version) for version in ("v1", "v2", "v3")}
+
+
+def is_whole(body: bytes) -> bool:
+    """Whether an XML text is a message and no bare use case."""
+    return b"edxlDistribution" in body
+
+
+def xml_faults(body: bytes, of: Pack | None = None) -> tuple[Fault, ...]:
+    """All faults of a whole message or of a bare use case; () when it is valid."""
+    judge = of or pack()
+    try:
+        if is_whole(body):
+            return judge.all_faults(judge.xml.read_message(body))
+        reading = judge.xml.read_case(body)
+    except ContentFaults as refused:
+        return refused.faults
+    ((root, case),) = orjson.loads(reading.json).items()
+    return reading.all_faults(judge.check_case(root, case, f"$.{root}"))
+
+
+def canonical(body: bytes) -> bytes:
+    """The exclusive canonical form, blanks between elements and comments left out."""
+    parser = etree.XMLParser(remove_blank_text=True, remove_comments=True)
+    return etree.tostring(etree.fromstring(body, parser), method="c14n", exclusive=True)
+
+
+def some_message(pack: Pack, rnd: Random) -> Any:
+    root, model = rnd.choice(list(pack._use_cases.items()))
+    headed = root in pack._headed
+    return envelope_of({**(header() if headed else {}), root: value_of(model.node, rnd)})
