@@ -1,7 +1,7 @@
 """The files and the environment of a node: configuration, plugins and users.
 
-What every node of the hub has comes from deploy/rabbitmq; here are the local additions. RabbitMQ 3.10 to 4.x understand
-all of it.
+What every node of the hub has comes from deploy/rabbitmq; here are the local additions. The fallback, Debian's
+RabbitMQ 3.10, must understand all of it too: a key that it does not know stops it.
 """
 
 import json
@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from deploy.local.ports import Ports
 from router.settings.files import write_atomically
+from router.topology.broker_version import LOCAL_CLUSTER_NAME
 
 MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
@@ -44,6 +45,7 @@ def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: b
     """The node's own configuration, which is read after the common one. `nodes`: how many its cluster has."""
     lines = {
         **_listener(f"{address}:{ports.amqp}", tls),
+        "cluster_name": LOCAL_CLUSTER_NAME,
         f"management.{'ssl' if tls else 'tcp'}.ip": address,
         f"management.{'ssl' if tls else 'tcp'}.port": ports.management,
         "prometheus.tcp.ip": address,

@@ -24,6 +24,7 @@ from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.strict import SettingsError, SettingsFault
 from router.topology.broker_state import Actual, read_actual, read_depth, read_vhost
+from router.topology.broker_version import version_faults
 from router.topology.diff import Plan, is_open, plan
 from router.topology.operations import DeleteQueue, Operation
 from router.topology.writer import Writer
@@ -104,6 +105,7 @@ class Planned(Struct, frozen=True):
 
 def make_plan(config: Config, api: Management, edit: Edit) -> Planned:
     """What `change` would do now; its faults are in `plan.faults`. Changes nothing. Raises as `change`."""
+    _check_broker_version(api)
     with Writer(config, print, alone=False) as writer:
         return _planned(config, api, writer, edit, force=False)
 
@@ -126,12 +128,15 @@ def change(
     - `action` and `facts` go into the audit log; `say` gets a line for each step.
     - Removed clients with messages in their inboxes are kept, and returned. With `force` they are removed, and the
       messages go back to their senders.
-    - `urgent`: also when the audit log cannot be written, and when foreign policies overrule the hub's.
+    - `urgent`: also when the audit log cannot be written, when foreign policies overrule the hub's, and on a broker
+      of a refused version.
     - `shards`: another number of dispatch queues. `before_write` makes sure that the hub is at rest (`reshard`).
 
     Raises what `edit` does, TopologyRefused, PacksError, ConfigError or AuditError, when nothing was changed; and
     ManagementError or NotKept, after which the command may be run again.
     """
+    if not urgent:
+        _check_broker_version(api)
     with Writer(config, say) as writer:
         planned = _planned(config, api, writer, edit, force=force, shards=shards)
         todo, before = planned.plan, planned.before
@@ -167,6 +172,12 @@ def change(
     if not todo.operations and not planned.is_new:
         say(NOTHING_TO_CHANGE)
     return Applied(before, planned.version, todo.operations, planned.kept)
+
+
+def _check_broker_version(api: Management) -> None:
+    overview = api.get("overview")
+    if faults := version_faults(overview["rabbitmq_version"], overview["cluster_name"]):
+        raise TopologyRefused(*faults)
 
 
 def _planned(

@@ -27,6 +27,7 @@ from router.core.directory import Client, Naming
 from router.core.version import Content
 from router.names import shard_queue
 from router.settings.config import load_config
+from router.topology import broker_version
 from router.topology.apply import Applied, TopologyRefused, change, make_plan
 from router.topology.broker_state import read_depth
 from router.topology.writer import Writer
@@ -511,3 +512,19 @@ def test_a_client_with_a_new_naming_has_both_until_the_old_queues_are_empty(hub:
                 await publish(channel, names.ENTRANCE, FIRE.id)
 
     asyncio.run(refused())
+
+
+def test_a_refused_version_stops_all_but_urgent_changes_unless_the_broker_is_local(
+    hub: Hub, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(broker_version, "REFUSALS", (broker_version.Refusal((0,), (99,), "is unfit", "another"),))
+    hub.apply(A)
+    hub.api.put("cluster-name", body={"name": "production"})
+    try:
+        for command in (hub.plan, hub.apply):
+            with pytest.raises(TopologyRefused, match=r"RabbitMQ \d+\.\d+\.\d+.*is unfit"):
+                command(A, FIRE)
+        assert not set(FIRE.inboxes) & hub.queues()
+        hub.apply(A, urgent=True)
+    finally:
+        hub.api.put("cluster-name", body={"name": broker_version.LOCAL_CLUSTER_NAME})

@@ -1,0 +1,41 @@
+"""The versions of RabbitMQ that the hub refuses, and why. Pure."""
+
+import re
+from typing import Final, NamedTuple
+
+from router.settings.strict import SettingsFault
+
+LOCAL_CLUSTER_NAME: Final = "hubex-local"
+"""The broker's cluster name under `hubex local`, the demo, the bench and the tests. They may run any version, because
+some machines can get no other than their distribution's. An address would not tell: production may be on loopback."""
+
+
+class Refusal(NamedTuple):
+    """The versions from `first` up to, and without, `end`."""
+
+    first: tuple[int, ...]
+    end: tuple[int, ...]
+    why: str
+    instead: str
+
+
+REFUSALS: Final = (
+    Refusal(
+        (0,),
+        (4, 0),
+        "does not check CC and BCC headers against a client's rights, so one client can fill the queues of all",
+        "RabbitMQ 4.0 or newer (docs/operation.md#move-to-a-new-broker)",
+    ),
+)
+
+
+def version_faults(version: str, cluster_name: str) -> list[SettingsFault]:
+    """Return the reasons against a broker, from what it says of itself. `version` is like "4.2.5" or "4.3.0-rc.1"."""
+    if cluster_name == LOCAL_CLUSTER_NAME:
+        return []
+    numbers = tuple(map(int, re.findall(r"\d+", version)[:3]))
+    return [
+        SettingsFault(f"RabbitMQ {version}", refusal.why, refusal.instead)
+        for refusal in REFUSALS
+        if refusal.first <= numbers < refusal.end
+    ]
