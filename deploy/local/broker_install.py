@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
@@ -63,15 +64,16 @@ def _install() -> None:
         _fill(pinned_folder(), _install_pinned)
         return
     except InstallError as error:
-        why = str(error)
+        why = error
     try:
         find_broker()
     except BrokerNotFound as missing:
         try:
             _fill(apt_folder(), _unpack_apt)
         except InstallError as error:
-            _failure_note().unlink(missing_ok=True)  # Without any broker, the next command must try again.
-            raise BrokerNotFound(f"from conda-forge: {why}\nfrom apt: {error}\n{missing}") from None
+            with suppress(OSError):
+                _failure_note().unlink()  # Without any broker, the next command must try again.
+            raise BrokerNotFound(f"from conda-forge: {why.__cause__ or why}\nfrom apt: {error}\n{missing}") from None
     _say(f"using RabbitMQ {find_broker().version()}, not {pinned_version()}: {why}")
 
 
@@ -102,7 +104,7 @@ def _install_pinned(folder: Path, scratch: Path) -> None:
     if (sys.platform, platform.machine(), platform.libc_ver()[0]) != ("linux", "x86_64", "glibc"):
         raise InstallError("that is for x86-64 Linux with glibc")
     note = _failure_note()
-    failed = InstallError(f"no download ({str(note).replace(str(Path.home()), '~', 1)})")
+    failed = InstallError(f"see {str(note).replace(f'{Path.home()}/', '~/', 1)}")
     if note.exists() and note.stat().st_mtime > time.time():
         raise failed
     started = time.monotonic()
@@ -112,15 +114,16 @@ def _install_pinned(folder: Path, scratch: Path) -> None:
         asyncio.run(_download(folder, scratch))
     except Exception as error:  # rattler's errors have no common class.
         pause_seconds = RETRY_SECONDS if time.monotonic() - started > SLOW_SECONDS else 0
-        note.write_text(f"{error}\n\nhubex tries again within an hour, or as soon as this file is deleted.\n")
+        advice = "hubex tries again within an hour, or as soon as this file is deleted."
+        note.write_text(f"The download from conda-forge failed:\n{error}\n{advice}\n")
         os.utime(note, (time.time() + pause_seconds,) * 2)
-        raise failed from None
+        raise failed from error
     note.unlink(missing_ok=True)
 
 
 def _failure_note() -> Path:
     """Return the file that says why the last download failed. Its time is that of the next attempt."""
-    return cache() / "failed"
+    return cache() / "download-failed"
 
 
 def _install_rattler() -> None:

@@ -1,0 +1,154 @@
+"""Which RabbitMQ local brokers run, and how it gets into the cache. A function stands in for each registry."""
+
+import asyncio
+import re
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from deploy.local import BrokerNotFound, broker_command, broker_install
+from deploy.local.broker_command import LOCK, find_broker, pinned_folder, pinned_packages, pinned_version
+
+pytestmark = pytest.mark.usefixtures("registry")
+
+DEPLOY = Path(__file__).parents[3] / "deploy"
+PINNED = pinned_version()
+
+
+def lay_out(tools: Path, version: str) -> Path:
+    """Make the files by which a RabbitMQ is recognised."""
+    (tools.parent / "plugins" / f"rabbit_common-{version}").mkdir(parents=True)
+    tools.mkdir()
+    (tools / "rabbitmq-server").touch(0o755)
+    return tools
+
+
+class Registry:
+    """conda-forge. `error` is raised when the files are there and the installation is not finished."""
+
+    def __init__(self) -> None:
+        self.downloads = 0
+        self.error: BaseException | None = None
+
+    async def download(self, folder: Path, _scratch: Path) -> None:
+        self.downloads += 1
+        lay_out(folder / "lib/rabbitmq/sbin", PINNED)
+        await asyncio.sleep(0.05)
+        if self.error:
+            raise self.error
+
+
+def no_apt(_folder: Path, _scratch: Path) -> None:
+    raise broker_install.InstallError("no mirror answers")
+
+
+@pytest.fixture
+def registry(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Registry:
+    """An x86-64 machine without RabbitMQ, with an empty cache, on which apt fails."""
+    made = Registry()
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.delenv("HUBEX_RABBITMQ", raising=False)
+    monkeypatch.setattr(broker_command, "MACHINE_FOLDERS", (tmp_path / "machine/sbin",))
+    monkeypatch.setattr("platform.machine", lambda: "x86_64")
+    monkeypatch.setattr(broker_install, "_install_rattler", lambda: None)
+    monkeypatch.setattr(broker_install, "_download", made.download)
+    monkeypatch.setattr(broker_install, "_unpack_apt", no_apt)
+    return made
+
+
+def test_compose_and_kubernetes_run_the_pinned_version() -> None:
+    images = {path.name: re.findall(r"\brabbitmq:(\d[\d.]*)", path.read_text()) for path in DEPLOY.rglob("*.yaml")}
+    assert images["compose.yaml"] and images["broker.yaml"]
+    assert {version for versions in images.values() for version in versions} == {PINNED}
+
+
+def test_every_package_is_pinned_by_its_hash_and_none_by_an_address() -> None:
+    assert all(re.fullmatch("[0-9a-f]{64}", package.sha256) for package in pinned_packages())
+    assert "://" not in LOCK.read_text()
+
+
+def test_two_first_runs_download_once_and_the_pinned_version_beats_the_machines(
+    registry: Registry, tmp_path: Path
+) -> None:
+    lay_out(tmp_path / "machine/sbin", "3.10.8")
+    with ThreadPoolExecutor() as pool:
+        assert [run.result() for run in [pool.submit(broker_install.main) for _ in range(2)]] == [0, 0]
+    assert (registry.downloads, find_broker().version()) == (1, PINNED)
+
+
+def test_an_interrupted_installation_is_not_used_and_is_redone(registry: Registry) -> None:
+    registry.error = KeyboardInterrupt()
+    assert broker_install.main() == 130
+    with pytest.raises(BrokerNotFound):
+        find_broker()
+    registry.error = None
+    assert (broker_install.main(), find_broker().version()) == (0, PINNED)
+
+
+@pytest.mark.parametrize("slow_seconds, downloads", [(0, 1), (600, 2)], ids=["slow failure", "quick failure"])
+def test_without_the_download_the_machines_serves_and_no_command_waits_again(
+    registry: Registry,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    slow_seconds: float,
+    downloads: int,
+) -> None:
+    lay_out(tmp_path / "machine/sbin", "3.10.8")
+    monkeypatch.setattr(broker_install, "SLOW_SECONDS", slow_seconds)
+    registry.error = OSError("timed out")
+    for _ in range(2):
+        assert broker_install.main() == 0
+        (line,) = capsys.readouterr().err.splitlines()
+        assert f"using RabbitMQ 3.10.8, not {PINNED}" in line
+    assert registry.downloads == downloads
+    assert "timed out" in (tmp_path / "cache/hubex/download-failed").read_text()
+
+
+def test_another_platform_without_rabbitmq_gets_apts(registry: Registry, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("platform.machine", lambda: "aarch64")
+    monkeypatch.setattr(broker_install, "_unpack_apt", lambda to, _: lay_out(to / "usr/lib/rabbitmq/bin", "3.10.8"))
+    assert (broker_install.main(), find_broker().version(), registry.downloads) == (0, "3.10.8", 0)
+
+
+def test_without_any_source_it_says_why_and_tries_again_next_time(
+    registry: Registry, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(broker_install, "SLOW_SECONDS", 0)
+    registry.error = OSError("timed out")
+    assert broker_install.main() == 1
+    said = capsys.readouterr().err
+    assert all(words in said for words in ("timed out", "no mirror answers", "HUBEX_RABBITMQ"))
+    registry.error = None
+    assert broker_install.main() == 0
+
+
+@pytest.mark.parametrize(
+    "variable, command",
+    [
+        ("/opt/rabbitmq/sbin", ["/opt/rabbitmq/sbin/rabbitmqctl"]),
+        ("chroot /srv/r4 '/opt/rabbit mq/sbin/'", ["chroot", "/srv/r4", "/opt/rabbit mq/sbin/rabbitmqctl"]),
+        ("chroot /srv/none", ["chroot", "/srv/none", "/usr/lib/rabbitmq/bin/rabbitmqctl"]),
+    ],
+)
+def test_the_variable_wins_and_nothing_is_downloaded(
+    registry: Registry, monkeypatch: pytest.MonkeyPatch, variable: str, command: list[str]
+) -> None:
+    monkeypatch.setenv("HUBEX_RABBITMQ", variable)
+    assert (broker_install.main(), registry.downloads) == (0, 0)
+    assert find_broker().command("rabbitmqctl")[2:] == command
+
+
+def test_a_prefix_alone_runs_the_pinned_broker_with_its_own_erlang(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HUBEX_RABBITMQ", "env X=1")
+    assert broker_install.main() == 0
+    _, path, *command = find_broker().command("rabbitmqctl")
+    assert command == ["env", "X=1", f"{pinned_folder()}/lib/rabbitmq/sbin/rabbitmqctl"]
+    assert path.startswith(f"PATH={pinned_folder()}/lib/erlang/bin:")
+
+
+def test_a_named_folder_without_rabbitmq_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HUBEX_RABBITMQ", "/nowhere/sbin")
+    with pytest.raises(BrokerNotFound, match="no RabbitMQ in /nowhere/sbin"):
+        find_broker().version()
