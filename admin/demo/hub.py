@@ -17,6 +17,7 @@ from admin.demo.files import MESSAGE, PAIR, VHOSTS, small_topology, write_messag
 from client.connect import ClientError
 from deploy.local import LocalCluster, Shape, processes
 from deploy.local.broker_command import find_broker
+from deploy.local.cluster import DataOfAnotherVersion
 from deploy.local.hubex_process import HUBEX, HubexProcess
 from deploy.local.ports import taken
 from router.broker.management import management_of
@@ -125,7 +126,13 @@ class DemoHub:
         if not self.cluster.status().serving:
             self._say(f"Le broker privé démarre… / the private broker starts… (RabbitMQ {find_broker().version()})")
             self._started.touch()
-        self.cluster.up()
+        try:
+            self.cluster.up()
+        except DataOfAnotherVersion:
+            self._say("Données d'un autre RabbitMQ effacées / deleting the data of another RabbitMQ")
+            self._started.touch()
+            self.cluster.delete_data()
+            self.cluster.up()
         self._write_files()
         clients = read_directory(self.config.directory.file, self.config.ids)
         if self.cluster.certificates:

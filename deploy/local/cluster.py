@@ -18,6 +18,7 @@ from typing import Final, Self
 from deploy.local import broker_files, formation, maintenance, processes
 from deploy.local.access import Access
 from deploy.local.balancer import Balancer
+from deploy.local.broker_command import VARIABLE, find_broker
 from deploy.local.broker_files import install
 from deploy.local.credentials import Certificates, Passwords
 from deploy.local.epmd import Epmd
@@ -33,6 +34,17 @@ HOME: Final = "home"
 REGISTER_SECONDS: Final = 15.0
 """For a node to register with an epmd that was started again."""
 END_SECONDS: Final = 10.0
+
+
+class DataOfAnotherVersion(LocalClusterError):
+    """Another version of RabbitMQ made the cluster's data. Nothing was started or changed."""
+
+    def __init__(self, name: str, made_by: str, installed: str) -> None:
+        maker = f"RabbitMQ {made_by}" if made_by else "an unknown RabbitMQ"
+        super().__init__(
+            f"{name} has data of {maker}, and this is {installed}: hubex local down --wipe --name {name} removes them "
+            f"with their messages; or name the tools of that RabbitMQ in {VARIABLE}"
+        )
 
 
 @dataclass(frozen=True)
@@ -157,8 +169,10 @@ class LocalCluster(Access):
     # ---- the whole -------------------------------------------------------------------------------
 
     def up(self) -> None:
-        """Returns when all of it serves. Starts or mends what is down, frozen, drained or cut off."""
+        """Returns when all of it serves. Starts or mends what is down, frozen, drained or cut off. Raises
+        DataOfAnotherVersion."""
         with self._locked():
+            self._check_data()
             install(self.folder / "ports.json", json.dumps({"base": self.ports.base, **asdict(self.layout)}) + "\n")
             home = self.folder / HOME
             home.mkdir(mode=0o700, exist_ok=True)
@@ -185,6 +199,13 @@ class LocalCluster(Access):
                 self._stop_all()
                 if self.network:
                     self.network.remove()
+
+    def delete_data(self) -> None:
+        """End the cluster's processes and delete the nodes' data. Ports, passwords and certificates stay."""
+        with self._locked():
+            self._stop_all()
+            for node in self.nodes:
+                node.delete_data()
 
     def destroy(self) -> None:
         """Kills the cluster and removes everything that it made."""
@@ -266,6 +287,14 @@ class LocalCluster(Access):
             maintenance.revive(node)
 
     # ---- inside ----------------------------------------------------------------------------------
+
+    def _check_data(self) -> None:
+        """Refuse data of another release series, on which RabbitMQ would crash or which it would convert for good."""
+        installed = find_broker().version()
+        for node in self.nodes:
+            made_by = node.data_version()
+            if made_by is not None and made_by.split(".")[:2] != installed.split(".")[:2]:
+                raise DataOfAnotherVersion(self.name, made_by, installed)
 
     def _hosts(self, node: Node) -> tuple[str, ...]:
         """All names that clients may reach a node by, also through the balancer."""

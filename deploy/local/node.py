@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import ssl
@@ -109,7 +110,24 @@ class Node(Service):
         return self._whole_mark.exists()
 
     def mark_whole(self) -> None:
-        self._whole_mark.touch()
+        install(self._whole_mark, find_broker().version())
+
+    def data_version(self) -> str | None:
+        """Return the version of RabbitMQ that made its data: None without data, "" when nothing tells."""
+        if not self.whole:
+            return None
+        if marked := self._whole_mark.read_text():
+            return marked
+        # An earlier hubex left the mark empty. The first start is the one that made the data.
+        for log in sorted((self.folder / "log").glob("node.log*"), reverse=True):
+            if started := re.search(r"Starting RabbitMQ (\d+\.\d+\.\d+)", log.read_text(errors="replace")):
+                return started[1]
+        return ""
+
+    def delete_data(self) -> None:
+        """Delete its queues, messages and users. The node must be down."""
+        self._whole_mark.unlink(missing_ok=True)  # First, so that data which are half deleted do not count.
+        shutil.rmtree(self.folder / "data", ignore_errors=True)
 
     def start(self, join: str = "") -> None:
         """Starts the node if it is down and wakes it if it is frozen. Does not wait until it serves (`wait_serving`),
@@ -196,7 +214,7 @@ class Node(Service):
         data = self.folder / "data"
         if not self.whole:
             # Killed during its first start: its database is incomplete.
-            shutil.rmtree(data, ignore_errors=True)
+            self.delete_data()
             peers = [join, self.name] if join else []
             install(self.folder / "conf.d" / "peers.conf", broker_files.peers_conf(peers) if peers else "")
         data.mkdir(exist_ok=True)

@@ -16,6 +16,7 @@ from admin.demo.log_tail import LogTail
 from admin.demo.play import SAMU, SDIS, StepMissing, play
 from client.messages import sample_case
 from deploy.local import LocalCluster, processes
+from deploy.local.broker_command import find_broker
 from router.core.directory import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, started
@@ -75,8 +76,15 @@ def ten_steps(text: str) -> None:
 def test_once_plays_ten_steps_beside_another_hub_and_leaves_nothing(cluster: LocalCluster, root: Path) -> None:
     before = cluster.status()
     assert before.serving
+    # It finds data of another RabbitMQ, on which this one would crash.
+    data = LocalCluster.open(root, "demo").nodes[0].folder / "data"
+    data.mkdir(parents=True, exist_ok=True)
+    (data / "whole").write_text("3.8.0")
+    (data / "feature_flags").write_text("[of_another_version].")
     done = demo(root, "--once")
     assert done.returncode == 0, done
+    assert "deleting the data of another RabbitMQ" in done.stdout
+    assert f"RabbitMQ {find_broker().version()}" in done.stdout
     assert done.stderr == ""
     ten_steps(done.stdout)
     assert left_of(root) == []
