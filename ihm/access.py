@@ -2,6 +2,8 @@
 
 An invitation is a link with a token behind `#`, which no server log and no proxy sees. The page asks for one click
 before it enters, so that a mail scanner that opens links uses nothing up. Tokens and cookies are kept as digests only.
+
+A browser's session names its invitation by the token, which no later invitation can have. SQLite reuses row numbers.
 """
 
 import secrets
@@ -18,12 +20,17 @@ VALID_SECONDS: Final = 7 * 86_400
 TOKEN_BYTES: Final = 24
 
 _SCHEMA: Final = """
+PRAGMA foreign_keys = ON;
 CREATE TABLE IF NOT EXISTS invitation (
-    number INTEGER PRIMARY KEY, token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL,
-    is_operator INTEGER NOT NULL, ends_at REAL NOT NULL
+    token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL, is_operator INTEGER NOT NULL,
+    ends_at REAL NOT NULL
 );
-CREATE TABLE IF NOT EXISTS browser (cookie TEXT PRIMARY KEY, invitation INTEGER NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS session (
+    cookie TEXT PRIMARY KEY, token TEXT NOT NULL REFERENCES invitation (token) ON DELETE CASCADE
+) WITHOUT ROWID;
+DROP TABLE IF EXISTS browser;
 """
+"""Older files have `browser`, whose row numbers may already name the wrong guest: its cookies are not carried over."""
 _GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
 
 
@@ -57,38 +64,34 @@ class Access:
         return token
 
     def revoke(self, name: str) -> int:
-        """Ends the invitations of this name, and with them every browser that entered by one. How many there were."""
-        ended = self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
-        self._database.execute("DELETE FROM browser WHERE invitation NOT IN (SELECT number FROM invitation)")
-        return ended
+        """End the invitations of this name and their sessions. Return how many there were."""
+        return self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
 
     def guests(self) -> list[Guest]:
         """Who is invited now, the newest first."""
         self._database.execute("DELETE FROM invitation WHERE ends_at < ?", (time.time(),))
-        return [_guest(row) for row in self._database.execute(f"{_GUEST} ORDER BY number DESC")]
+        return [_guest(row) for row in self._database.execute(f"{_GUEST} ORDER BY ends_at DESC")]
 
     def enter(self, token: str) -> str | None:
         """A cookie for the browser that shows this token; None when the invitation is unknown, revoked or over."""
-        found = self._database.execute(
-            "SELECT number FROM invitation WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
-        ).fetchone()
-        if found is None:
-            return None
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
-        self._database.execute("INSERT INTO browser VALUES (?, ?)", (_digest(cookie), found[0]))
-        return cookie
+        added = self._database.execute(
+            "INSERT INTO session SELECT ?, token FROM invitation WHERE token = ? AND ends_at > ?",
+            (_digest(cookie), _digest(token), time.time()),
+        )
+        return cookie if added.rowcount else None
 
     def guest(self, cookie: str) -> Guest | None:
         """Whose browser this is; None when its invitation is over."""
         row = self._database.execute(
-            f"{_GUEST} JOIN browser ON invitation = number WHERE cookie = ? AND ends_at > ?",
+            f"{_GUEST} JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
             (_digest(cookie), time.time()),
         ).fetchone()
         return None if row is None else _guest(row)
 
     def leave(self, cookie: str) -> None:
         """This browser has to be invited again, or to use its link again."""
-        self._database.execute("DELETE FROM browser WHERE cookie = ?", (_digest(cookie),))
+        self._database.execute("DELETE FROM session WHERE cookie = ?", (_digest(cookie),))
 
 
 def _guest(row: tuple[str, str, int, float]) -> Guest:
