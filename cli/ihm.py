@@ -12,9 +12,11 @@ from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from client.messages import printable
 from router.settings.config import Config
+from router.settings.tls import PkiError
 
 if TYPE_CHECKING:
     from ihm.access import Access
+    from ihm.downloads import Download
 
 
 def register(app: typer.Typer) -> None:
@@ -61,13 +63,58 @@ def invite(
 def revoke(
     context: typer.Context, guest: Annotated[str, typer.Argument(metavar="NAME")], config: ConfigFile = None
 ) -> None:
-    """End all invitations for a name, at once, in every browser."""
+    """End all invitations for a name, at once, in every browser.
+
+    Also lists the keys that this guest downloaded, even after the invitation has expired: they work until revoked."""
+    from ihm.downloads import downloaded_keys
+    from router.observe.audit import Audit
+
     with _access(context, config) as (settings, access):
         _note(settings, "ihm revoke", guest=guest)
         ended = access.revoke(guest)
-    if not ended:
+        if ended:
+            typer.echo(f"{ended} invitation{'s' if ended > 1 else ''} ended")
+        keys = downloaded_keys(Audit.of(settings), guest)
+    if keys:
+        with failing(PkiError):
+            typer.echo("\n".join(_key_advice(settings, keys)))
+    elif ended:
+        typer.echo("The audit log shows no key that this guest downloaded.")
+    else:
         fail(f"nobody is invited by this name: {printable(guest)}")
-    typer.echo(f"{ended} invitation{'s' if ended > 1 else ''} ended")
+
+
+def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
+    """Yield the certificates that a guest holds, then the commands that end those that may still be valid."""
+    from cli.parts.authority import authority_of
+
+    authority, now = authority_of(None, settings), datetime.now(UTC)
+    issued = {each.serial: each for each in authority.issued()} if authority.exists() else {}
+    own_clients = {each.name for each in issued.values()}
+    served_folder = Path(settings.directory.clients_certificates).resolve()
+    exposed: dict[str, bool] = {}  # client -> whether `hubex pki` issued all that it must revoke
+    yield "This guest downloaded these certificates, with their private keys:"
+    for key in keys:
+        known = issued.get(key.serial or "")
+        is_over = known is not None and not known.valid(now)
+        yield f"  {key.client}"
+        yield f"    serial {key.serial or 'not recorded'}{' (revoked or expired)' if is_over else ''}"
+        if not is_over:
+            is_own = known is not None if key.serial else key.client in own_clients
+            exposed[key.client] = is_own and exposed.get(key.client, True)
+    if exposed:
+        yield "A key logs in to the broker until its certificate is revoked. To end that:"
+        for client, is_own in exposed.items():
+            if is_own:
+                yield f"  hubex pki revoke {client}"
+                yield f"  hubex pki issue {client}"
+            else:
+                yield f"  hubex clients block {client}"
+                yield "  # revoke it in your PKI, and give each broker node the new revocation list"
+            if not is_own or authority.file(client).parent.resolve() != served_folder:
+                yield "  # put the new certificate and key into directory.clients_certificates"
+            yield f"  hubex clients unblock {client}"
+        yield "Everybody else who uses such a key then needs the new kit."
 
 
 def guests(context: typer.Context, config: ConfigFile = None) -> None:

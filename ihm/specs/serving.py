@@ -10,6 +10,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
+from ihm.downloads import note_download
 from ihm.hub import Hub
 from ihm.parties import Party
 from ihm.requests import Wrong, guest_of, hub_of, party_of
@@ -18,6 +19,7 @@ from ihm.specs.kit import kit, zipped
 from ihm.specs.site import Site
 from router.core.directory import Directory
 from router.observe.audit import Audit
+from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
 from router.settings.tls import PkiError
 
@@ -42,23 +44,29 @@ async def _kit(request: Request) -> Response:
     """`hubex clients add --kit` as a ZIP."""
     party, hub = await party_of(request), hub_of(request)
     directory = await hub.parties.directory(party.vhost)
-    Audit.of(hub.parties.config).note("ihm kit", guest=guest_of(request).name, client=party.client.id)
     try:
-        content = await asyncio.to_thread(_zipped_kit, hub, party, directory)
+        identity = await asyncio.to_thread(_identity, hub.parties.config, party)
+        content = await asyncio.to_thread(_zipped_kit, hub, party, directory, identity)
     except (OSError, PkiError) as error:
         raise Wrong(500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}") from None
+    note_download(Audit.of(hub.parties.config), guest_of(request).name, party.client.id, identity)
+    # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
+    guest_of(request)
     told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
     return Response(content, media_type="application/zip", headers=told)
 
 
-def _zipped_kit(hub: Hub, party: Party, directory: Directory) -> bytes:
-    """The certificate and its key are in it for test clients alone, where the hub has them: their guest may act as them
-    anyway."""
-    config, pack = hub.parties.config, hub.parties.packs[party.vhost]
+def _identity(config: Config, party: Party) -> bytes:
+    """Return the certificate and key of a test client, whose guest may act as it anyway; else b""."""
     file = Path(config.directory.clients_certificates) / f"{party.client.id}.pem"
     is_known = bool(config.directory.clients_certificates) and party.playable and file.is_file()
+    return file.read_bytes() if is_known else b""
+
+
+def _zipped_kit(hub: Hub, party: Party, directory: Directory, identity: bytes) -> bytes:
+    config, pack = hub.parties.config, hub.parties.packs[party.vhost]
     models = Models(pack_folder(pack.name, config.packs.folder))
-    return zipped(kit(config, directory, party.client, models, pack, file.read_bytes() if is_known else b""))
+    return zipped(kit(config, directory, party.client, models, pack, identity))
 
 
 ROUTES: Final = [

@@ -9,7 +9,7 @@ import pwd
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final, Self
+from typing import Final, Self, TypeVar
 
 import msgspec
 
@@ -19,10 +19,11 @@ FILE_NAME: Final = "audit.log"
 _MODE: Final = 0o600
 
 AuditFact = str | bool | Sequence[str]
+_Entry = TypeVar("_Entry")
 
 
 class AuditError(OSError):
-    """The audit file cannot be written; one line."""
+    """The audit file cannot be written or read; one line."""
 
 
 class Audit:
@@ -43,6 +44,19 @@ class Audit:
             self._append(msgspec.json.encode({**who, **facts}) + b"\n")
         except OSError as error:
             raise AuditError(f"the audit file {self._path} cannot be written ({error.strerror})") from None
+
+    def read(self, action: str, shape: type[_Entry]) -> list[_Entry]:
+        """Return the lines of one action, the oldest first. Raises AuditError, also when one of them is damaged."""
+        # Inside a value the quotes would be escaped, so only the field itself matches.
+        wanted = b'"action":' + msgspec.json.encode(action)
+        try:
+            with self._path.open("rb") as lines:
+                # A full disk leaves half a line, whose action was not done, and the next line follows it directly.
+                whole = (line[line.rfind(b'{"at":') :] for line in lines if line.endswith(b"\n"))
+                return [msgspec.json.decode(line, type=shape) for line in whole if wanted in line]
+        except (OSError, msgspec.DecodeError) as error:
+            why = getattr(error, "strerror", None) or error
+            raise AuditError(f"the audit file {self._path} cannot be read ({why})") from None
 
     def _append(self, line: bytes) -> None:
         file = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, _MODE)
