@@ -2,7 +2,7 @@
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any, Final
@@ -10,7 +10,7 @@ from uuid import uuid4
 
 import msgspec
 from starlette.requests import Request
-from starlette.responses import Response, StreamingResponse
+from starlette.responses import Response
 from starlette.routing import Route
 
 from admin.trace.state import State
@@ -23,11 +23,12 @@ from ihm import stories
 from ihm.access import Guest
 from ihm.checking import check, convert, packs
 from ihm.contents import message_of
+from ihm.event_stream import EventStream
 from ihm.history import Message
 from ihm.hub import Hub
 from ihm.operations import flows, operations
 from ihm.parties import Party
-from ihm.requests import COOKIE, Wrong, answer, body_of, guest_of, hub_of, number_of, party_of, playable_of
+from ihm.requests import COOKIE, Wrong, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import connection_steps, facts, message_steps
 from router.core.directory import Format as ClientFormat
 from router.observe.audit import Audit
@@ -48,11 +49,9 @@ SEND_SECONDS: Final = 30.0
 async def enter(request: Request) -> Response:
     """The click on an invitation: its token for a cookie."""
     hub = hub_of(request)
-    cookie = hub.access.enter((await request.body())[:200].decode("ascii", "replace"))
-    if cookie is None:
+    cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
+    if cookie is None or (guest := hub.access.guest(cookie)) is None:
         raise Wrong(401, "Cette invitation n'est plus valable.", "This invitation is no longer valid.")
-    guest = hub.access.guest(cookie)
-    assert guest is not None
     Audit.of(hub.parties.config).note("ihm enter", guest=guest.name, clients=guest.clients)
     entered = answer({"clients": guest.clients})
     is_secure = request.url.scheme == "https" or hub.parties.config.ihm.url.startswith("https:")
@@ -70,7 +69,7 @@ async def leave(request: Request) -> Response:
 
 async def me(request: Request) -> Response:
     """The guest, and as whom he can act; null for whoever was not invited."""
-    parties, guest = hub_of(request).parties, hub_of(request).access.guest(request.cookies.get(COOKIE, ""))
+    parties, guest = hub_of(request).parties, find_guest(request)
     if guest is None:
         return answer(None)
     clients = [
@@ -141,10 +140,10 @@ async def stream(request: Request) -> Response:
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
     number = int(shown) if shown.isdecimal() else hub_of(request).history.last_change
-    return StreamingResponse(_changes(hub_of(request), party, number), media_type="text/event-stream")
+    return EventStream(request, _changes(hub_of(request), party, number))
 
 
-async def _changes(hub: Hub, party: Party, number: int) -> AsyncIterator[bytes]:
+async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes, None]:
     told: object = None
     with hub.mailboxes.looked_at(party):
         while True:
@@ -168,7 +167,7 @@ async def _changes(hub: Hub, party: Party, number: int) -> AsyncIterator[bytes]:
 async def publish(request: Request) -> Response:
     """Sends a body as it is, wrong or right. Answers when the broker has it."""
     party, hub = await playable_of(request), hub_of(request)
-    body = await body_of(request)
+    body = await request.body()
     return await _sent(hub, guest_of(request), party, body, request.query_params.get("kind", ""))
 
 

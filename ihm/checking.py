@@ -6,7 +6,7 @@ from typing import Any
 from starlette.requests import Request
 from starlette.responses import Response
 
-from ihm.requests import Wrong, answer, body_of, hub_of
+from ihm.requests import Wrong, answer, hub_of
 from validators import Pack
 from validators.documents import Document, converted, judge, verdict
 from validators.xml.writing import Unwritable
@@ -37,7 +37,7 @@ async def packs(request: Request) -> Response:
 
 
 async def _judged(request: Request) -> tuple[Document, Any]:
-    body, pack = await body_of(request), _pack(request)
+    body, pack = await request.body(), _pack(request)
     lang = "en" if request.query_params.get("lang") == "en" else "fr"
     # In a thread: a body made to cost may take a second.
     return await asyncio.to_thread(judge, pack, body), lang

@@ -1,17 +1,18 @@
 """What happens on the whole hub, without any content: states for its operators, and the map."""
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
 from typing import Any, Final
 
 import msgspec
 import orjson
 from starlette.requests import Request
-from starlette.responses import Response, StreamingResponse
+from starlette.responses import Response
 
 from admin.trace.search import by_id, by_parties
 from admin.trace.state import State
 from admin.trace.story import Message as Traced
+from ihm.event_stream import EventStream
 from ihm.hub import Hub
 from ihm.requests import Wrong, answer, guest_of, hub_of, number_of
 from router.observe.log_reader import LogsError
@@ -54,10 +55,10 @@ def _with_command(message: Traced) -> dict[str, Any]:
 async def flows(request: Request) -> Response:
     """Messages between clients as server-sent events, four times a second: sender, recipient, state, how many."""
     guest_of(request)
-    return StreamingResponse(_flows(hub_of(request)), media_type="text/event-stream")
+    return EventStream(request, _flows(hub_of(request)))
 
 
-async def _flows(hub: Hub) -> AsyncIterator[bytes]:
+async def _flows(hub: Hub) -> AsyncGenerator[bytes, None]:
     with hub.following.counted() as counts:
         while True:
             await asyncio.sleep(MAP_SECONDS)

@@ -34,9 +34,14 @@ def hub_of(request: Request) -> Hub:
     return hub
 
 
+def find_guest(request: Request) -> Guest | None:
+    """Return who asks, or None without a valid invitation. Each call reads the file, so it sees a revocation."""
+    return hub_of(request).access.guest(request.cookies.get(COOKIE, ""))
+
+
 def guest_of(request: Request) -> Guest:
     """Who asks. Raises Wrong (401)."""
-    guest = hub_of(request).access.guest(request.cookies.get(COOKIE, ""))
+    guest = find_guest(request)
     if guest is None:
         raise Wrong(401, "Ouvrez le lien de votre invitation.", "Open the link of your invitation.")
     return guest
@@ -70,14 +75,3 @@ async def playable_of(request: Request) -> Party:
             "This client has software of its own: only its states are shown.",
         )
     return party
-
-
-async def body_of(request: Request) -> bytes:
-    """The request's body within the hub's own limit. Raises Wrong (413)."""
-    limit = hub_of(request).parties.config.delivery.max_message_bytes
-    body = bytearray()
-    async for piece in request.stream():
-        body += piece
-        if len(body) > limit:
-            raise Wrong(413, f"Le message dépasse {limit} octets.", f"The message is larger than {limit} bytes.")
-    return bytes(body)

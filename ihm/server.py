@@ -23,6 +23,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from ihm import api
 from ihm.access import Access
+from ihm.body_limit import BodyLimit
 from ihm.following import Following
 from ihm.history import History
 from ihm.hub import Hub
@@ -118,7 +119,11 @@ def application(config: Config) -> Starlette:
             *(Mount(f"/packs/{name}", StaticFiles(directory=folder)) for name, folder in folders.items()),
             *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte", "/exploitation")),
         ],
-        middleware=[Middleware(Guarded), Middleware(GZipMiddleware, minimum_size=1000)],
+        middleware=[
+            Middleware(Guarded),
+            Middleware(BodyLimit, config.delivery.max_message_bytes),
+            Middleware(GZipMiddleware, minimum_size=1000),
+        ],
         exception_handlers={HTTPException: _wrong},
         lifespan=living,
     )

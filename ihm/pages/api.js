@@ -54,7 +54,7 @@ export function follow(address, on, lost = () => {}) {
       lost(true);
       if (source?.readyState === EventSource.CLOSED) {
         source = null;
-        setTimeout(open, AGAIN_MS);
+        setTimeout(reopen, AGAIN_MS);
       }
     };
     for (const [kind, take] of Object.entries(on)) {
@@ -64,6 +64,8 @@ export function follow(address, on, lost = () => {}) {
       });
     }
   };
+  // An EventSource does not tell why it was refused: the invitation may have ended.
+  const reopen = () => get("/api/me", {}).then((guest) => (guest ? open() : location.assign("/")), open);
   document.addEventListener("visibilitychange", () => {
     if (!document.hidden) return open();
     source?.close();
