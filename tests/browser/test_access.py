@@ -3,8 +3,13 @@
 import asyncio
 import json
 import re
+import sqlite3
+from contextlib import closing
+from hashlib import sha256
+from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
 from urllib.error import HTTPError
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -15,7 +20,7 @@ from router.settings.config import load_config
 from tests.support.hub import A, B, S, wait_until
 from tests.support.ihm import Site
 from tests.support.messages import encoded
-from tests.support.pages import Guest
+from tests.support.pages import GUEST_SECONDS, Guest
 
 DAY_SECONDS = 86_400
 
@@ -31,6 +36,101 @@ def test_an_invitation_ends_after_seven_days_in_every_browser(tmp_path: Path, mo
     now += 2
     assert access.guest(cookie) is None and access.enter(token) is None and access.guests() == []
     access.close()
+
+
+@pytest.mark.parametrize("how", ["expired", "revoked"])
+def test_an_old_cookie_never_becomes_the_next_guest(tmp_path: Path, how: str) -> None:
+    with closing(Access(tmp_path / "access")) as access:
+        cookie = access.enter(access.invite("essai", (S,), is_operator=False))
+        assert cookie is not None
+        if how == "expired":
+            expire_invitations(tmp_path / "access")
+        else:
+            access.revoke("essai")
+        assert access.guests() == []
+        access.invite("essai", (A,), is_operator=True)
+        assert access.guest(cookie) is None
+
+
+def test_an_older_file_keeps_its_invitations_and_loses_its_cookies(tmp_path: Path) -> None:
+    with closing(sqlite3.connect(tmp_path / "access")) as older:
+        older.executescript(f"""
+            CREATE TABLE invitation (number INTEGER PRIMARY KEY, token TEXT NOT NULL UNIQUE, name TEXT NOT NULL,
+                clients TEXT NOT NULL, is_operator INTEGER NOT NULL, ends_at REAL NOT NULL);
+            CREATE TABLE browser (cookie TEXT PRIMARY KEY, invitation INTEGER NOT NULL) WITHOUT ROWID;
+            INSERT INTO invitation VALUES (1, '{sha256(b"token").hexdigest()}', 'next', '[]', 1, 1e12);
+            INSERT INTO browser VALUES ('{sha256(b"old cookie").hexdigest()}', 1);
+        """)
+    with closing(Access(tmp_path / "access")) as access:
+        assert access.guest("old cookie") is None
+        guest = access.guest(access.enter("token") or "")
+        assert guest is not None and guest.name == "next"
+        assert access.revoke("next") == 1
+
+
+def expire_invitations(file: Path) -> None:
+    with closing(sqlite3.connect(file, isolation_level=None)) as database:
+        database.execute("UPDATE invitation SET ends_at = 1")
+
+
+def connect(site: Site) -> closing[HTTPConnection]:
+    return closing(HTTPConnection(urlsplit(site.url).netloc, timeout=GUEST_SECONDS))
+
+
+def read_to_end(stream: HTTPResponse) -> bytes:
+    """Return the rest of a stream. Fail when it goes on: its pings would keep a plain read waiting for ever."""
+    pieces: list[bytes] = []
+
+    def has_ended() -> bool:
+        pieces.append(stream.read1())
+        return not pieces[-1]
+
+    wait_until("the stream ends", has_ended)
+    return b"".join(pieces)
+
+
+@pytest.mark.parametrize("how", ["expired", "revoked"])
+def test_open_streams_end_with_their_invitation(site: Site, how: str) -> None:
+    config, cookie = load_config(site.hub.config, {}), Guest(site.invite(A)).cookie.partition(";")[0]
+    with connect(site) as first, connect(site) as second:
+        first.request("GET", f"/api/c/{A}/stream", headers={"Cookie": cookie})
+        second.request("GET", "/api/map", headers={"Cookie": cookie})
+        messages, flows = first.getresponse(), second.getresponse()
+        assert (messages.status, flows.status) == (200, 200)
+        with closing(Access(config.ihm.file)) as access:
+            if how == "expired":
+                expire_invitations(config.ihm.file)
+            else:
+                access.revoke("essai")
+            sender = Guest(f"{site.url}/#{access.invite('sender', (S,), is_operator=False)}")
+        sent = json.loads(sender.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A))))["id"]
+        assert sent.encode() not in read_to_end(messages)
+        read_to_end(flows)
+
+
+@pytest.mark.parametrize("framing", ["announced", "chunked", "chunked with a false length"])
+def test_a_body_above_the_limit_is_refused_before_it_ends(site: Site, framing: str) -> None:
+    largest = load_config(site.hub.config, {}).delivery.max_message_bytes
+    small = dict.fromkeys(("/api/enter", "/api/leave", "/livez", "/nowhere"), 512)
+    for path, limit in (small | dict.fromkeys(("/check", "/convert", f"/api/c/{S}/messages"), largest)).items():
+        with connect(site) as connection:
+            if framing == "announced":
+                connection.request("POST", path, headers={"Content-Length": str(limit + 1)})
+            else:
+                lie = {"Content-Length": "1"} if "false" in framing else {}
+                connection.request("POST", path, headers={"Transfer-Encoding": "chunked", **lie})
+                connection.send(b"%x\r\n%b\r\n1\r\na\r\n" % (limit, b"a" * limit))
+            refused = connection.getresponse()
+            assert refused.status == 413, path
+            assert json.load(refused)["error"]["fr"] == f"Le message dépasse {limit} octets."
+
+
+def test_a_body_at_the_limit_is_read_whole(site: Site) -> None:
+    body = encoded(site.hub.party(S).message(A)).rjust(load_config(site.hub.config, {}).delivery.max_message_bytes)
+    with connect(site) as connection:
+        connection.request("POST", "/convert", iter((body[:-100], body[-100:])))
+        converted = connection.getresponse()
+        assert converted.status == 200 and S.encode() in converted.read()
 
 
 def test_no_script_and_no_other_site_gets_the_cookie(site: Site) -> None:

@@ -340,20 +340,21 @@ SEARCH = """() => {
 }"""
 
 
-@pytest.mark.parametrize("how", ["revoked", "of another site"])
+@pytest.mark.parametrize("how", ["revoked", "revoked while idle", "of another site"])
 def test_who_is_refused(site: Site, browser: Browser, how: str) -> None:
     with window(browser, "401", "403") as context:
         link = site.invite(S)
         page = enter(context, link)
         address = f"{site.url}/api/c/{S}/messages"
         assert context.request.get(address).ok
-        if how == "revoked":
+        if how.startswith("revoked"):
             done = site.hub.hubex("ihm", "revoke", "essai", "--config", str(site.hub.config))
             assert done.returncode == 0 and "ended" in done.stdout
             assert context.request.get(address).status == 401
-            with contextlib.suppress(Error):  # the page may have asked for something by itself, and be leaving
-                page.evaluate(SEARCH)
-            expect(page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")).to_be_visible()
+            if how == "revoked":
+                with contextlib.suppress(Error):  # the page may have asked for something by itself, and be leaving
+                    page.evaluate(SEARCH)
+            expect(page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")).to_be_visible(timeout=30_000)
         else:
             foreign = {"Origin": "https://elsewhere.example"}
             assert context.request.post(address, data="{}", headers=foreign).status == 403

@@ -13,6 +13,7 @@ from threading import Timer
 from typing import Final
 
 import pytest
+from cryptography import x509
 
 from deploy.local import LocalCluster
 from deploy.local.ports import free_base_port
@@ -137,3 +138,7 @@ def test_the_test_interface_gives_the_specifications_to_all_and_the_kit_to_whoev
         kit = zipfile.ZipFile(io.BytesIO(Guest(invited).ask(f"/api/c/{A}/kit")))
         assert {"LISEZMOI.md", "cle.pem", "certificat.p12", "client.py"} <= set(kit.namelist())
         assert f"Raccorder {A}" in kit.read("LISEZMOI.md").decode()
+        serial = x509.load_pem_x509_certificate(kit.read("certificat.pem")).serial_number
+        assert (
+            f"{A}\n    serial {serial:x}\n" in hub.hubex("ihm", "revoke", "essai", "--config", str(hub.config)).stdout
+        )

@@ -26,6 +26,18 @@ def test_a_line_for_each_action_appended(tmp_path: Path) -> None:
     assert path.stat().st_mode & 0o777 == 0o600
 
 
+def test_reading_skips_other_actions_and_lines_that_a_full_disk_cut(tmp_path: Path) -> None:
+    path = tmp_path / "audit.log"
+    audit = Audit(path, {})
+    audit.note("kit", guest="cut")
+    cut = path.read_bytes()[:-5]
+    path.write_bytes(cut)
+    audit.note("kit", guest='{"at":')
+    audit.note("enter", guest='"action":"kit"')
+    path.write_bytes(path.read_bytes() + cut)
+    assert [line["guest"] for line in audit.read("kit", dict)] == ['{"at":']
+
+
 def test_it_lies_beside_the_clients_directory(tmp_path: Path) -> None:
     Audit.of(Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"))).note("x")
     assert (tmp_path / "audit.log").exists()

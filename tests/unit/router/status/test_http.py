@@ -89,6 +89,14 @@ def test_head_has_no_body(server: HealthServer) -> None:
         assert answer.status == 200 and answer.read() == b""
 
 
+@pytest.mark.parametrize("framing", [b"Content-Length: 1000000000", b"Transfer-Encoding: chunked"])
+@pytest.mark.parametrize(("method", "status_code"), [(b"GET", b"200"), (b"POST", b"501")])
+def test_no_request_body_is_read(server: HealthServer, method: bytes, status_code: bytes, framing: bytes) -> None:
+    with socket.create_connection(("127.0.0.1", server.port), 30) as connection, connection.makefile("rb") as answer:
+        connection.sendall(b"%b /livez HTTP/1.1\r\n%b\r\n\r\n" % (method, framing))
+        assert answer.read().split()[1] == status_code
+
+
 def test_dripping_connections_are_cut_and_do_not_keep_others_out() -> None:
     server = HealthServer("127.0.0.1", 0, request_seconds=0.5)
     server.serve(Pages(CollectorRegistry(), lambda: status(worker())))

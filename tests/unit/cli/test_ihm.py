@@ -1,0 +1,43 @@
+"""What `hubex ihm revoke` says about the keys that a guest downloaded."""
+
+from deploy.pki.authority import Authority
+from ihm.downloads import note_download
+from router.observe.audit import Audit
+from tests.support.shell import Shell
+
+A, B = "fr.health.a", "fr.fire.b"
+
+
+def test_revoke_lists_the_guests_own_keys_also_without_an_invitation(shell: Shell) -> None:
+    audit, authority = Audit(shell.folder / "audit.log"), Authority(shell.folder / "pki")
+    authority.init()
+    identity = authority.issue(A).read_bytes()
+    note_download(audit, "marie", A, identity)
+    note_download(audit, "marie", A, identity)
+    note_download(audit, "marie", B, b"")
+    note_download(audit, "paul", B, authority.issue(B).read_bytes())
+    serial = authority.issued()[0].serial
+
+    code, lines, _ = shell("ihm", "revoke", "marie")
+    assert code == 0 and lines.count(f"    serial {serial}") == 1 and B not in "".join(lines)
+    commands = [line.strip() for line in lines if line.startswith("  hubex")]
+    assert commands == [f"hubex pki revoke {A}", f"hubex pki issue {A}", f"hubex clients unblock {A}"]
+
+    authority.revoke(A)
+    assert shell("ihm", "revoke", "marie")[1][-1] == f"    serial {serial} (revoked or expired)"
+
+
+def test_revoke_lists_a_download_that_an_older_hubex_recorded(shell: Shell) -> None:
+    Audit(shell.folder / "audit.log").note("ihm kit", guest="marie", client=A)
+    _, lines, _ = shell("ihm", "revoke", "marie")
+    assert {"    serial not recorded", f"  hubex clients block {A}"} <= set(lines)
+    assert max(map(len, lines)) <= 80
+
+
+def test_revoke_says_when_no_key_was_downloaded(shell: Shell) -> None:
+    shell("ihm", "invite", A, "--for", "marie")
+    assert shell("ihm", "revoke", "marie")[:2] == (
+        0,
+        ["1 invitation ended", "The audit log shows no key that this guest downloaded."],
+    )
+    assert shell("ihm", "revoke", "marie")[0] == 2
