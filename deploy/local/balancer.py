@@ -20,8 +20,9 @@ from deploy.local.processes import LocalClusterError, Process, Service, wait_fre
 
 HAPROXY: Final = "haproxy"
 CONFIGURATION: Final = Path(__file__).parents[1] / HAPROXY / "haproxy.cfg"
+BACKENDS: Final = ("amqp", "admin")
 SERVING_SECONDS: Final = 30.0
-"""HAProxy uses a node after three good checks, which take six seconds."""
+"""HAProxy uses a node after three good checks, which take three seconds at most."""
 
 
 def haproxy() -> str:
@@ -87,12 +88,12 @@ class Balancer(Service):
 
     def servers(self) -> dict[str, str]:
         """ "amqp/node1" -> its state as HAProxy says it ("UP", "DOWN", "UP 1/2" while it fails its checks); {} when the
-        balancer does not answer."""
+        balancer does not answer. The servers of the last resort are left out."""
         try:
             table = self._ask("show stat")
         except OSError:
             return {}
-        rows = csv.DictReader(table.removeprefix("# ").splitlines())
+        rows = (row for row in csv.DictReader(table.removeprefix("# ").splitlines()) if row["pxname"] in BACKENDS)
         return {f"{row['pxname']}/{row['svname']}": row["status"] for row in rows if row["svname"].startswith("node")}
 
     # ---- inside ----------------------------------------------------------------------------------
@@ -118,6 +119,7 @@ class Balancer(Service):
             "HUBEX_AMQP_PORT": str(self._ports.amqp),
             "HUBEX_LB_ADMIN": self.admin_address,
             "HUBEX_ADMIN_PORT": str(self._ports.management),
+            "HUBEX_CHECK_PORT": str(self._ports.check),
             "HUBEX_LB_ADMIN_ALLOW": self._allowed.name,
             # Both are in its working directory: the path of a socket has at most 107 bytes.
             "HUBEX_LB_SOCKET": "socket",

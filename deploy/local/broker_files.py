@@ -16,7 +16,7 @@ from router.topology.broker_version import LOCAL_CLUSTER_NAME
 
 MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
-COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config")
+COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex_check.erl")
 
 PLUGINS: Final = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel", "rabbitmq_shovel_management")
 LOGIN_BY_CERTIFICATE: Final = "rabbitmq_auth_mechanism_ssl"
@@ -144,6 +144,7 @@ def node_environment(name: str, address: str, ports: Ports, folder: Path) -> dic
     return {
         # Also for the small Erlang processes that the node starts on its way: none listens elsewhere.
         "ERL_AFLAGS": f"-kernel inet_dist_use_interface {{{address.replace('.', ',')}}}",
+        "HUBEX_CHECK_PORT": str(ports.check),
         "RABBITMQ_NODENAME": name,
         "RABBITMQ_USE_LONGNAME": "true",
         "RABBITMQ_DIST_PORT": str(ports.distribution),

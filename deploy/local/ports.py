@@ -58,13 +58,18 @@ class Ports:
         return self.base + 9
 
     @property
+    def check(self) -> int:
+        """Where a node tells the balancer whether it can serve (deploy/rabbitmq/hubex_check.erl)."""
+        return self.base + 10
+
+    @property
     def tools(self) -> tuple[int, int]:
         """First and last port that rabbitmqctl and its like may listen on."""
-        return self.base + 10, self.base + BLOCK - 1
+        return self.base + 11, self.base + BLOCK - 1
 
     @property
     def of_node(self) -> tuple[int, ...]:
-        return self.amqp, self.management, self.prometheus, self.distribution
+        return self.amqp, self.management, self.prometheus, self.distribution, self.check
 
 
 def taken(address: str, port: int) -> bool:

@@ -1,7 +1,12 @@
-"""The deployed haproxy.cfg before nodes that are mere listeners: who is let in, and when a node is out."""
+"""The deployed haproxy.cfg before nodes that are mere listeners: who is let in, and when a node is out.
 
+What real nodes answer in a cut is in loss/test_cluster.py.
+"""
+
+import contextlib
 import re
 import socket
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -17,45 +22,55 @@ from tests.support.waiting import wait_until
 
 LAYOUT = Layout(("127.0.0.21", "127.0.0.22", "127.0.0.23"), "127.0.0.20", "127.0.0.19")
 INSIDE, OUTSIDE = "127.0.0.31", "127.0.0.32"
+OK, LINK_CUT, NO_MAJORITY, SILENT = "up #ok\n", "up #link cut\n", "down #no majority\n", ""
 
 
 class Nodes:
-    """Listeners in the place of nodes; a connection stays unaccepted, as with a frozen one."""
+    """Listeners in the place of nodes. Each tells a client its number and the address that it knows the client by."""
 
     def __init__(self, stack: ExitStack) -> None:
+        self._stack = stack
         self.ports = Ports(free_base_port(*LAYOUT.addresses))
-        self.peer = ""
-        """The address and port by which the node that was reached last knows the client."""
-        self.listeners = {
-            (side, number): stack.enter_context(socket.create_server((address, port)))
-            for number, address in enumerate(LAYOUT.nodes, 1)
-            for side, port in (("amqp", self.ports.amqp), ("admin", self.ports.management))
-        }
+        self.verdicts = [OK, OK, OK]
+        self._listeners: dict[tuple[int, int], socket.socket] = {}
+        for number, address in enumerate(LAYOUT.nodes, 1):
+            for port in (self.ports.amqp, self.ports.management, self.ports.check):
+                self._listeners[number, port] = stack.enter_context(socket.create_server((address, port)))
+                threading.Thread(target=self._serve, args=(number, port), daemon=True).start()
+                stack.callback(self.close, number, port)
 
-    def answering(self) -> int:
-        """The number of the node that a client through the balancer reaches."""
-        with socket.create_connection((LAYOUT.balancer, self.ports.amqp), timeout=10) as client:
-            # The checks' connections come here too; only the client's says something.
-            client.sendall(b"client")
-            return wait_until("a node has it", self.spoken_to)
+    def close(self, number: int, port: int) -> None:
+        with contextlib.suppress(OSError):
+            self._listeners[number, port].shutdown(socket.SHUT_RDWR)
 
-    def spoken_to(self) -> int | None:
-        """The number of the node that a client has said something to, if any."""
-        for (side, number), listener in self.listeners.items():
-            if side == "amqp" and listener.fileno() != -1 and self._said(listener) == b"client":
-                return number
-        return None
+    def connect(self, *, admin: bool = False, source: str = INSIDE) -> tuple[socket.socket, int, str]:
+        """Return a connection through the balancer, its node's number (0: refused), and who the node takes it for."""
+        place = (LAYOUT.admin, self.ports.management) if admin else (LAYOUT.balancer, self.ports.amqp)
+        client = self._stack.enter_context(socket.create_connection(place, timeout=30, source_address=(source, 0)))
+        number, _, peer = _received(client).partition(" ")
+        return client, int(number or 0), peer
 
-    def _said(self, listener: socket.socket) -> bytes:
-        listener.settimeout(0.05)
-        try:
-            connection, (address, port) = listener.accept()
-            with connection:
-                self.peer = f"{address}:{port}"
-                connection.settimeout(0.2)
-                return connection.recv(100)
-        except OSError:
-            return b""
+    def reached(self, *, admin: bool = False) -> int:
+        client, number, _ = self.connect(admin=admin)
+        client.close()
+        return number
+
+    def _serve(self, number: int, port: int) -> None:
+        with ExitStack() as held, contextlib.suppress(OSError):
+            while True:
+                connection, (address, peer_port) = self._listeners[number, port].accept()
+                held.enter_context(connection)
+                said = self.verdicts[number - 1] if port == self.ports.check else f"{number} {address}:{peer_port}"
+                with contextlib.suppress(OSError):
+                    connection.sendall(said.encode())
+
+
+def _received(client: socket.socket) -> str:
+    """Return the next bytes as text; "" when the connection was cut."""
+    try:
+        return client.recv(100).decode()
+    except ConnectionResetError:
+        return ""
 
 
 @pytest.fixture
@@ -77,41 +92,73 @@ def balancer(nodes: Nodes, tmp_path: Path) -> Iterator[Balancer]:
         made.kill9()
 
 
-def admin_answers(port: int, source: str) -> bool:
-    """Whether the admin frontend keeps a connection from this address, instead of closing it at once."""
-    try:
-        with socket.create_connection((LAYOUT.admin, port), timeout=10, source_address=(source, 0)) as client:
-            client.settimeout(1)
-            return client.recv(1) != b""
-    except TimeoutError:
-        return True
-    except ConnectionResetError:
-        return False
+def wait_out(balancer: Balancer, *numbers: int) -> None:
+    wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in numbers}
+    wait_until(
+        f"exactly {numbers} are out",
+        lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
+    )
 
 
 def test_the_admin_frontend_is_for_its_networks_only(balancer: Balancer, nodes: Nodes) -> None:
-    assert admin_answers(nodes.ports.management, INSIDE)
-    assert not admin_answers(nodes.ports.management, OUTSIDE)
+    assert nodes.connect(admin=True, source=INSIDE)[1]
+    assert not nodes.connect(admin=True, source=OUTSIDE)[1]
 
 
 def test_a_node_without_a_listener_is_never_a_clients_trouble_and_soon_out(balancer: Balancer, nodes: Nodes) -> None:
-    for side in ("amqp", "admin"):
-        nodes.listeners[side, 2].close()
-    # Before the second failed check too.
-    assert {nodes.answering() for _ in range(4)} <= {1, 3}
-    wait_until("it is out", lambda: balancer.servers()["amqp/node2"] == "DOWN")
-    assert {name for name, state in balancer.servers().items() if state == "DOWN"} <= {"amqp/node2", "admin/node2"}
+    nodes.close(2, nodes.ports.amqp)
+    # Before the last failed check too.
+    assert {nodes.connect()[1] for _ in range(4)} == {1, 3}
+    wait_out(balancer, 2)
     assert not balancer.serves()
+
+
+@pytest.mark.parametrize("verdict", [NO_MAJORITY, LINK_CUT, SILENT])
+def test_a_node_that_cannot_serve_loses_its_idle_clients_and_the_others_keep_theirs(
+    balancer: Balancer, nodes: Nodes, verdict: str
+) -> None:
+    clients = {number: client for client, number, _ in (nodes.connect() for _ in LAYOUT.nodes)}
+    administrator, victim, _ = nodes.connect(admin=True)
+    nodes.verdicts[victim - 1] = verdict
+    assert _received(clients.pop(victim)) == _received(administrator) == ""
+    assert {nodes.reached(admin=admin) for admin in (False, False, False, True)} <= set(clients)
+    nodes.verdicts[victim - 1] = OK
+    wait_out(balancer)
+    for client in clients.values():
+        client.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            client.recv(1)
+
+
+def test_without_any_check_clients_are_served_until_a_node_passes_again(balancer: Balancer, nodes: Nodes) -> None:
+    nodes.verdicts = [SILENT, SILENT, NO_MAJORITY]
+    wait_out(balancer, 1, 2, 3)
+    connected = [nodes.connect() for _ in range(4)]
+    assert {number for _, number, _ in connected} == {1, 2}
+    wait_until("operators reach the node that answers", lambda: nodes.reached(admin=True) == 3)
+    nodes.verdicts[2] = OK
+    assert [_received(client) for client, _, _ in connected] == [""] * 4
+    assert nodes.reached() == 3
+
+
+def test_a_cluster_without_a_majority_has_operators_and_no_clients(balancer: Balancer, nodes: Nodes) -> None:
+    nodes.verdicts = [NO_MAJORITY] * 3
+    wait_out(balancer, 1, 2, 3)
+    wait_until("clients are refused", lambda: not nodes.reached())
+    assert nodes.reached(admin=True)
+
+
+def test_a_cluster_that_does_not_run_the_check_is_served(balancer: Balancer, nodes: Nodes) -> None:
+    for number in (1, 2, 3):
+        nodes.close(number, nodes.ports.check)
+    wait_out(balancer, 1, 2, 3)
+    assert nodes.reached() and nodes.reached(admin=True)
 
 
 def test_the_log_tells_at_once_which_client_a_node_knows_by_the_balancers_address(
     balancer: Balancer, nodes: Nodes
 ) -> None:
-    log = balancer.folder / "haproxy.log"
-    place = (LAYOUT.balancer, nodes.ports.amqp)
-    with socket.create_connection(place, timeout=10, source_address=(OUTSIDE, 0)) as client:
-        line = rf"{re.escape(OUTSIDE)}:{client.getsockname()[1]} .+ amqp/node(\d) as (\S+) "
-        told = wait_until("it is told", lambda: re.search(line, log.read_text()))
-        client.sendall(b"client")
-        number = wait_until("a node has it", nodes.spoken_to)
-    assert told.groups() == (str(number), nodes.peer)
+    client, number, peer = nodes.connect(source=OUTSIDE)
+    line = rf"{re.escape(OUTSIDE)}:{client.getsockname()[1]} .+ amqp/node(\d) as (\S+) "
+    told = wait_until("it is told", lambda: re.search(line, (balancer.folder / "haproxy.log").read_text()))
+    assert told.groups() == (str(number), peer)

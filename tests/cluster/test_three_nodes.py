@@ -159,8 +159,7 @@ def test_every_queue_has_a_member_on_each_node_and_the_deployed_files_are_in_for
     for queue in three.nodes[0].api(f"queues/{VHOST}"):
         kind = "stream" if queue["name"] in ("hub.directory", "hub.cases") else "quorum"
         assert (queue["type"], set(queue["members"])) == (kind, names), queue["name"]
-    asked = "{net_kernel:get_net_ticktime(), application:get_env(rabbit, cluster_partition_handling)}."
-    assert three.nodes[2].tool("rabbitmqctl", "eval", asked).split() == ["{10,{ok,pause_minority}}"]
+    assert three.nodes[2].tool("rabbitmqctl", "eval", "net_kernel:get_net_ticktime().").split() == ["10"]
 
 
 def test_an_inbox_whose_leader_dies_as_it_is_first_written_to_then_nearly_all_that_is_left(

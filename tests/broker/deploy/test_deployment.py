@@ -17,11 +17,12 @@ import kubernetes_validate
 import pytest
 from msgspec import structs
 
+from deploy.local.balancer import haproxy
 from router.process.machine import UNSETTLED_MAX_BYTES, needed_bytes
 from router.settings.config import Config, load_config
 from tests.support.deployment import DEPLOY, Cluster, Container, built, compose_containers, pilot, shell
 from tests.support.listening import free_port
-from tests.support.needs import KUSTOMIZE, MONITORING, need
+from tests.support.needs import HAPROXY, KUSTOMIZE, MONITORING, need
 from tests.support.network_policies import may_reach
 from tests.support.pages import page
 from tests.support.waiting import wait_until
@@ -250,6 +251,22 @@ def test_whoever_is_asked_is_there_and_may_be_reached_and_nobody_else(
         assert may_reach(cluster, pods[pod], pods[name], port), (pod, host, port)
         assert port == 5671 or not may_reach(cluster, {NAME: "stranger"}, pods[name], port), (host, port)
     assert all(may_reach(cluster, pods["broker"], pods["broker"], port) for port in (4369, 25672))
+    for port in (5671, 15671, 15690):
+        assert may_reach(cluster, pods["balancer"], pods["broker"], port)
+        assert not may_reach(cluster, {NAME: "stranger"}, pods["broker"], port), "nobody passes by the balancer"
+
+
+def test_the_balancer_takes_what_is_mounted_and_the_nodes_have_its_check(in_cluster: list[Container]) -> None:
+    need(HAPROXY)
+    (balancer,) = of(in_cluster, "haproxy")
+    # A socket's path is short, and Kubernetes replaces $(NAME).
+    told = environment(balancer, HUBEX_LB_SOCKET="socket")
+    told = {name: text.replace("$(NODES)", "broker-nodes.invalid") for name, text in told.items()}
+    command = [haproxy(), "-c", "-f", str(balancer.here("/usr/local/etc/haproxy/haproxy.cfg"))]
+    done = subprocess.run(command, env=told, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0, done.stderr
+    *_, broker = of(in_cluster, "rabbitmq")
+    assert f'"{told["HUBEX_CHECK_PORT"]}"' in broker.here("/etc/rabbitmq/hubex_check.erl").read_text()
 
 
 def test_every_page_of_an_ingress_has_a_service_and_a_login(cluster: Cluster) -> None:

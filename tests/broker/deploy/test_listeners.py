@@ -24,7 +24,7 @@ def _foreign(found: set[Listener]) -> set[Listener]:
 def test_every_listening_socket_is_on_loopback(cluster: LocalCluster) -> None:
     found = listeners(cluster.pids())
     ports = cluster.ports
-    wanted = (ports.amqp, ports.management, ports.prometheus, ports.distribution, ports.epmd)
+    wanted = (*ports.of_node, ports.epmd)
     assert _foreign(found) == set()
     # epmd takes both loopbacks where there are two.
     assert found - {("::1", ports.epmd)} == {("127.0.0.1", port) for port in wanted}

@@ -85,11 +85,10 @@ spec:
                   - |
                     rabbitmq-upgrade await_online_quorum_plus_one -t 840
                     rabbitmq-upgrade drain || rabbitmq-upgrade drain
-          # As the balancer's check in deploy/haproxy: a node in maintenance or without a majority closes its listeners.
+          # For updates and evictions, which wait until a node listens again. The balancer has checks of its own.
           # No liveness probe: a restart mends nothing that a probe could see, and three at once would stop the hub.
           readinessProbe:
             tcpSocket: {port: amqps}
-            # Clients are led to another node within 10 s.
             periodSeconds: 5
             failureThreshold: 2
           resources:
@@ -103,6 +102,7 @@ spec:
             - {name: configuration, mountPath: /etc/rabbitmq/rabbitmq.conf, subPath: rabbitmq.conf}
             - {name: configuration, mountPath: /etc/rabbitmq/rabbitmq-env.conf, subPath: rabbitmq-env.conf}
             - {name: configuration, mountPath: /etc/rabbitmq/advanced.config, subPath: advanced.config}
+            - {name: configuration, mountPath: /etc/rabbitmq/hubex_check.erl, subPath: hubex_check.erl}
             - {name: configuration, mountPath: /etc/rabbitmq/enabled_plugins, subPath: enabled_plugins}
             - {name: configuration, mountPath: /etc/rabbitmq/conf.d/20-containers.conf, subPath: containers.conf}
             - {name: nodes, mountPath: /etc/rabbitmq/conf.d/30-nodes.conf, subPath: nodes.conf}

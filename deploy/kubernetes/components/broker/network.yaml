@@ -7,6 +7,25 @@ spec:
     matchLabels: {app.kubernetes.io/name: broker}
   policyTypes: [Ingress, Egress]
   ingress:
+    # AMQP, the management API and the check, for the balancer alone.
+    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: balancer}}}]
+      ports: [{port: 5671}, {port: 15671}, {port: 15690}]
+    # Erlang between the nodes: names, the cluster, and its tools.
+    - from: [{podSelector: *broker}]
+      ports: [{port: 4369}, {port: 25672}, {port: 35672, endPort: 35682}]
+  egress:
+    - to: [{podSelector: *broker}]
+      ports: [{port: 4369}, {port: 25672}, {port: 35672, endPort: 35682}]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: balancer
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: balancer}
+  policyTypes: [Ingress, Egress]
+  ingress:
     # AMQP with certificates, for anybody.
     - ports: [{port: 5671}]
     # The management API for the hub.
@@ -14,12 +33,9 @@ spec:
         - podSelector:
             matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, administration]}]
       ports: [{port: 15671}]
-    # Erlang between the nodes: names, the cluster, and its tools.
-    - from: [{podSelector: *broker}]
-      ports: [{port: 4369}, {port: 25672}, {port: 35672, endPort: 35682}]
   egress:
-    - to: [{podSelector: *broker}]
-      ports: [{port: 4369}, {port: 25672}, {port: 35672, endPort: 35682}]
+    - to: [{podSelector: {matchLabels: {app.kubernetes.io/name: broker}}}]
+      ports: [{port: 5671}, {port: 15671}, {port: 15690}]
 ---
 # As loadBalancerSourceRanges of the service.
 apiVersion: networking.k8s.io/v1
@@ -28,7 +44,7 @@ metadata:
   name: broker-administration
 spec:
   podSelector:
-    matchLabels: {app.kubernetes.io/name: broker}
+    matchLabels: {app.kubernetes.io/name: balancer}
   policyTypes: [Ingress]
   ingress:
     - from: [{ipBlock: {cidr: 127.0.0.1/32}}]

@@ -1,4 +1,4 @@
-# The nodes for each other, which must find each other before they are ready, and for Prometheus.
+# The nodes for each other, which must find each other before they are ready, for the balancer and for Prometheus.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,7 @@ kind: Service
 metadata:
   name: broker
 spec:
-  selector: {app.kubernetes.io/name: broker}
+  selector: {app.kubernetes.io/name: balancer}
   ports:
     - {name: amqps, port: 5671, targetPort: amqps}
     - {name: management, port: 15671, targetPort: management}
@@ -28,8 +28,8 @@ metadata:
   name: broker-clients
 spec:
   type: LoadBalancer
-  externalTrafficPolicy: Local # keeps the clients' addresses, for the log and `hubex clients list`
-  selector: {app.kubernetes.io/name: broker}
+  externalTrafficPolicy: Local # keeps the clients' addresses, for the balancer's log
+  selector: {app.kubernetes.io/name: balancer}
   ports:
     - {name: amqps, port: 5671, targetPort: amqps}
 ---
@@ -42,6 +42,6 @@ spec:
   type: LoadBalancer
   externalTrafficPolicy: Local # so that the network policy sees who it is
   loadBalancerSourceRanges: [127.0.0.1/32]
-  selector: {app.kubernetes.io/name: broker}
+  selector: {app.kubernetes.io/name: balancer}
   ports:
     - {name: management, port: 15671, targetPort: management}

@@ -1,0 +1,115 @@
+%% /etc/rabbitmq/hubex_check.erl: tells the balancer (deploy/haproxy) whether this node should have clients.
+%% rabbitmq-env.conf starts it when the node has booted. It changes nothing in the broker.
+%%
+%% Whoever connects gets one line, in the words of HAProxy's agent checks:
+%%
+%%   up #ok             The node sees a majority, and no other node sees more than it does.
+%%   up #link cut       A peer is silent for this node but answers a third one, which should have the clients.
+%%   down #no majority  The node can store nothing.
+%%
+%% Law: the answer comes from memory. It waits for no peer, queue or alarm (README.md#which-nodes-have-clients).
+-module(hubex_check).
+-export([start/0]).
+
+-define(DEFAULT_PORT, "15690").
+-define(ROUND_MS, 500).
+-define(PING_MS, 1000).
+%% A link counts as cut, or as mended, when it has looked so for this long. A node that returns reaches its two peers
+%% up to `net_setuptime` apart, and that must move nobody's clients.
+-define(STEADY_MS, 5000).
+
+start() ->
+    spawn(fun() -> keep_running(fun listen/0) end),
+    spawn(fun() -> keep_running(fun() -> watch(false, now_ms()) end) end).
+
+keep_running(Work) ->
+    try
+        Work()
+    catch
+        Class:Reason -> logger:error("hubex_check failed, and starts again in 10 s: ~p", [{Class, Reason}])
+    end,
+    timer:sleep(10000),
+    keep_running(Work).
+
+%% ---- the answer ----------------------------------------------------------------------------------
+
+listen() ->
+    %% Load must not make a healthy node look frozen.
+    process_flag(priority, high),
+    Port = list_to_integer(os:getenv("HUBEX_CHECK_PORT", ?DEFAULT_PORT)),
+    {ok, Listener} = gen_tcp:listen(Port, [{active, false}, {reuseaddr, true}, {backlog, 128} | address()]),
+    try answer(Listener) after gen_tcp:close(Listener) end.
+
+%% Returns the address of the management listener, as options: no other network reaches this port.
+address() ->
+    Listeners = [application:get_env(rabbitmq_management, Key, []) || Key <- [ssl_config, tcp_config]],
+    case proplists:get_value(ip, lists:append(Listeners)) of
+        undefined -> [];
+        Text when is_list(Text) -> {ok, Address} = inet:parse_address(Text), [{ip, Address}];
+        Address -> [{ip, Address}]
+    end.
+
+answer(Listener) ->
+    case gen_tcp:accept(Listener) of
+        {ok, Socket} ->
+            {Peers, LinkCut} = persistent_term:get(?MODULE, {[], false}),
+            gen_tcp:send(Socket, verdict(Peers, nodes(), LinkCut)),
+            gen_tcp:close(Socket);
+        {error, Reason} when Reason =/= closed ->
+            timer:sleep(100)
+    end,
+    answer(Listener).
+
+%% The majority is judged by Erlang's own connections (`net_ticktime`), so that slow pings never take out all nodes.
+verdict(Peers, Connected, LinkCut) ->
+    Lost = Peers -- Connected,
+    if
+        2 * length(Lost) >= length(Peers) + 1 -> "down #no majority\n";
+        LinkCut -> "up #link cut\n";
+        true -> "up #ok\n"
+    end.
+
+%% ---- the links -----------------------------------------------------------------------------------
+
+%% `Since` is when the links last looked as `LinkCut` says.
+watch(LinkCut, Since) ->
+    Peers = members() -- [node()],
+    Looks = looks_cut(Peers),
+    Now = now_ms(),
+    {Cut, At} = if
+        Looks =:= LinkCut -> {LinkCut, Now};
+        Now - Since < ?STEADY_MS -> {LinkCut, Since};
+        true -> logger:warning("hubex_check: link to a peer ~s", [if Looks -> "cut"; true -> "mended" end]), {Looks, Now}
+    end,
+    persistent_term:put(?MODULE, {Peers, Cut}),
+    timer:sleep(?ROUND_MS),
+    watch(Cut, At).
+
+%% Returns the cluster's nodes; none while the broker is stopped, and before RabbitMQ 3.12.
+members() ->
+    case rabbit:is_running() andalso erlang:function_exported(rabbit_nodes, list_members, 0) of
+        true -> rabbit_nodes:list_members();
+        false -> []
+    end.
+
+%% True when a silent peer answers through another peer. That one is asked to try now, and not what it believes: for
+%% some seconds it still lists a node that is gone.
+looks_cut(Peers) ->
+    Silent = [Peer || Peer <- Peers, not answers([Peer])],
+    lists:any(fun answers/1, [[Witness, Peer] || Peer <- Silent, Witness <- Peers -- Silent]).
+
+%% In a process of its own, because a full connection suspends its sender whatever the timeout.
+answers(Path) ->
+    {Pid, Monitor} = spawn_monitor(fun() -> exit(ping(Path)) end),
+    receive
+        {'DOWN', Monitor, process, Pid, Answer} -> Answer =:= lists:last(Path)
+    after ?PING_MS ->
+        exit(Pid, kill),
+        demonitor(Monitor, [flush]),
+        false
+    end.
+
+ping([Peer]) -> rpc:call(Peer, erlang, node, [], ?PING_MS);
+ping([Witness, Peer]) -> rpc:call(Witness, rpc, call, [Peer, erlang, node, [], ?PING_MS], ?PING_MS).
+
+now_ms() -> erlang:monotonic_time(millisecond).
