@@ -22,8 +22,9 @@ from router.errors import BrokerError
 from router.names import INBOX_EXCHANGE, PARKED
 
 BACK_OFF_SECONDS: Final = 0.3
-QUIET_SECONDS: Final = 30.0
-"""A client that gets nothing for so long connects again, as docs/protocol.md#reading-your-inboxes advises; sooner."""
+QUIET_SECONDS: Final = 60.0
+"""A client that gets nothing for so long connects again, as docs/protocol.md#reading-your-inboxes advises. That is
+sooner than a real one, but after every limit of a chaos run: a reader that is left on a lost node must be seen."""
 CONNECTING_AT_ONCE: Final = 8
 FENCE_BODY: Final = b'{"fence":'
 FENCE_CONFIRM_SECONDS: Final = 10.0

@@ -14,7 +14,7 @@ from bench.bodies import parse_mix
 from bench.chaos.faults import kinds_of
 from bench.chaos.result import TIMELINE_HEADING, Strike, timeline_row
 from bench.chaos.result import summary as chaos_summary
-from bench.chaos.run import ChaosOptions, ChaosRun
+from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
 from bench.hub import open_cluster
 from bench.micro import parts as micro_parts
@@ -215,18 +215,17 @@ def soak(
 def chaos(
     seed: Annotated[int, typer.Option(help="The same seed gives the same faults in the same order.")] = 1,
     minutes: Annotated[float, typer.Option(min=0.1, max=1440, help="Each kind of fault strikes at least once.")] = 10.0,
-    rate: Annotated[
-        float, typer.Option(min=0, max=1e6, help="Messages a second; 0: 42 % of the measured maximum.")
-    ] = 0.0,
+    rate: Annotated[float, typer.Option(min=1, max=1e6, help="Messages a second; stay below overload.")] = RATE,
+    clients: Annotated[int, typer.Option(min=2, max=1000, help="Every second one only reads.")] = CLIENTS,
     nodes: Nodes = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
     """Kill, freeze and cut off each part of the hub under load, one after the other, and account for every message that
     was confirmed to its sender.
 
-    Exit code 1 when one was lost or came twice without a mark, or when the hub did not recover. Exit code 3 when
-    nothing was broken, but a kind of fault was left out or never met enough messages. In both cases the logs are kept
-    beside the result.
+    Exit code 1 when one was lost or came twice without a mark, when the hub did not recover, or when it did not go on
+    without a frozen or cut-off node. Exit code 3 when nothing was broken, but a kind of fault was left out or never met
+    enough messages. In both cases the logs are kept beside the result.
     """
     if nodes not in (1, NODES):
         fail(f"bench chaos: --nodes is 1 or {NODES}")
@@ -237,7 +236,8 @@ def chaos(
             typer.echo("  ".join(filter(None, timeline_row(strike))))
 
         whole = False
-        options = ChaosOptions(seed=seed, seconds=minutes * 60, kinds=kinds_of(victims_of(cluster)), rate=rate)
+        kinds = kinds_of(victims_of(cluster))
+        options = ChaosOptions(seed=seed, seconds=minutes * 60, kinds=kinds, clients=clients, rate=rate)
         chaos_run = ChaosRun(cluster, folder, options, console)
         try:
             found = chaos_run.run(struck)

@@ -27,13 +27,15 @@ class Victim(StrEnum):
     """The node that leads the fewest of them."""
     BALANCER = "balancer"
     NODES = "one node from the others"
+    NODE_LINK = "one node from one other"
     LINK = "router from broker"
     """The router's connections to the balancer, or to the only node."""
 
 
 def victims_among(nodes: int) -> frozenset[Victim]:
     """Those of a hub on one node, or on three behind a balancer."""
-    return frozenset(Victim) if nodes > 1 else frozenset(Victim) - {Victim.FOLLOWER, Victim.BALANCER, Victim.NODES}
+    of_a_cluster = {Victim.FOLLOWER, Victim.BALANCER, Victim.NODES, Victim.NODE_LINK}
+    return frozenset(Victim) if nodes > 1 else frozenset(Victim) - of_a_cluster
 
 
 class FaultKind(Struct, frozen=True):
@@ -43,18 +45,28 @@ class FaultKind(Struct, frozen=True):
     victim: Victim
     seconds: float
     gap_limit_seconds: float = 0.0
-    """The longest gap in deliveries that is allowed; 0: no limit."""
+    """The longest time that an inbox may get nothing while a message for it is due; 0: no limit."""
 
     @property
     def name(self) -> str:
         return f"{self.act} {self.victim}"
 
+    @property
+    def outlasts_limit(self) -> bool:
+        """Whether the hub must go on while the fault lasts: waiting for its end would pass the limit."""
+        return 0 < self.gap_limit_seconds < self.seconds
+
 
 RESTART_SECONDS: Final = 1.0
 """The pause of an init system before it starts a dead service again."""
 FREEZE_SECONDS: Final = 20.0
-CUT_SECONDS: Final = 45.0
-"""More than `net_ticktime` (10 s) takes to notice, and more than two heartbeats of the router (20 s)."""
+CUT_SECONDS: Final = 30.0
+"""Of the router from the broker: more than two of its heartbeats (20 s)."""
+NODE_LIMIT_SECONDS: Final = 30.0
+LINK_LIMIT_SECONDS: Final = 45.0
+"""For the loss of one node, and of the link between two (docs/delivery.md#delays)."""
+BEYOND_SECONDS: Final = 10.0
+"""These faults last so much longer than their limit, which tells a stall from a slow hand-over."""
 
 KINDS: Final = (
     FaultKind(Act.KILL, Victim.WORKER, 0.0, 2.0),  # its supervisor starts it again
@@ -64,10 +76,11 @@ KINDS: Final = (
     FaultKind(Act.KILL, Victim.BALANCER, RESTART_SECONDS, 5.0),
     FaultKind(Act.FREEZE, Victim.WORKER, FREEZE_SECONDS),
     FaultKind(Act.FREEZE, Victim.SUPERVISOR, FREEZE_SECONDS),
-    FaultKind(Act.FREEZE, Victim.LEADER, FREEZE_SECONDS),
-    FaultKind(Act.FREEZE, Victim.FOLLOWER, FREEZE_SECONDS),
+    FaultKind(Act.FREEZE, Victim.LEADER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
+    FaultKind(Act.FREEZE, Victim.FOLLOWER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
     FaultKind(Act.FREEZE, Victim.BALANCER, FREEZE_SECONDS),
-    FaultKind(Act.CUT, Victim.NODES, CUT_SECONDS),
+    FaultKind(Act.CUT, Victim.NODES, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
+    FaultKind(Act.CUT, Victim.NODE_LINK, LINK_LIMIT_SECONDS + BEYOND_SECONDS, LINK_LIMIT_SECONDS),
     FaultKind(Act.CUT, Victim.LINK, CUT_SECONDS),
 )
 
@@ -84,11 +97,18 @@ class Fault(Struct, frozen=True):
 
 
 def kinds_of(
-    victims: Collection[Victim], freeze_seconds: float = FREEZE_SECONDS, cut_seconds: float = CUT_SECONDS
+    victims: Collection[Victim], freeze_seconds: float = 0.0, cut_seconds: float = 0.0
 ) -> tuple[FaultKind, ...]:
-    """The kinds of fault that strike these victims, with these durations."""
+    """Return the kinds of fault that strike these victims. A duration other than 0 replaces the kinds' own.
+
+    A frozen node has no limit when it is the only one.
+    """
     seconds = {Act.FREEZE: freeze_seconds, Act.CUT: cut_seconds}
-    return tuple(replace(kind, seconds=seconds.get(kind.act, kind.seconds)) for kind in KINDS if kind.victim in victims)
+    alone = FaultKind(Act.FREEZE, Victim.LEADER, FREEZE_SECONDS)
+    kinds = (alone if kind.name == alone.name and Victim.FOLLOWER not in victims else kind for kind in KINDS)
+    return tuple(
+        replace(kind, seconds=seconds.get(kind.act) or kind.seconds) for kind in kinds if kind.victim in victims
+    )
 
 
 def schedule(seed: int, kinds: Sequence[FaultKind]) -> Iterator[Fault]:

@@ -1,7 +1,8 @@
 """What a chaos run found: a row for each fault, and the ledger's verdict. Pure.
 
-Nothing was broken when every confirmed message is accounted for and the hub recovered from each fault. The run is
-complete when each kind of fault has struck while the router had enough messages in hand.
+Nothing was broken when every confirmed message is accounted for and the hub recovered from each fault, and went on
+without a frozen or cut-off node. The run is complete when each kind of fault has struck while the router had enough
+messages in hand.
 """
 
 from collections.abc import Iterable
@@ -9,14 +10,13 @@ from typing import Final
 
 from msgspec import Struct
 
-from bench.chaos.faults import KINDS, Act, FaultKind, victims_among
+from bench.chaos.faults import KINDS, FaultKind, victims_among
 from bench.ledger import Verdict
 from bench.procstat import Machine
 from bench.results import Found
 
 IN_HAND_MIN: Final = 50
 """Messages that a fault must meet; otherwise it strikes again."""
-OFFERED_SHARE_MIN: Final = 0.4
 
 
 class Strike(Struct, frozen=True, kw_only=True):
@@ -34,11 +34,9 @@ class Strike(Struct, frozen=True, kw_only=True):
     gap_seconds: float
     """The longest time without any arrival, from the fault to the recovery."""
     client_gap_seconds: float
-    """The same for the one recipient that waited longest."""
+    """The longest time in which one inbox got nothing although a message for it was due."""
     recovery_seconds: float | None
     """From the end of the fault; None when the hub did not recover."""
-    handled: bool = True
-    """After a partition of nodes: whether the brokers' logs show that partition handling acted."""
     whole_by_itself: bool = True
     """Whether every node served again without being killed and started by the bench."""
 
@@ -47,9 +45,10 @@ class Strike(Struct, frozen=True, kw_only=True):
         """Whether it met enough messages by all three counts."""
         return min(self.unsettled, self.unconfirmed, self.owed) >= IN_HAND_MIN
 
-    def late(self, gap_seconds: float) -> bool:
-        """Whether a gap is above the limit."""
-        return 0 < self.kind.gap_limit_seconds < gap_seconds
+    @property
+    def late(self) -> bool:
+        """Whether a client waited longer than the limit."""
+        return 0 < self.kind.gap_limit_seconds < self.client_gap_seconds
 
 
 class Chaos(Found, frozen=True, kw_only=True):
@@ -57,8 +56,6 @@ class Chaos(Found, frozen=True, kw_only=True):
     nodes: int
     clients: int
     workers: int
-    most_rate: float
-    """Messages a second at the start, as fast as confirms came; 0: not measured."""
     offered_rate: float
     seconds: float
     """From the first message of the load to the last."""
@@ -66,14 +63,17 @@ class Chaos(Found, frozen=True, kw_only=True):
     load_before: float
     kinds: tuple[FaultKind, ...]
     strikes: tuple[Strike, ...]
-    verdicts: tuple[Verdict, ...]
-    """Of the load at the start, if there was one, and of the load under faults."""
+    verdict: Verdict
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """What was broken. Gaps above their limit are in `late`."""
-        lost = (fault for verdict in self.verdicts for fault in verdict.faults)
-        return (*lost, *(f"{each.kind.name}: no recovery" for each in self.strikes if each.recovery_seconds is None))
+        """What was broken. A gap above its limit counts only where the fault outlasted it; all are in `late`."""
+        stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
+        return (
+            *self.verdict.faults,
+            *(f"{each.kind.name}: the hub did not go on" for each in stalled),
+            *(f"{each.kind.name}: no recovery" for each in self.strikes if each.recovery_seconds is None),
+        )
 
     @property
     def unshown(self) -> tuple[str, ...]:
@@ -91,13 +91,10 @@ class Chaos(Found, frozen=True, kw_only=True):
         return tuple(
             f"{each.kind.name}: {each.client_gap_seconds:.1f} s of at most {each.kind.gap_limit_seconds:g} s"
             for each in self.strikes
-            if each.late(each.client_gap_seconds)
+            if each.late
         )
 
     def _unshown(self) -> Iterable[str]:
-        if self.offered_rate < OFFERED_SHARE_MIN * self.most_rate:
-            least = f"{OFFERED_SHARE_MIN:.0%} of {self.most_rate:.0f}"
-            yield f"offered {self.offered_rate:.0f} messages/s, less than {least}"
         struck = {each.kind.name for each in self.strikes if each.enough}
         tried = {each.kind.name for each in self.strikes}
         possible = {kind.name for kind in self.kinds}
@@ -110,9 +107,6 @@ class Chaos(Found, frozen=True, kw_only=True):
                 yield f"{kind.name}: the run ended before it"
             elif kind.name not in struck:
                 yield f"{kind.name}: never with {IN_HAND_MIN} messages in the hub's hands"
-        for each in self.strikes:
-            if each.kind.act is Act.CUT and not each.handled:
-                yield f"{each.kind.name}: no broker's log tells of its partition handling"
 
 
 TIMELINE_HEADING: Final = (
@@ -130,7 +124,8 @@ def timeline_row(each: Strike) -> tuple[str, ...]:
         str(each.unsettled),
         str(each.unconfirmed),
         str(each.owed) + ("" if each.enough else " (too few)"),
-        *(f"{gap:.2f}" + (" LATE" if each.late(gap) else "") for gap in (each.gap_seconds, each.client_gap_seconds)),
+        f"{each.gap_seconds:.2f}",
+        f"{each.client_gap_seconds:.2f}" + (" LATE" if each.late else ""),
         f"{each.kind.gap_limit_seconds:g}" if each.kind.gap_limit_seconds else "",
         "NEVER" if each.recovery_seconds is None else f"{each.recovery_seconds:.1f}",
     )
@@ -138,12 +133,10 @@ def timeline_row(each: Strike) -> tuple[str, ...]:
 
 def summary(found: Chaos) -> Iterable[str]:
     """The lines below the timeline."""
-    verdict = found.verdicts[-1]
-    share = found.most_rate and found.offered_rate / found.most_rate
+    verdict = found.verdict
     yield (
         f"seed {found.seed}, {found.nodes} nodes, {found.workers} workers, {found.clients} clients: "
         f"{found.offered_rate:.0f} messages/s offered for {found.seconds:.0f} s"
-        + (f", {share:.0%} of the {found.most_rate:.0f} measured at the start" if share else "")
     )
     yield (
         f"{verdict.confirmed} confirmed ({verdict.resent} sent again): lost {verdict.lost}, "

@@ -12,12 +12,11 @@ from msgspec import Struct
 
 from bench.chaos.evidence import keep
 from bench.chaos.faults import Fault, FaultKind, schedule
-from bench.chaos.result import IN_HAND_MIN, OFFERED_SHARE_MIN, Chaos, Strike
+from bench.chaos.result import IN_HAND_MIN, Chaos, Strike
 from bench.chaos.router import RouterUnderTest
 from bench.chaos.tail import FLUSH_SECONDS, NANOSECONDS, Tail
 from bench.chaos.victims import Victims
 from bench.hub import BenchHub, make_clients
-from bench.job import ring
 from bench.ledger import Verdict
 from bench.load import LoadRun
 from bench.processes import wait_until
@@ -27,14 +26,12 @@ from bench.senders import BURST_SECONDS
 from deploy.local import LocalCluster
 
 # The load.
-OFFERED_SHARE: Final = OFFERED_SHARE_MIN + 0.02
-"""Of the measured maximum. The rest is room for a backlog to go while the load goes on."""
-MEASURE_SECONDS: Final = 20.0
-"""Three nodes on few cores take more for some seconds than they do for minutes."""
-MEASURE_WINDOW: Final = 50
-"""Messages in flight for each client: more than the hub can use, and soon gone after the measurement."""
-RUN_UP_MESSAGES: Final = 20
-"""Of each client, before anything is measured or broken."""
+RATE: Final = 100.0
+"""Messages a second: three times a nation's peak, and what three nodes hold on two shared cores with room for a
+backlog. Overload would be no verdict on the hub."""
+CLIENTS: Final = 30
+RUN_UP_MESSAGES: Final = 5
+"""For each client, before anything is broken."""
 READY_SECONDS: Final = 60.0
 SETTLE_SECONDS: Final = 120.0
 
@@ -57,7 +54,7 @@ LOOK_SECONDS: Final = 0.2
 RECOVERY_SECONDS: Final = 180.0
 """The longest back-off (30 s), a missing confirm (30 s) and all retry delays (71 s), one after the other."""
 WHOLE_SECONDS: Final = 30.0
-"""For the broker after the recovery: a node boots in ten seconds, and HAProxy uses it after six more."""
+"""For the broker after the recovery: a node boots in ten seconds, and HAProxy uses it after two more."""
 
 
 class ChaosOptions(Struct, frozen=True, kw_only=True):
@@ -66,10 +63,10 @@ class ChaosOptions(Struct, frozen=True, kw_only=True):
     seed: int
     seconds: float
     kinds: tuple[FaultKind, ...]
-    clients: int = 20
+    clients: int = CLIENTS
+    """Every second one only reads."""
     workers: int = 2
-    rate: float = 0.0
-    """Messages a second; 0: `OFFERED_SHARE` of the maximum, which is measured first."""
+    rate: float = RATE
 
 
 class ChaosRun:
@@ -80,7 +77,7 @@ class ChaosRun:
     ) -> None:
         self._cluster, self._folder, self._options, self._say = cluster, folder, options, say
         clients = make_clients(options.clients)
-        self._pairs = ring(clients)
+        self._pairs = list(zip(clients[::2], clients[1::2], strict=False))
         self._hub = BenchHub(cluster, folder, clients, vhost=vhost, workers=options.workers)
 
     def run(self, struck: Callable[[Strike], None]) -> Chaos:
@@ -93,34 +90,20 @@ class ChaosRun:
             with RouterUnderTest(hub, self._folder) as router:
                 router.start()
                 router.running.wait_ready(READY_SECONDS)
-                most_rate, calm = (0.0, ()) if options.rate else self._measure()
-                rate = options.rate or most_rate * OFFERED_SHARE
-                strikes, under_faults, offered_rate, seconds = self._break_all(router, rate, struck)
+                strikes, verdict, offered_rate, seconds = self._break_all(router, options.rate, struck)
                 router.running.stop()
             machine = describe_machine(hub.versions())
         finally:
             hub.remove()
         return Chaos(
             command="chaos", started=started, seed=options.seed, nodes=len(self._cluster.nodes),
-            clients=options.clients, workers=options.workers, most_rate=most_rate, offered_rate=offered_rate,
-            seconds=seconds, machine=machine, load_before=load_before, kinds=options.kinds, strikes=strikes,
-            verdicts=(*calm, under_faults),
+            clients=options.clients, workers=options.workers, offered_rate=offered_rate, seconds=seconds,
+            machine=machine, load_before=load_before, kinds=options.kinds, strikes=strikes, verdict=verdict,
         )  # fmt: skip
 
     def keep_evidence(self, results: Path) -> Path:
         """Copies logs and journals of a failed run, before its cluster goes. Returns their folder; raises OSError."""
         return keep(self._cluster, self._folder, results, self._pairs)
-
-    def _measure(self) -> tuple[float, tuple[Verdict]]:
-        """Messages a second as fast as confirms come, and the verdict on them."""
-        self._say("measuring the maximum", 0.0)
-        with LoadRun(self._hub.target, self._pairs, self._folder / "load", window=MEASURE_WINDOW) as load:
-            load.start()
-            load.wait_received(self._options.clients * RUN_UP_MESSAGES)
-            before, begun = load.progress().received, time.monotonic()
-            time.sleep(MEASURE_SECONDS)
-            rate = (load.progress().received - before) / (time.monotonic() - begun)
-            return rate, (load.finish(self._hub.is_idle_by_ctl),)
 
     def _break_all(
         self, router: RouterUnderTest, rate: float, struck: Callable[[Strike], None]
@@ -203,7 +186,6 @@ class Striker:
             gap_seconds=gap,
             client_gap_seconds=clients_gap,
             recovery_seconds=(ended - mended) / NANOSECONDS if recovered else None,
-            handled=aim.handled(),
             whole_by_itself=by_itself,
         )
 

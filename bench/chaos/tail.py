@@ -4,13 +4,14 @@ A moment is judged only after both journals have been written up to it.
 """
 
 import time
+from collections import defaultdict, deque
 from collections.abc import Iterable, Sequence
 from heapq import merge
 from operator import attrgetter
 from pathlib import Path
 from typing import Final
 
-from bench.journal import RECORD_BYTES, Record, RecordKind, records
+from bench.journal import NOWHERE, RECORD_BYTES, Record, RecordKind, records
 from bench.processes import STATUS_SECONDS
 
 FLUSH_SECONDS: Final = 3 * STATUS_SECONDS
@@ -21,14 +22,19 @@ LOOK_BACK_NANOSECONDS: Final = 5 * NANOSECONDS
 
 
 class Tail:
-    """`journals` are the senders' and the recipients'."""
+    """`journals` are the senders' and the recipients'. Each inbox has one sender."""
 
     def __init__(self, journals: Sequence[Path]) -> None:
         self._read = dict.fromkeys(journals, 0)
         self._ahead: list[Record] = []
         self._owed: dict[tuple[int, int], int] = {}
         self._early: set[tuple[int, int]] = set()
-        self._arrivals: list[tuple[int, int]] = []
+        self._arrivals: list[int] = []
+        self._awaited: defaultdict[int, deque[tuple[int, int]]] = defaultdict(deque)
+        """Inbox -> number and due time of each publish that is later than its last arrival."""
+        self._progress_at: dict[int, int] = {}
+        self._waits: list[tuple[int, int]] = []
+        """Begin and end of each time in which an inbox awaited a message and got none."""
 
     def advance(self, nanoseconds: int) -> None:
         """To a moment, which is never before the last one. Later records wait for the next call."""
@@ -56,25 +62,32 @@ class Tail:
     def forget_before(self, nanoseconds: int) -> None:
         """Forget arrivals that are older than a gap can begin."""
         start = nanoseconds - LOOK_BACK_NANOSECONDS
-        self._arrivals = [arrival for arrival in self._arrivals if arrival[0] >= start]
+        self._arrivals = [at for at in self._arrivals if at >= start]
+        self._waits = [wait for wait in self._waits if wait[1] >= start]
 
     def gaps(self, begin: int, end: int) -> tuple[float, float]:
-        """Seconds without any arrival, and without one for the recipient that waited longest.
+        """Return the seconds without any arrival, and the longest in which one inbox got nothing although a message
+        for it was due. The second depends neither on the rate nor on the length of a backlog.
 
         A gap that began before `begin` counts from its own beginning. One that lasts beyond `end` counts up to there.
         """
-        by_place: dict[int, list[int]] = {}
-        for at, place in self._arrivals:
-            by_place.setdefault(place, []).append(at)
-        everybody = longest_gap((at for at, _ in self._arrivals), begin, end)
-        return everybody, max((longest_gap(times, begin, end) for times in by_place.values()), default=everybody)
+        unfinished = [(self._waits_since(place), end) for place, awaited in self._awaited.items() if awaited]
+        waits = (min(until, end) - since for since, until in (*self._waits, *unfinished) if until > begin)
+        return longest_gap(self._arrivals, begin, end), max(0, max(waits, default=0)) / NANOSECONDS
+
+    def _waits_since(self, place: int) -> int:
+        _, due = self._awaited[place][0]
+        return max(due, self._progress_at.get(place, 0))
 
     def _fresh(self, journal: Path) -> list[Record]:
         if not journal.exists():
             return []
         found = [record for record in records(journal, self._read[journal])]
         self._read[journal] += len(found) * RECORD_BYTES
-        # The time of a publish is when it was due, which may be long before.
+        # The time of a publish is when it was due, which may be long before: it is noted at once.
+        for record in found:
+            if record.kind in (RecordKind.PUBLISHED, RecordKind.RESENT) and record.place != NOWHERE:
+                self._awaited[record.place].append((record.number, record.nanoseconds))
         return [record for record in found if record.kind in _TAKEN]
 
     def _take(self, record: Record) -> None:
@@ -89,7 +102,19 @@ class Tail:
         if self._owed.pop(publish, None) is None:
             self._early.add(publish)
         if record.kind == RecordKind.RECEIVED:
-            self._arrivals.append((record.nanoseconds, record.place))
+            self._arrivals.append(record.nanoseconds)
+            self._progress(record)
+
+    def _progress(self, arrival: Record) -> None:
+        """End the wait of an inbox. A copy of an older message ends none."""
+        awaited = self._awaited[arrival.place]
+        if not awaited or awaited[0][0] > arrival.number:
+            return
+        self._waits.append((self._waits_since(arrival.place), arrival.nanoseconds))
+        self._progress_at[arrival.place] = arrival.nanoseconds
+        # Earlier publishes were never stored and are sent again under a later number, or they are being retried.
+        while awaited and awaited[0][0] <= arrival.number:
+            awaited.popleft()
 
 
 _TAKEN: Final = (RecordKind.CONFIRMED, RecordKind.RECEIVED, RecordKind.REPORTED)

@@ -6,11 +6,10 @@ a pidfd, so they never reach another process that got the same pid.
 
 import contextlib
 import os
-import re
 import signal
 from collections import Counter
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from bench.chaos.faults import Act, Fault, Victim, victims_among
 from bench.chaos.router import RouterUnderTest
@@ -20,22 +19,18 @@ from deploy.local.balancer import Balancer
 from deploy.local.node import Node
 from router.names import HUB_PREFIXES
 
-HANDLED: Final = re.compile("minority/secondary status detected|pause until the [*]entire[*] cluster recovers")
-"""What RabbitMQ 3.10 to 4.x logs when `pause_minority` acts."""
-
 
 class Aim(NamedTuple):
-    """`mend` ends what `strike` began. `handled`: whether the brokers' logs show what they must."""
+    """`mend` ends what `strike` began."""
 
     who: str
     strike: Callable[[], None]
     mend: Callable[[], None]
-    handled: Callable[[], bool] = lambda: True
 
 
 def victims_of(cluster: LocalCluster) -> frozenset[Victim]:
     """Those of a hub on this cluster."""
-    missing = {Victim.BALANCER: cluster.balancer, Victim.NODES: cluster.network}
+    missing = {Victim.BALANCER: cluster.balancer, Victim.NODES: cluster.network, Victim.NODE_LINK: cluster.network}
     return victims_among(len(cluster.nodes)) - {victim for victim, part in missing.items() if part is None}
 
 
@@ -75,7 +70,7 @@ class Victims:
                 return _signalled(act, router.running.pid, router.start)
             case Victim.LINK:
                 return _signalled(Act.FREEZE, router.relay_pid)
-            case Victim.NODES:
+            case Victim.NODES | Victim.NODE_LINK:
                 return self._cut(fault)
             case Victim.BALANCER:
                 assert self._cluster.balancer is not None  # victims_of
@@ -86,18 +81,15 @@ class Victims:
     def _cut(self, fault: Fault) -> Aim:
         nodes, network = self._cluster.nodes, self._cluster.network
         assert network is not None  # victims_of
-        alone = nodes[fault.choose(len(nodes))]
-        said = {node.name: len(_log(node)) for node in nodes}
+        index = fault.choose(len(nodes))
+        one, others = nodes[index], [*nodes[index + 1 :], *nodes[:index]]
+        single = fault.kind.victim is Victim.NODE_LINK
 
         def cut() -> None:
-            for node in nodes:
-                if node is not alone:
-                    network.partition(alone.address, node.address)
+            for other in others[:1] if single else others:
+                network.partition(one.address, other.address)
 
-        def handled() -> bool:
-            return any(HANDLED.search(_log(node)[said[node.name] :]) for node in nodes)
-
-        return Aim(alone.name, cut, network.heal, handled)
+        return Aim(f"{one.short_name} from {others[0].short_name}" if single else one.name, cut, network.heal)
 
     def _ranked(self) -> list[Node]:
         """Sorted by how many of the hub's queues each leads."""
@@ -128,7 +120,3 @@ def _struck(act: Act, part: Node | Balancer) -> Aim:
     if not found:
         raise ProcessLookupError(f"{part.name} does not run")
     return _signalled(act, found[0].pid, part.start, part.name)
-
-
-def _log(node: Node) -> str:
-    return (node.folder / "log" / "node.log").read_text(encoding="utf-8", errors="replace")

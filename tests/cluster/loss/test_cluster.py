@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.chaos.faults import kinds_of
+from bench.chaos.faults import Victim, kinds_of
 from bench.chaos.result import summary, timeline_row
 from bench.chaos.run import TRIES_MAX, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
@@ -70,25 +70,25 @@ def test_chaos(
 ) -> None:
     """Each kind of fault once; by night for its whole time, for ten minutes, and each answered in time.
 
-    A cut is longer than the nodes take to notice it (`net_ticktime` and a quarter: 12.5 s) and to look for each other
-    (`net_setuptime`, 3 s, twice), with room for a slow machine: the logs must tell each time that the minority stopped.
+    By day the cuts between nodes are left to `test_the_hub_goes_on_while_a_cut_lasts`.
     """
-    kinds = kinds_of(victims_of(trio), freeze_seconds=scale(5, 20), cut_seconds=scale(25, 45))
-    plan = ChaosOptions(seed=1, seconds=scale(1, 600), kinds=kinds, clients=CLIENTS, rate=0.0 if nightly else RATE)
+    kinds = kinds_of(victims_of(trio))
+    if not nightly:
+        kinds = kinds_of(victims_of(trio) - {Victim.NODES, Victim.NODE_LINK}, freeze_seconds=5, cut_seconds=25)
+    plan = ChaosOptions(seed=1, seconds=scale(1, 600), kinds=kinds, clients=CLIENTS)
     run = ChaosRun(trio, tmp_path, plan, lambda *_: None)
     found = run.run(lambda strike: print(*timeline_row(strike), sep="  "))
     told = "\n".join(summary(found))
     print(told)
     assert not found.faults, f"{told}\n{run.keep_evidence(trio.folder.parent)}"
     assert {strike.kind for strike in found.strikes} == set(kinds)
-    assert all(strike.handled for strike in found.strikes), told
     for kind in kinds:
         strikes = [strike for strike in found.strikes if strike.kind == kind]
         repeated = len(strikes) >= TRIES_MAX
         assert repeated or any(strike.enough for strike in strikes), f"{kind.name} met too little, once\n{told}"
         if kind.gap_limit_seconds:
             figure(f"{kind.name}: a client waited {max(strike.client_gap_seconds for strike in strikes):.1f} s")
-    assert found.verdicts[-1].marked_duplicates > 0, "no fault struck between a confirm and its ack"
+    assert found.verdict.marked_duplicates > 0, "no fault struck between a confirm and its ack"
     if nightly:
         assert not found.unshown and not found.late, told
     elif found.unshown:

@@ -4,7 +4,7 @@ from itertools import islice
 
 import pytest
 
-from bench.chaos.faults import KINDS, Act, Fault, Victim, kinds_of, schedule
+from bench.chaos.faults import KINDS, Act, Fault, Victim, kinds_of, schedule, victims_among
 
 
 def test_a_seed_gives_the_same_faults_and_another_gives_others() -> None:
@@ -19,11 +19,19 @@ def test_each_kind_strikes_once_a_round() -> None:
     assert rounds[0] != rounds[1], "the order is shuffled each time"
 
 
-def test_everybody_who_can_be_killed_can_be_frozen_for_twenty_seconds() -> None:
+def test_everybody_who_can_be_killed_can_be_frozen() -> None:
     killed, frozen = ({kind.victim for kind in KINDS if kind.act is act} for act in (Act.KILL, Act.FREEZE))
-    assert killed == frozen == set(Victim) - {Victim.NODES, Victim.LINK}
-    assert {kind.seconds for kind in KINDS if kind.act is Act.FREEZE} == {20.0}
-    assert {kind.seconds for kind in KINDS if kind.act is Act.CUT} == {45.0}
+    assert killed == frozen == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK}
+
+
+def test_frozen_nodes_and_cuts_between_nodes_outlast_their_limits_unless_there_is_one_node() -> None:
+    assert {kind.name: kind.gap_limit_seconds for kind in kinds_of(victims_among(3)) if kind.outlasts_limit} == {
+        "SIGSTOP broker leader": 30,
+        "SIGSTOP broker follower": 30,
+        "partition one node from the others": 30,
+        "partition one node from one other": 45,
+    }
+    assert not any(kind.outlasts_limit for kind in kinds_of(victims_among(1)))
 
 
 def test_a_ground_has_the_kinds_of_its_victims_as_long_as_is_asked() -> None:

@@ -37,9 +37,9 @@ EACH = tuple(strike(kind) for kind in KINDS)
 def chaos(*strikes: Strike, **other: Any) -> Chaos:
     """All that is asked for, and then `strikes`."""
     usual = Chaos(
-        command="chaos", started="", seed=7, nodes=3, clients=20, workers=2, most_rate=1000.0, offered_rate=450.0,
+        command="chaos", started="", seed=7, nodes=3, clients=20, workers=2, offered_rate=450.0,
         seconds=60.0, machine=describe_machine({}), load_before=0.0, kinds=KINDS, strikes=(*EACH, *strikes),
-        verdicts=(verdict(), verdict()),
+        verdict=verdict(),
     )  # fmt: skip
     return replace(usual, **other)
 
@@ -48,17 +48,19 @@ def test_a_run_in_which_all_was_kept_and_shown() -> None:
     found = chaos()
     assert found.faults == found.unshown == found.late == ()
     lines = list(summary(found))
-    assert lines[0].startswith("seed 7, 3 nodes") and "45% of the 1000" in lines[0]
+    assert lines[0].startswith("seed 7, 3 nodes") and lines[0].endswith("450 messages/s offered for 60 s")
     assert lines[-1] == "kept: every confirmed message is accounted for" and len(lines) == 3
-    unmeasured = chaos(most_rate=0.0)
-    assert unmeasured.unshown == () and next(iter(summary(unmeasured))).endswith("offered for 60 s")
 
 
-def test_a_lost_message_of_either_load_breaks_it() -> None:
-    for verdicts in ((verdict(lost=True), verdict()), (verdict(), verdict(lost=True))):
-        found = chaos(verdicts=verdicts)
-        assert found.faults == ("lost=1",)
-        assert list(summary(found))[-1] == "BROKEN: lost=1"
+def test_a_lost_message_breaks_it() -> None:
+    found = chaos(verdict=verdict(lost=True))
+    assert found.faults == ("lost=1",)
+    assert list(summary(found))[-1] == "BROKEN: lost=1"
+
+
+def test_a_client_that_waits_for_the_end_of_a_cut_breaks_it() -> None:
+    assert chaos(strike(NODES, client_gap_seconds=29.0)).faults == ()
+    assert chaos(strike(NODES, client_gap_seconds=NODES.seconds)).faults == (f"{NODES.name}: the hub did not go on",)
 
 
 def test_no_recovery_breaks_it() -> None:
@@ -81,14 +83,10 @@ def test_a_fault_that_the_run_did_not_reach_is_not_blamed_on_an_idle_hub() -> No
 
 def test_less_than_has_to_be_shown_is_said_and_breaks_nothing() -> None:
     """What a run proves must not depend on who reads its first lines."""
-    no_wires = {"kinds": tuple(kind for kind in KINDS if kind is not NODES), "strikes": EACH[:10] + EACH[11:]}
-    for found, said in (
-        (chaos(**no_wires), f"{NODES.name}: left out"),
-        (chaos(strike(NODES, handled=False)), f"{NODES.name}: no broker's log tells of its partition handling"),
-        (chaos(offered_rate=399.0), "offered 399 messages/s, less than 40% of 1000"),
-    ):
-        assert found.faults == () and found.unshown == (said,)
-        assert f"INCOMPLETE: {said}" in list(summary(found))
+    kinds = tuple(kind for kind in KINDS if kind is not NODES)
+    found = chaos(kinds=kinds, strikes=tuple(map(strike, kinds)))
+    assert found.faults == () and found.unshown == (f"{NODES.name}: left out",)
+    assert f"INCOMPLETE: {NODES.name}: left out" in list(summary(found))
 
 
 def test_a_node_that_did_not_come_back_by_itself_is_told() -> None:
@@ -111,4 +109,4 @@ def test_a_gap_above_its_limit_is_told_of_the_one_who_waited_longest() -> None:
     assert "LATE: kill -9 worker: 2.5 s of at most 2 s" in list(summary(found))
     row = dict(zip(TIMELINE_HEADING, timeline_row(strike(client_gap_seconds=2.5)), strict=True))
     assert (row["gap s"], row["client's gap s"]) == ("0.50", "2.50 LATE")
-    assert chaos(strike(NODES, client_gap_seconds=60.0)).late == (), "none is promised"
+    assert chaos(strike(KINDS[-1], client_gap_seconds=60.0)).late == (), "none is promised"

@@ -19,7 +19,8 @@ class Written:
         self._sent, self._read = (JournalWriter(path) for path in self.paths)
 
     def sent(self, kind: RecordKind, number: int, at: float, client: int = 0) -> None:
-        self._sent.add(kind, client, number, nanoseconds=BEGIN + int(at * 1e6))
+        """Each client writes to the inbox of its own number."""
+        self._sent.add(kind, client, number, client, nanoseconds=BEGIN + int(at * 1e6))
         self._sent.flush()
 
     def read(
@@ -91,9 +92,12 @@ def test_a_nacked_publish_is_not_owed(written: Written) -> None:
 
 
 def test_a_gap_is_everybody_s_and_the_one_s_who_waited_longest(written: Written) -> None:
-    arrivals = [(number, 0) for number in range(0, 1000, 100)] + [(number, 1) for number in (10, 50, 750, 810)]
-    for number, place in sorted(arrivals):
-        written.read(number, number, client=place, place=place)
+    """Inbox 1 awaits three messages from 50 ms on, gets a copy of an old one, and then its backlog slowly."""
+    for number, due in ((1, 0), (2, 50), (3, 50), (4, 50)):
+        written.sent(RecordKind.PUBLISHED, number, due, client=1)
+    arrivals = [(when, 0, when) for when in range(0, 1000, 100)] + [(10, 1, 1), (400, 1, 1), (750, 1, 2), (880, 1, 3)]
+    for when, place, number in sorted(arrivals):
+        written.read(number, when, client=place, place=place)
     tail = Tail(written.paths)
     tail.advance(at(1000))
     tail.forget_before(at(100))
@@ -101,16 +105,26 @@ def test_a_gap_is_everybody_s_and_the_one_s_who_waited_longest(written: Written)
     assert everybody == pytest.approx(0.1)
     assert one == pytest.approx(0.7), "from 50, before the fault, to 750"
     everybody, one = tail.gaps(at(100), at(3000))
-    assert everybody == pytest.approx(2.1) and one == pytest.approx(2.19), "to the end, when nothing comes any more"
+    assert everybody == pytest.approx(2.1) and one == pytest.approx(2.12), "to the end, when nothing comes any more"
+
+
+def test_an_inbox_that_awaits_nothing_has_no_gap_and_a_message_sent_again_keeps_its_time(written: Written) -> None:
+    written.sent(RecordKind.PUBLISHED, 1, 0)
+    written.read(1, 10)
+    written.sent(RecordKind.PUBLISHED, 2, 9000)
+    written.sent(RecordKind.RESENT, 3, 9000)
+    written.read(3, 9300)
+    tail = Tail(written.paths)
+    tail.advance(at(20_000))
+    assert tail.gaps(at(5), at(20_000))[1] == pytest.approx(0.3)
 
 
 def test_arrivals_of_long_before_are_forgotten(written: Written) -> None:
     written.read(1, 0, place=3)
-    written.read(2, 9000, place=0)
     tail = Tail(written.paths)
     tail.advance(at(9500))
     tail.forget_before(at(9100))
-    assert tail.gaps(at(9100), at(9200)) == (pytest.approx(0.2), pytest.approx(0.2))
+    assert tail.gaps(at(9100), at(9200)) == (pytest.approx(0.1), 0)
 
 
 def test_without_an_arrival_the_whole_time_is_a_gap() -> None:
