@@ -22,9 +22,11 @@ from tests.support.log_lines import plain
 from tests.support.loss import Hub, wait_readiness
 from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
 from tests.support.scale import Scale
+from tests.support.waiting import wait_until
 
 CLIENTS = 12
 RATE = 200.0
+CUT_CLIENTS, CUT_RATE = 6, 30.0
 REDELIVERIES_MAX = 2
 OUTAGE_SECONDS = 900.0
 
@@ -95,6 +97,39 @@ def test_chaos(
         # How much is in the hub's hands when it is struck is the machine's affair: a fault that met too little, with
         # all its repeats, is told and is no failure here. So is a wire that this machine does not let us cut.
         reduced("; ".join(found.unshown))
+
+
+@pytest.mark.parametrize(("cut_from", "out"), [((2, 3), {1}), ((2,), {1, 2})], ids=["one node", "one link"])
+def test_the_hub_goes_on_while_a_cut_lasts(
+    trio: LocalCluster, tmp_path: Path, cut_from: tuple[int, ...], out: set[int]
+) -> None:
+    """The cut is mended only after the verdict, so a stall cannot pass, however slow or fast the machine is."""
+    need_namespaces()
+    network, balancer = trio.network, trio.balancer
+    assert network is not None and balancer is not None
+    trio.up()
+    hub = Hub(trio, tmp_path / "hub", make_clients(CUT_CLIENTS), f"cut-{time.monotonic_ns()}")
+    try:
+        with hub.run() as router, hub.load(rate=CUT_RATE) as load:
+            router.wait_ready()
+            load.start()
+            more(load, CUT_CLIENTS)
+            for other in cut_from:
+                network.partition(trio.nodes[0].address, trio.nodes[other - 1].address)
+            wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in out}
+            wait_until(
+                f"nodes {out} are out, and no other",
+                lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
+            )
+            more(load, int(CUT_RATE))
+            assert load.stop_sending(120.0), "every publish is confirmed"
+            verdict = load.finish()
+            assert verdict.ok, verdict.faults
+            network.heal()
+            wait_until("all nodes are in again", balancer.serves)
+    finally:
+        trio.up()
+        hub.bench.remove()
 
 
 def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
