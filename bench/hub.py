@@ -89,6 +89,7 @@ class BenchHub:
     """A hub for `clients`, in a vhost of its own on a running cluster.
 
     `all_packs` adds an idle vhost for each other shipped model pack, so that a worker loads all of them.
+    `sections` replace the sections of the same name in its configuration.
     """
 
     def __init__(
@@ -103,6 +104,7 @@ class BenchHub:
         shards: int = 8,
         shard_max_bytes: int = 256 * MIB,
         all_packs: bool = False,
+        sections: dict[str, Any] | None = None,
     ) -> None:
         self.cluster, self.folder, self.vhost = cluster, folder, vhost
         self.clients = tuple(structs.replace(client, vhosts=client.vhosts or (vhost,)) for client in clients)
@@ -117,6 +119,7 @@ class BenchHub:
             "topology": {"shards": shards, "shard_max_bytes": shard_max_bytes},
             "workers": {"count": workers, "prefetch": prefetch},
             "log": {"target": str(folder / "events.log")},
+            **(sections or {}),
         }  # fmt: skip
         self.config_file = cluster.write_config(folder / "hubex.toml", **self._sections)
         self.config: Config = load_config(self.config_file, {})

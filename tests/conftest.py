@@ -2,14 +2,19 @@
 
 import os
 import signal
-from collections.abc import Callable, Iterator
+import time
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
 import hypothesis
 import pytest
 
+from bench.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
+from router.core.directory import Client
 from tests.support import needs
+from tests.support.hub import CLIENTS, Hub
 from tests.support.needs import RABBITMQ, need
 from tests.support.scale import Scale
 
@@ -37,7 +42,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     for item in items:
-        if UNIT in item.path.parents and {"cluster", "tls_cluster"} & set(getattr(item, "fixturenames", ())):
+        if UNIT in item.path.parents and {"cluster", "tls_cluster", "make_hub"} & set(
+            getattr(item, "fixturenames", ())
+        ):
             raise pytest.UsageError(f"{item.nodeid} starts a broker: move it to tests/broker")
     if not (config.option.file_or_dir or config.option.nightly):
         items[:] = filter(_is_for_landing if config.option.full else _is_quick, items)
@@ -81,6 +88,29 @@ def tls_cluster() -> Iterator[LocalCluster]:
     need(RABBITMQ)
     with temporary_cluster(state_root(), "test-tls", Shape(tls=True)) as running:
         yield running
+
+
+@pytest.fixture
+def make_hub(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Callable[..., Hub]]:
+    """Return `make_hub(clients, on=cluster, **options)`: a hub with its topology applied and no router started.
+
+    `clients` is a list, or the number of plain clients for a load. `on` defaults to the shared broker; `options` are
+    those of `Hub`. After the test the broker is brought up again and the hub is removed from it.
+    """
+    made: list[Hub] = []
+
+    def make(clients: int | Sequence[Client] = CLIENTS, on: LocalCluster | None = None, **options: Any) -> Hub:
+        chosen = make_clients(clients) if isinstance(clients, int) else clients
+        options.setdefault("vhost", f"test-{time.monotonic_ns()}")
+        made.append(Hub(on or request.getfixturevalue("cluster"), tmp_path / f"hub{len(made)}", chosen, **options))
+        made[-1].bench.apply()
+        return made[-1]
+
+    yield make
+    for hub in made:
+        hub.kill()
+        hub.cluster.up()
+        hub.remove()
 
 
 @pytest.fixture(scope="session")

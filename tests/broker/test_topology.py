@@ -21,16 +21,16 @@ from pamqp.commands import Basic
 
 from deploy.local import LocalCluster
 from router import names
-from router.broker.management import NotFound, management_of
+from router.broker.management import NotFound
 from router.core.assignment import shard_of
 from router.core.directory import Client, Naming
 from router.core.version import Content
 from router.names import shard_queue
-from router.settings.config import load_config
 from router.topology import broker_version
 from router.topology.apply import Applied, TopologyRefused, change, make_plan
 from router.topology.broker_state import read_depth
 from router.topology.writer import Writer
+from tests.support.hub import Hub
 from tests.support.waiting import wait_until
 
 A = Client("fr.health.topo.samu57")
@@ -45,14 +45,11 @@ STATISTICS_SECONDS = 12.0
 _numbers = itertools.count()
 
 
-class Hub:
-    """A vhost of its own on the cluster. Names with signs that a URL must escape, on purpose."""
+class Planner:
+    """Plans and applies changes to a hub's vhost inside the test's process, and looks at the result."""
 
-    def __init__(self, cluster: LocalCluster, folder: Path) -> None:
-        self.vhost = f"topology/é {next(_numbers)}%"
-        path = cluster.write_config(folder / "hubex.toml", vhosts=[{"name": self.vhost, "pack": "v3"}])
-        self.config = load_config(path, {})
-        self.api = management_of(self.config)
+    def __init__(self, hub: Hub) -> None:
+        self.vhost, self.config, self.api = hub.vhost, hub.bench.config, hub.bench.api
         self.said: list[str] = []
 
     def apply(self, *clients: Client, **more: Any) -> Applied:
@@ -109,19 +106,13 @@ class Hub:
         finally:
             await connection.close()
 
-    def close(self) -> None:
-        for path in (("vhosts", self.vhost), *(("users", client.id) for client in ALL)):
-            try:
-                self.api.delete(*path)
-            except NotFound:
-                pass
-
 
 @pytest.fixture
-def hub(cluster: LocalCluster, tmp_path: Path) -> Iterator[Hub]:
-    made = Hub(cluster, tmp_path)
-    yield made
-    made.close()
+def hub(cluster: LocalCluster, tmp_path: Path) -> Iterator[Planner]:
+    # The name has signs that a URL must escape.
+    made = Hub(cluster, tmp_path, ALL, vhost=f"topology/é {next(_numbers)}%")
+    yield Planner(made)
+    made.remove()
 
 
 async def publish(channel: AbstractChannel, exchange: str, key: str, body: bytes = b"{}", **properties: Any) -> None:
@@ -130,7 +121,7 @@ async def publish(channel: AbstractChannel, exchange: str, key: str, body: bytes
     await channel.basic_publish(body, exchange=exchange, routing_key=key, properties=given, mandatory=True)
 
 
-async def into_inbox(hub: Hub, queue: str, *bodies: bytes) -> None:
+async def into_inbox(hub: Planner, queue: str, *bodies: bytes) -> None:
     """As the router forwards."""
     headers = {names.HEADER_CLIENT: A.id, names.HEADER_FIRST_SEEN: int(time.time() * 1000)}
     async with hub.channel() as channel:
@@ -138,7 +129,7 @@ async def into_inbox(hub: Hub, queue: str, *bodies: bytes) -> None:
             await publish(channel, names.INBOX_EXCHANGE, queue, body, headers={**headers, "mine": "kept"})
 
 
-async def taken(hub: Hub, queue: str, user: str = "") -> list[DeliveredMessage]:
+async def taken(hub: Planner, queue: str, user: str = "") -> list[DeliveredMessage]:
     """Everything in a queue, settled."""
     async with hub.channel(user) as channel:
         messages: list[DeliveredMessage] = []
@@ -149,7 +140,7 @@ async def taken(hub: Hub, queue: str, user: str = "") -> list[DeliveredMessage]:
         return messages
 
 
-async def consumed(hub: Hub, queue: str, quiet_seconds: float = 1.0) -> list[DeliveredMessage]:
+async def consumed(hub: Planner, queue: str, quiet_seconds: float = 1.0) -> list[DeliveredMessage]:
     """Everything in a queue that only consumers may read (single active consumer), until nothing comes any
     more."""
     messages: asyncio.Queue[DeliveredMessage] = asyncio.Queue()
@@ -170,7 +161,7 @@ async def consumed(hub: Hub, queue: str, quiet_seconds: float = 1.0) -> list[Del
 # ---- making and changing --------------------------------------------------------------------------
 
 
-def test_a_plan_is_what_apply_does_and_a_second_apply_does_nothing(hub: Hub) -> None:
+def test_a_plan_is_what_apply_does_and_a_second_apply_does_nothing(hub: Planner) -> None:
     planned = hub.plan(A, A2, FIRE)
     hub.apply(A, A2, FIRE)
     directory = [line for line in hub.said if " of the clients directory: + client " in line]
@@ -183,7 +174,7 @@ def test_a_plan_is_what_apply_does_and_a_second_apply_does_nothing(hub: Hub) -> 
     assert hub.plan(A, A2, FIRE) == [] and hub.state() == before
 
 
-def test_the_broker_has_what_the_law_wants(hub: Hub) -> None:
+def test_the_broker_has_what_the_law_wants(hub: Planner) -> None:
     hub.apply(A)
     queue = hub.api.get("queues", hub.vhost, hub.shard_of(A))
     assert queue["durable"] and queue["arguments"] == {
@@ -200,7 +191,7 @@ def test_the_broker_has_what_the_law_wants(hub: Hub) -> None:
     assert entrance["type"] == "topic" and entrance["policy"] == "hub-entrance"
 
 
-def test_a_changed_directory_changes_just_its_difference(hub: Hub) -> None:
+def test_a_changed_directory_changes_just_its_difference(hub: Planner) -> None:
     hub.apply(A)
     hub.apply(A, FIRE)
     (told,) = [line for line in hub.said if line.startswith("version ")]
@@ -212,7 +203,7 @@ def test_a_changed_directory_changes_just_its_difference(hub: Hub) -> None:
     assert len(hub.said) == 1 and hub.said[0].startswith("~ ") and "max-length-bytes" in hub.said[0]
 
 
-def test_a_key_of_no_client_goes_to_the_unknown_queue(hub: Hub) -> None:
+def test_a_key_of_no_client_goes_to_the_unknown_queue(hub: Planner) -> None:
     hub.apply(A)
 
     async def play() -> list[DeliveredMessage]:
@@ -224,7 +215,7 @@ def test_a_key_of_no_client_goes_to_the_unknown_queue(hub: Hub) -> None:
     assert message.routing_key == "fr.health.topo.nobody"
 
 
-def test_a_retry_queue_brings_a_message_back_to_the_queue_it_came_from(hub: Hub) -> None:
+def test_a_retry_queue_brings_a_message_back_to_the_queue_it_came_from(hub: Planner) -> None:
     hub.apply(A)
 
     async def play() -> list[list[DeliveredMessage]]:
@@ -237,7 +228,7 @@ def test_a_retry_queue_brings_a_message_back_to_the_queue_it_came_from(hub: Hub)
     assert [[message.exchange for message in queue] for queue in asyncio.run(play())] == [[names.SHARD_EXCHANGE]] * 3
 
 
-def test_a_queue_with_other_arguments_is_refused_and_nothing_is_touched(hub: Hub) -> None:
+def test_a_queue_with_other_arguments_is_refused_and_nothing_is_touched(hub: Planner) -> None:
     hub.api.put("vhosts", hub.vhost, body={})
     everything = {"configure": ".*", "write": ".*", "read": ".*"}
     hub.api.put("permissions", hub.vhost, hub.api.user, body=everything)
@@ -247,7 +238,7 @@ def test_a_queue_with_other_arguments_is_refused_and_nothing_is_touched(hub: Hub
     assert hub.queues() == {"dispatch.00"}
 
 
-def test_limits_that_the_disk_cannot_hold_are_refused(hub: Hub) -> None:
+def test_limits_that_the_disk_cannot_hold_are_refused(hub: Planner) -> None:
     hub.config = replace(hub.config, topology=replace(hub.config.topology, shard_max_bytes=1 << 50))
     with pytest.raises(TopologyRefused, match="the disk budget is"):
         hub.apply(A)
@@ -258,7 +249,7 @@ def test_limits_that_the_disk_cannot_hold_are_refused(hub: Hub) -> None:
 # ---- rights ---------------------------------------------------------------------------------------
 
 
-def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Hub) -> None:
+def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Planner) -> None:
     hub.apply(*ALL)
 
     async def play() -> None:
@@ -279,7 +270,7 @@ def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Hub
 NEIGHBOURS = [(A, A2), (A2, A), (DOTTED, UNDOTTED), (UNDOTTED, DOTTED), (A, FIRE)]
 
 
-def test_nobody_publishes_with_a_neighbours_key(hub: Hub) -> None:
+def test_nobody_publishes_with_a_neighbours_key(hub: Planner) -> None:
     hub.apply(*ALL)
 
     async def play() -> list[DeliveredMessage]:
@@ -298,7 +289,7 @@ async def _ignored(_: DeliveredMessage) -> None:
     pass
 
 
-def test_nobody_reads_a_neighbours_inbox(hub: Hub) -> None:
+def test_nobody_reads_a_neighbours_inbox(hub: Planner) -> None:
     hub.apply(*ALL)
 
     async def play() -> None:
@@ -337,7 +328,7 @@ FORBIDDEN: dict[str, Callable[[AbstractChannel], Any]] = {
 }
 
 
-def test_a_client_declares_binds_and_deletes_nothing(hub: Hub) -> None:
+def test_a_client_declares_binds_and_deletes_nothing(hub: Planner) -> None:
     hub.apply(A, A2)
     before = hub.state()
 
@@ -352,7 +343,7 @@ def test_a_client_declares_binds_and_deletes_nothing(hub: Hub) -> None:
     assert hub.state() == before
 
 
-def test_a_client_made_without_a_password_has_none(hub: Hub) -> None:
+def test_a_client_made_without_a_password_has_none(hub: Planner) -> None:
     hub.config = replace(hub.config, directory=replace(hub.config.directory, clients_password_file=""))
     hub.apply(A)
 
@@ -364,7 +355,7 @@ def test_a_client_made_without_a_password_has_none(hub: Hub) -> None:
             asyncio.run(login(password))
 
 
-def test_a_users_password_is_never_overwritten(hub: Hub) -> None:
+def test_a_users_password_is_never_overwritten(hub: Planner) -> None:
     hub.api.put("users", A.id, body={"password": "its-own", "tags": ""})
     hub.apply(A)
 
@@ -377,7 +368,7 @@ def test_a_users_password_is_never_overwritten(hub: Hub) -> None:
 # ---- taking away ----------------------------------------------------------------------------------
 
 
-def test_a_removed_client_is_shut_out_at_once_and_its_queues_go_after_a_day(hub: Hub) -> None:
+def test_a_removed_client_is_shut_out_at_once_and_its_queues_go_after_a_day(hub: Planner) -> None:
     hub.apply(A)
     alone = hub.state()
     hub.apply(A, FIRE)
@@ -395,7 +386,7 @@ def test_a_removed_client_is_shut_out_at_once_and_its_queues_go_after_a_day(hub:
     assert hub.state() == alone and hub.plan(A) == []
 
 
-def test_a_client_that_comes_back_finds_its_queues(hub: Hub) -> None:
+def test_a_client_that_comes_back_finds_its_queues(hub: Planner) -> None:
     hub.apply(A, FIRE)
     before = hub.state()
     hub.apply(A)
@@ -405,7 +396,7 @@ def test_a_client_that_comes_back_finds_its_queues(hub: Hub) -> None:
     assert [m.body for m in asyncio.run(taken(hub, FIRE.inbox(names.INFO), FIRE.id))] == [b"a report meanwhile"]
 
 
-def test_a_client_with_messages_is_kept_and_works_as_before(hub: Hub) -> None:
+def test_a_client_with_messages_is_kept_and_works_as_before(hub: Planner) -> None:
     hub.apply(A, FIRE)
     before = hub.state()
     asyncio.run(into_inbox(hub, FIRE.inboxes[1], b"1", b"2"))
@@ -421,7 +412,7 @@ def test_a_client_with_messages_is_kept_and_works_as_before(hub: Hub) -> None:
     asyncio.run(play())
 
 
-def test_what_a_client_has_in_hand_is_seen_too(hub: Hub) -> None:
+def test_what_a_client_has_in_hand_is_seen_too(hub: Planner) -> None:
     hub.apply(A, FIRE)
 
     async def play() -> Applied:
@@ -434,7 +425,7 @@ def test_what_a_client_has_in_hand_is_seen_too(hub: Hub) -> None:
     assert [kept.reason for kept in asyncio.run(play()).kept] == [f"{FIRE.inboxes[0]} holds 1 messages"]
 
 
-def test_by_force_its_messages_go_back_to_their_senders(hub: Hub) -> None:
+def test_by_force_its_messages_go_back_to_their_senders(hub: Planner) -> None:
     """By the way of all dead letters, from where the router reports them."""
     hub.apply(A, FIRE)
     bodies = [b"%d" % n for n in range(250)]
@@ -449,7 +440,7 @@ def test_by_force_its_messages_go_back_to_their_senders(hub: Hub) -> None:
     assert [m.body for m in asyncio.run(taken(hub, FIRE.inboxes[2]))] == [b"a report that nobody may be told about"]
 
 
-def test_a_client_removed_while_it_publishes_loses_nothing(hub: Hub) -> None:
+def test_a_client_removed_while_it_publishes_loses_nothing(hub: Planner) -> None:
     hub.apply(A, FIRE)
     shard = hub.shard_of(FIRE)
     confirmed: list[bytes] = []
@@ -482,7 +473,7 @@ def test_a_client_removed_while_it_publishes_loses_nothing(hub: Hub) -> None:
     assert len(confirmed) >= 100 and set(confirmed) <= {m.body for m in asyncio.run(consumed(hub, shard))}
 
 
-def test_a_client_with_a_new_naming_has_both_until_the_old_queues_are_empty(hub: Hub) -> None:
+def test_a_client_with_a_new_naming_has_both_until_the_old_queues_are_empty(hub: Planner) -> None:
     hub.apply(A, FIRE)
     renamed = replace(FIRE, naming=Naming.IN_OUT)
     asyncio.run(into_inbox(hub, FIRE.inboxes[0], b"0"))
@@ -515,7 +506,7 @@ def test_a_client_with_a_new_naming_has_both_until_the_old_queues_are_empty(hub:
 
 
 def test_a_refused_version_stops_all_but_urgent_changes_unless_the_broker_is_local(
-    hub: Hub, monkeypatch: pytest.MonkeyPatch
+    hub: Planner, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(broker_version, "REFUSALS", (broker_version.Refusal((0,), (99,), "is unfit", "another"),))
     hub.apply(A)

@@ -8,6 +8,7 @@ import os
 import signal
 import subprocess
 import sys
+import tomllib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -15,15 +16,23 @@ from typing import Any
 
 from pamqp import commands
 
+from bench.hub import BenchHub
+from bench.job import ring
+from bench.load import LoadRun
 from deploy.local import LocalCluster
+from deploy.local.access import settings_toml
+from deploy.local.hubex_process import HUBEX as HUBEX
+from deploy.local.hubex_process import ROUTER, HubexProcess
 from router.broker.management import Management
-from router.core.assignment import shard_of
+from router.broker.queue_consumers import seen_in
+from router.core.assignment import shard_number, shard_of
 from router.core.directory import Client, Format, Naming
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folder
 from tests.support import log_lines
 from tests.support.amqp import Amqp
+from tests.support.listening import free_port
 from tests.support.pages import page
 from tests.support.party import KINDS, Party
 from tests.support.tls import secret_of
@@ -31,7 +40,6 @@ from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from validators import load_pack
 
 CHECKOUT = Path(__file__).parents[2]
-HUBEX = (sys.executable, "-c", "from cli.app import main; main()")
 SHARDS = 8
 INPUT_QUEUES = (
     *(f"dispatch.{shard:02d}" for shard in range(SHARDS)),
@@ -94,7 +102,7 @@ def started(*arguments: str) -> Iterator[subprocess.Popen[str]]:
 
 
 class Hub:
-    """A hub with its configuration in `folder`. Leave it by `with`."""
+    """A hub with its configuration in `folder`. Get one from the fixture `make_hub`, or use it in `with`."""
 
     def __init__(
         self,
@@ -124,7 +132,9 @@ class Hub:
         }
         vhosts = [{"name": vhost, "pack": pack}, *other_vhosts]
         self._packs = {each["name"]: load_pack(pack_folder(each["pack"], folder / "packs")) for each in vhosts}
-        self.config = cluster.write_config(folder / "hubex.toml", vhosts=vhosts, **merged)
+        self.bench = BenchHub(cluster, folder, (), vhost=vhost, sections={"vhosts": vhosts, "directory": {}} | merged)
+        """The same hub as the bench sees it: the loaded configuration, the management API, the target of a load."""
+        self.config = self.bench.config_file
         self.pack = self._packs[vhost]
         self.process: subprocess.Popen[bytes] | None = None
         self._parties: dict[str, Party] = {}
@@ -141,7 +151,7 @@ class Hub:
     # ---- the hub's own life ----------------------------------------------------------------------
 
     def write_clients(self, clients: Sequence[Client]) -> None:
-        self.clients = tuple(clients)
+        self.clients = self.bench.clients = tuple(clients)
         write_directory(self.folder / "clients.toml", self.clients, load_config(self.config, {}).ids)
 
     def apply(self) -> str:
@@ -221,6 +231,40 @@ class Hub:
                 pass
             self.process.wait()
             self.process = None
+
+    # ---- replicas and load -----------------------------------------------------------------------
+
+    def run(self, sabotage: str = "") -> HubexProcess:
+        """Start a router that the caller ends. `sabotage` names a module of tests/support/sabotage."""
+        command = (sys.executable, "-m", "tests.support.sabotage", sabotage) if sabotage else ROUTER
+        return HubexProcess(self.config, self.folder, self.bench.config.http.port, command)
+
+    def replica(self, name: str) -> HubexProcess:
+        """Start another router of the same hub, with its log in `<name>.log`. The caller ends it."""
+        table = tomllib.loads(self.config.read_text())
+        table["log"]["target"] = str(self.folder / f"{name}.log")
+        table["http"]["port"] = port = free_port()
+        config_file = self.folder / f"{name}.toml"
+        config_file.write_text(settings_toml(table))
+        return HubexProcess(config_file, self.folder, port)
+
+    def load(self, clients: Sequence[Client] = (), **options: Any) -> LoadRun:
+        """Prepare a load in which each client sends to the next one."""
+        return LoadRun(self.bench.target, ring(clients or self.clients), self.folder, **options)
+
+    def idle(self) -> bool:
+        return self.bench.is_idle()
+
+    def consumers(self) -> dict[str, str]:
+        """Return the active worker of each shard. The management API is a second late."""
+        return {
+            queue: seen.active
+            for queue, seen in seen_in(self.bench.api.get("consumers", self.vhost)).items()
+            if seen.active is not None and shard_number(queue) is not None
+        }
+
+    def log_lines(self, replica: str = "hub") -> list[bytes]:
+        return (self.folder / f"{replica}.log").read_bytes().splitlines()
 
     # ---- what it shows ---------------------------------------------------------------------------
 

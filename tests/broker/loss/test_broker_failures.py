@@ -15,7 +15,8 @@ from deploy.local.hubex_process import HubexProcess
 from router.core.assignment import shard_of
 from router.core.outcomes import Failure
 from router.names import DEAD_SHARD, shard_queue
-from tests.support.loss import Hub, broken
+from tests.support.hub import Hub
+from tests.support.loss import broken
 
 CLIENTS = 8
 RATE = 200.0
@@ -73,7 +74,7 @@ def test_what_the_broker_cancels_or_closes_begins_anew_on_its_connections(make_h
     """First a consumer: its queue is deleted. Then channels: the broker takes deliveries back that are held longer than
     `consumer_timeout`, half an hour, here a second."""
     hub = make_hub(CLIENTS)
-    api, vhost = hub.bench.api, hub.bench.vhost
+    api, vhost = hub.bench.api, hub.vhost
 
     def consumed() -> bool:
         """By its owner and its stand-by. Those of a queue that is gone are told on, without a channel."""
@@ -81,7 +82,7 @@ def test_what_the_broker_cancels_or_closes_begins_anew_on_its_connections(make_h
         return len([one for one in there if one["channel_details"]]) == WORKERS
 
     with (
-        told(hub.bench.cluster, consumer_timeout=1000, channel_tick_interval=1000),
+        told(hub.cluster, consumer_timeout=1000, channel_tick_interval=1000),
         RouterUnderTest(hub.bench, hub.folder) as under_test,
         hub.load(rate=RATE) as load,
     ):
@@ -99,9 +100,9 @@ def test_what_the_broker_cancels_or_closes_begins_anew_on_its_connections(make_h
         hub.bench.apply()
         assert wait_until(consumed, PATIENCE_SECONDS), "it is consumed again"
         assert router.gauge("hubex_possible_duplicates_total") == (0.0,), "no other queue was touched"
-        closed, before = broken(router, Failure.CHANNEL_CLOSED), taken_back(hub.bench.cluster)
+        closed, before = broken(router, Failure.CHANNEL_CLOSED), taken_back(hub.cluster)
         with cut(under_test):
-            assert wait_until(lambda: taken_back(hub.bench.cluster) > before, PATIENCE_SECONDS)
+            assert wait_until(lambda: taken_back(hub.cluster) > before, PATIENCE_SECONDS)
         wait_broken(router, Failure.CHANNEL_CLOSED, closed + 1)
         goes_on(load)
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
@@ -151,7 +152,7 @@ def test_a_queue_that_the_broker_no_longer_delivers_is_subscribed_to_again(make_
         before.start()
         assert before.finish(hub.idle).ok
         queue = shard_queue(shard_of(hub.clients[0].id, hub.bench.config.topology.shards))
-        starve(hub.bench.cluster, hub.bench.vhost, queue)
+        starve(hub.cluster, hub.vhost, queue)
         load.start()
         wait_broken(router, Failure.DELIVERIES_STOPPED)
         verdict = load.finish(hub.idle)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from bench.journal import Record, RecordKind, records
 from bench.load import LoadRun
 from bench.processes import wait_until
-from tests.support.loss import Hub
+from tests.support.hub import Hub
 from tests.support.sabotage.allergic import VICTIM
 
 CLIENTS = 10
@@ -17,9 +17,7 @@ BUG = "internal_error"
 
 def hubex(hub: Hub, *arguments: str) -> str:
     command = [sys.executable, "-c", "from cli.app import main; main()", *arguments]
-    done = subprocess.run(
-        [*command, "--config", str(hub.bench.config_file)], capture_output=True, text=True, timeout=60
-    )
+    done = subprocess.run([*command, "--config", str(hub.config)], capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

@@ -4,7 +4,7 @@ are killed in test_ledger_controls.)"""
 import time
 from collections.abc import Callable
 
-from tests.support.loss import Hub
+from tests.support.hub import Hub
 from tests.support.scale import Scale
 
 CLIENTS = 20
@@ -20,9 +20,9 @@ def test_killed_broker(make_hub: Callable[[int], Hub], scale: Scale) -> None:
         load.start()
         load.wait_received(500)
         for _ in range(kills):
-            hub.bench.cluster.nodes[0].kill9()
+            hub.cluster.nodes[0].kill9()
             time.sleep(0.5)
-            hub.bench.cluster.up()
+            hub.cluster.up()
             before = load.progress()
             load.wait_received(before.received + before.reported + 2000, 90.0)
         router.wait_ready()

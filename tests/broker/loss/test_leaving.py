@@ -8,7 +8,7 @@ from bench.procstat import tree
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
 from router.topology.file import apply
-from tests.support.loss import Hub
+from tests.support.hub import Hub
 from tests.support.scale import Scale
 
 RATE = 300.0
@@ -18,7 +18,7 @@ def test_what_clients_had_sent_when_they_were_removed_arrives(make_hub: Callable
     hub = make_hub(2 * scale(6, 50))
     # In the ring of the load, so that each kind sends to both.
     stay = [client for index, client in enumerate(hub.clients) if index % 4 < 2]
-    config = load_config(hub.bench.config_file, {})
+    config = load_config(hub.config, {})
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()

@@ -4,7 +4,8 @@ ledger's controls: the same run, with routers that are wrong, must fail."""
 from collections.abc import Callable
 
 from bench.ledger import Verdict
-from tests.support.loss import Hub, kill9, workers_of
+from tests.support.hub import Hub
+from tests.support.loss import kill9, workers_of
 from tests.support.scale import Scale
 
 CLIENTS = 8

@@ -4,16 +4,16 @@ import time
 from collections import Counter
 from collections.abc import Callable
 
+from tests.support.hub import MIB, Hub
 from tests.support.log_lines import plain
-from tests.support.loss import Hub
 from tests.support.scale import Scale
 
 CLIENTS = 50
 IN_FLIGHT_MIN = 200
 
 
-def test_each_client_in_order_through_two_workers(make_hub: Callable[[int], Hub], scale: Scale) -> None:
-    hub = make_hub(CLIENTS)
+def test_each_client_in_order_through_two_workers(make_hub: Callable[..., Hub], scale: Scale) -> None:
+    hub = make_hub(CLIENTS, topology={"shard_max_bytes": 256 * MIB, "disk_budget_bytes": 8192 * MIB})
     count = scale(20_000, 200_000)
     in_flight: list[int] = []
     with hub.run() as router, hub.load(count=count, window=100, invalid_share=0.1) as load:

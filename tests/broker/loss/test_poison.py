@@ -8,7 +8,7 @@ from router import names
 from router.broker.management import Management
 from router.core.directory import Client
 from tests.support.amqp import Amqp, Properties
-from tests.support.loss import Hub
+from tests.support.hub import Hub
 from tests.support.messages import encoded, message
 from tests.support.sabotage.poisoned import POISON
 
@@ -52,7 +52,7 @@ def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub]) -> None:
     assert error["errorCode"]["statusCode"] == 500
     assert error["referencedDistributionID"] == poison["distributionID"]
     assert "poison" in error["errorCause"]
-    headers = [each["properties"]["headers"] for each in parked(hub.bench.api, hub.bench.vhost)]
+    headers = [each["properties"]["headers"] for each in parked(hub.bench.api, hub.vhost)]
     # Twice, if a worker ended between the confirm of the parked copy and its acknowledgement.
     told = {(each[names.HEADER_REASON], each[names.HEADER_REFERENCE]) for each in headers}
     assert told == {(names.REASON_POISON, poison["distributionID"])}, headers

@@ -5,8 +5,9 @@ from collections import Counter
 from collections.abc import Callable
 
 from deploy.local.hubex_process import HubexProcess
+from tests.support.hub import Hub
 from tests.support.log_lines import plain
-from tests.support.loss import Hub, kill_all
+from tests.support.loss import kill_all
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 

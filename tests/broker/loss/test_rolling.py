@@ -9,8 +9,8 @@ from bench.journal import RecordKind, records
 from bench.load import LoadRun
 from router.settings.directory_file import write_directory
 from router.topology.file import apply
+from tests.support.hub import Hub
 from tests.support.log_lines import plain
-from tests.support.loss import Hub
 from tests.support.waiting import wait_until
 
 CLIENTS = 12

@@ -6,8 +6,9 @@ from collections.abc import Callable
 from router.broker.connection import RPC_TIMEOUT_SECONDS
 from router.core.outcomes import Failure
 from router.session.connections import PROBE_SECONDS
+from tests.support.hub import Hub
 from tests.support.log_lines import plain
-from tests.support.loss import CONFIRM_TIMEOUT_SECONDS, Hub, broken, impatient, readiness, wait_readiness
+from tests.support.loss import CONFIRM_TIMEOUT_SECONDS, broken, impatient, readiness, wait_readiness
 
 CLIENTS = 12
 RATE = 500.0
@@ -20,12 +21,12 @@ def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
         router.wait_ready()
         load.start()
         load.wait_received(1000)
-        hub.bench.cluster.nodes[0].sigstop()
+        hub.cluster.nodes[0].sigstop()
         try:
             wait_readiness(hub, 503)
             time.sleep(2 * CONFIRM_TIMEOUT_SECONDS)
         finally:
-            hub.bench.cluster.nodes[0].sigcont()
+            hub.cluster.nodes[0].sigcont()
         wait_readiness(hub, 200, 60.0)
         before = load.progress()
         load.wait_received(before.received + before.reported + 2000, 90.0)
@@ -46,14 +47,14 @@ def test_a_broker_that_blocks_its_publishers(make_hub: Callable[[int], Hub]) -> 
         router.wait_ready()
         load.start()
         load.wait_received(1000)
-        hub.bench.cluster.ctl("set_vm_memory_high_watermark", "absolute", "1MiB")
+        hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "1MiB")
         try:
             assert "alarm" in wait_readiness(hub, 503)
             # Longer than every confirm's patience, and than a probe that begins meanwhile could wait for its channel.
             time.sleep(max(2 * CONFIRM_TIMEOUT_SECONDS, PROBE_SECONDS + RPC_TIMEOUT_SECONDS + 1))
             assert readiness(hub)[0] == 503
         finally:
-            hub.bench.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
+            hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
         wait_readiness(hub, 200)
         before = load.progress()
         load.wait_received(before.received + before.reported + 2000, 60.0)

@@ -4,6 +4,9 @@ import re
 import time
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
+from bench.hub import make_clients
 from bench.journal import records
 from bench.latency import measure
 from bench.load import LoadRun
@@ -11,8 +14,9 @@ from deploy.local.hubex_process import HubexProcess
 from router import names
 from router.core.assignment import shard_of
 from router.core.directory import Client, Ordering
+from tests.support.hub import Hub
 from tests.support.log_lines import plain
-from tests.support.loss import Hub, kill9, workers_of
+from tests.support.loss import kill9, workers_of
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
@@ -29,7 +33,7 @@ def held(router: HubexProcess) -> float:
 
 def limit(hub: Hub, queue: str) -> Callable[[], None]:
     """Give an inbox room for a few messages; how to take the limit away again."""
-    api, vhost = hub.bench.api, hub.bench.vhost
+    api, vhost = hub.bench.api, hub.vhost
     definition = api.get("policies", vhost, "hub-inbox")["definition"] | {"max-length": ROOM}
     pattern = f"^{re.escape(queue)}$"
     body = {"pattern": pattern, "apply-to": "queues", "priority": 1000, "definition": definition}
@@ -66,7 +70,7 @@ def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(
     make_hub: Callable[..., Hub], scale: Scale, nightly: bool, figure: Callable[[str], None]
 ) -> None:
     """The others' messages take as long as before: judged by night, over two minutes with the kill in them."""
-    hub = make_hub(OTHERS + 2, ordering=Ordering.STRICT)
+    hub = make_hub([replace(client, ordering=Ordering.STRICT) for client in make_clients(OTHERS + 2)])
     sender, recipient, *others = hub.clients
     with (
         hub.run() as router,

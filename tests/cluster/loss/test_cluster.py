@@ -18,8 +18,9 @@ from bench.load import LoadRun
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.settings.directory_file import write_directory
 from router.topology.file import apply
+from tests.support.hub import Hub
 from tests.support.log_lines import plain
-from tests.support.loss import Hub, wait_readiness
+from tests.support.loss import wait_readiness
 from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
@@ -46,14 +47,11 @@ def trio() -> Iterator[LocalCluster]:
 
 
 @pytest.fixture
-def hub(trio: LocalCluster, tmp_path: Path, nightly: bool) -> Iterator[Hub]:
+def hub(trio: LocalCluster, make_hub: Callable[..., Hub], nightly: bool) -> Hub:
     """The short form has no minutes for what is done to it: `test_rolling` replaces all that is the router's."""
     if not nightly:
         pytest.skip("only in hubex test --nightly: three nodes restarted in turn and without a majority under load")
-    made = Hub(trio, tmp_path / "hub", make_clients(CLIENTS), f"cluster-{time.monotonic_ns()}")
-    yield made
-    trio.up()
-    made.bench.remove()
+    return make_hub(CLIENTS, on=trio)
 
 
 def more(load: LoadRun, count: int) -> None:

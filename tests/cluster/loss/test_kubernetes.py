@@ -4,22 +4,21 @@ On three nodes behind their balancer, with TLS. Each replica is as in the manife
 """
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import ExitStack
-from pathlib import Path
 from typing import Any, Final
 
 import pytest
 import yaml
 
-from bench.hub import make_clients
 from bench.load import LoadRun
 from deploy.local import LocalCluster
 from deploy.local.credentials import ROUTER
 from deploy.local.hubex_process import HubexProcess
 from deploy.local.maintenance import rebalance
 from tests.support.deployment import DEPLOY
-from tests.support.loss import Hub, kill_all
+from tests.support.hub import Hub
+from tests.support.loss import kill_all
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.covers("deploy/kubernetes", "router/process")
@@ -72,13 +71,10 @@ class Deployment:
 
 
 @pytest.fixture
-def hub(three: LocalCluster, tmp_path: Path) -> Iterator[Hub]:
+def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     three.up()
     workers = next(each["value"] for each in POD["containers"][0]["env"] if each["name"] == "HUBEX_WORKERS__COUNT")
-    made = Hub(three, tmp_path / "hub", make_clients(CLIENTS), f"kubernetes-{time.monotonic_ns()}", int(workers))
-    yield made
-    three.up()
-    made.bench.remove()
+    return make_hub(CLIENTS, on=three, workers={"count": int(workers)})
 
 
 def test_nobody_notices_what_is_done_to_it(three: LocalCluster, hub: Hub, figure: Callable[[str], None]) -> None:
@@ -124,5 +120,5 @@ def more(load: LoadRun) -> None:
 
 def shown(hub: Hub) -> set[str]:
     """The validity of each certificate that routers have logged in with."""
-    connections = hub.bench.api.get("vhosts", hub.bench.vhost, "connections")
+    connections = hub.bench.api.get("vhosts", hub.vhost, "connections")
     return {each["peer_cert_validity"] for each in connections if each.get("user") == ROUTER and "ssl" in each}
