@@ -138,8 +138,10 @@ def starve(cluster: LocalCluster, vhost: str, queue: str) -> None:
     said = cluster.ctl(
         "eval",
         f'{{ok, Q}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"{vhost}">>, queue, <<"{queue}">>)),'
-        "Ids = [{element(2, C), element(1, C)} || C <- rabbit_amqqueue:consumers(Q)],"
-        "[element(1, ra:process_command(amqqueue:get_pid(Q), rabbit_fifo:make_credit(Id, 0, 0, false))) || Id <- Ids].",
+        "Leader = amqqueue:get_pid(Q),"
+        "{ok, {_, Consumers}, _} = ra:local_query(Leader, fun rabbit_fifo:query_consumers/1),"
+        "[element(1, ra:process_command(Leader, rabbit_fifo:make_credit(Key, 0, 0, false)))"
+        " || Key <- maps:keys(Consumers)].",
     )
     assert said.count("ok") == WORKERS, said
 
