@@ -119,18 +119,6 @@ def nightly(pytestconfig: pytest.Config) -> bool:
     return bool(pytestconfig.getoption("--nightly"))
 
 
-@pytest.fixture
-def figure() -> Callable[[str], None]:
-    """Print a measurement; `-rP` shows it."""
-    return print
-
-
-@pytest.fixture
-def reduced() -> Callable[[str], None]:
-    """Print what the test leaves to the nightly run."""
-    return print
-
-
 @pytest.fixture(scope="session")
 def scale(nightly: bool) -> Scale:
     """Return `scale(short, long)`, which picks `long` in a nightly run."""

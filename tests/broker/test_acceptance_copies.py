@@ -179,7 +179,7 @@ def test_29_the_same_id_again_is_forwarded_with_the_mark(hub: Hub) -> None:
 def test_29b_an_expired_message_behind_an_older_unread_one(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     older = a.send(a.message(b))
-    late = a.message(b, expires_in_seconds=0.8)
+    late = a.message(b, expires_in_seconds=5.0)
     a.send(late)
     hub.wait_event("forwarded", distribution_id=late["distributionID"])
     time.sleep(max(0.0, datetime.fromisoformat(late["dateTimeExpires"]).timestamp() - time.time()) + 0.5)

@@ -71,14 +71,14 @@ def test_05_each_kind_has_its_inbox(hub: Hub, kind: str, inbox: str, recipient: 
     hub.quiet(a, b)
 
 
-def test_06_an_expiry_in_two_seconds_is_the_expiration_and_then_a_500(hub: Hub) -> None:
+def test_06_an_early_expiry_is_the_expiration_and_then_a_500(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
-    read, unread = (a.message(b, expires_in_seconds=2.0) for _ in range(2))
+    read, unread = a.message(b, expires_in_seconds=100.0), a.message(b, expires_in_seconds=5.0)
     a.send(read)
     a.send(unread)
     arrived = b.take("message")
     assert json.loads(arrived.body)["distributionID"] == read["distributionID"]
-    assert 0 < int(arrived.properties.expiration or 0) <= 2000
+    assert 40_000 < int(arrived.properties.expiration or 0) <= 100_000
     # The other one lies in its inbox now, nobody reads it.
     hub.wait_event("forwarded", distribution_id=unread["distributionID"])
     a.reported(500, unread["distributionID"], "expired", b.inbox("message"))

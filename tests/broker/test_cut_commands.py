@@ -174,8 +174,8 @@ def stage(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> It
 class Cuts:
     """After which requests a command is to be cut, when it has been seen to its end once."""
 
-    def __init__(self, nightly: bool, reduced: Callable[[str], None]) -> None:
-        self._nightly, self._reduced = nightly, reduced
+    def __init__(self, nightly: bool) -> None:
+        self._nightly = nightly
 
     def of(self, whole: Ended, most: int = 3, most_by_night: int = 100) -> list[int]:
         """So many of them; as a rule, each one by night."""
@@ -183,14 +183,12 @@ class Cuts:
         if self._nightly:
             return list(range(1, last + 1, -(-last // most_by_night)))
         written = whole.requests.index(VERSION_WRITTEN) + 1  # in the first of two vhosts
-        chosen = sorted({written, (written + last) // 2, written // 2}, key=lambda cut: cut < written)[:most]
-        self._reduced(f"{len(chosen)} of {last} cuts")
-        return chosen
+        return sorted({written, (written + last) // 2, written // 2}, key=lambda cut: cut < written)[:most]
 
 
 @pytest.fixture
-def cuts(nightly: bool, reduced: Callable[[str], None]) -> Cuts:
-    return Cuts(nightly, reduced)
+def cuts(nightly: bool) -> Cuts:
+    return Cuts(nightly)
 
 
 def new(count: int = 1, **more: object) -> list[Client]:

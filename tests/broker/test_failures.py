@@ -18,6 +18,7 @@ from tests.support.load import Load
 from tests.support.messages import encoded
 from tests.support.party import Party, error_of, is_marked
 from tests.support.policies import Policies
+from tests.support.waiting import PATIENCE_SECONDS
 
 VHOST = "failures"
 SENDERS = tuple(f"fr.health.samu{number:03d}" for number in range(1, 5))
@@ -319,7 +320,7 @@ def test_a_stop_under_load_loses_nothing(cluster: LocalCluster, tmp_path: Path, 
             if signals == 2:
                 hub.wait_event("notice", name="hub_stopping")
                 hub.signal(signal.SIGTERM)
-            code = hub.wait(15.0)
+            code = hub.wait(PATIENCE_SECONDS)
             # The senders do not notice: the shards take it.
             before = load.confirmed
             wait_until("more load", lambda: load.confirmed >= before + 200)

@@ -31,7 +31,7 @@ from router.topology.apply import Applied, TopologyRefused, change, make_plan
 from router.topology.broker_state import read_depth
 from router.topology.writer import Writer
 from tests.support.hub import Hub
-from tests.support.waiting import wait_until
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 A = Client("fr.health.topo.samu57")
 A2 = Client("fr.health.topo.samu570")
@@ -39,8 +39,6 @@ DOTTED = Client("fr.health.topo.samu.58")
 UNDOTTED = Client("fr.health.topo.samux58")
 FIRE = Client("fr.fire.topo", naming=Naming.FLAT)
 ALL = (A, A2, DOTTED, UNDOTTED, FIRE)
-
-STATISTICS_SECONDS = 12.0
 
 _numbers = itertools.count()
 
@@ -87,10 +85,7 @@ class Planner:
 
     def until_depth(self, queue: str, wanted: Callable[[int | None], bool]) -> None:
         """Until the API tells a depth that is wanted; it is up to 10 s old."""
-        deadline = time.monotonic() + STATISTICS_SECONDS
-        while not wanted(read_depth(self.api, self.vhost, queue)):
-            assert time.monotonic() < deadline, f"{queue} has {read_depth(self.api, self.vhost, queue)}"
-            time.sleep(0.1)
+        wait_until(f"the depth of {queue}", lambda: wanted(read_depth(self.api, self.vhost, queue)))
 
     def url(self, user: str, password: str) -> str:
         where = f"{self.config.broker.host}:{self.config.broker.port}/{quote(self.vhost, safe='')}"
@@ -463,7 +458,7 @@ def test_a_client_removed_while_it_publishes_loses_nothing(hub: Planner) -> None
 
     async def play() -> Applied:
         sending = asyncio.create_task(send())
-        await asyncio.wait_for(many.wait(), 20)
+        await asyncio.wait_for(many.wait(), PATIENCE_SECONDS)
         done = await asyncio.to_thread(hub.apply, A)
         sending.cancel()
         await asyncio.wait({sending})

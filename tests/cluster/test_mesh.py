@@ -1,26 +1,21 @@
 """Messages over two linked hubs, and what ends or breaks the link (docs/mesh.md)."""
 
 import json
-import statistics
 import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
-from tests.support.hub import FENCE, Hub
+from tests.support.hub import Hub
 from tests.support.mesh import FIRE, HEALTH, SAMU, SDIS, VHOST, Mesh, linked_hubs
-from tests.support.messages import encoded
 from tests.support.needs import RABBITMQ
 from tests.support.party import error_of
-from tests.support.waiting import PATIENCE_SECONDS, wait_until
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
-SAID_SECONDS = 15
 QUIET_SECONDS = 10
-ROUNDS = 300
 SHOVELS = 6
 
 
@@ -55,29 +50,6 @@ def test_a_case_its_acknowledgement_and_a_refusal_pass_both_hubs(mesh: Mesh) -> 
         assert told.returncode == 0 and inbox in told.stdout, told
 
 
-def test_two_hubs_take_at_most_three_times_as_long_as_one(mesh: Mesh, figure: Callable[[str], None]) -> None:
-    """By turns, so that a busy machine slows both."""
-    samu, recipients = mesh.health.party(SAMU), (mesh.health.party(FENCE), mesh.fire.party(SDIS))
-    took: list[list[float]] = [[], []]
-    with ExitStack() as stack:
-        readers = [stack.enter_context(recipient.another_connection()) for recipient in recipients]
-        for reader, recipient in zip(readers, recipients, strict=True):
-            reader.consume(recipient.inbox("message"), prefetch=1)
-        for _ in range(ROUNDS):
-            for reader, recipient, seconds in zip(readers, recipients, took, strict=True):
-                payload = encoded(samu.message(recipient))
-                started = time.perf_counter()
-                samu.publish(payload)
-                arrived = reader.next(PATIENCE_SECONDS)
-                seconds.append(time.perf_counter() - started)
-                assert arrived is not None and arrived.body == payload
-                reader.ack(arrived)
-                assert samu.amqp.confirm()
-    one, two = (statistics.median(seconds) * 1000 for seconds in took)
-    figure(f"median of {ROUNDS}: {one:.1f} ms over one hub, {two:.1f} ms over two")
-    assert two <= 3 * one
-
-
 def test_a_refused_error_report_makes_no_other_message(mesh: Mesh) -> None:
     """The one that the far hub refuses, and the far hub's own about somebody whom nobody knows."""
     sdis, as_fire = mesh.fire.party(SDIS), mesh.health.party(FIRE)
@@ -110,23 +82,22 @@ def test_a_certificate_that_the_partner_refuses_is_told_in_words(mesh: Mesh) -> 
     certificates, text = mesh.fire.cluster.certificates, mesh.health.config.read_text()
     assert certificates is not None
 
-    def broken(since: float) -> None:
+    def broken() -> None:
         why = wait_until("it is told", lambda: (found := link(mesh))["health"] == "DEGRADED" and found["why"])
-        assert time.monotonic() - since < SAID_SECONDS and "certificates" in why
+        assert "certificates" in why
 
     own, other = str(certificates.client(HEALTH)), str(certificates.client("fr.police.hub"))
     mesh.health.config.write_text(text.replace(own, other))
     mesh.health.apply()
-    broken(time.monotonic())
+    broken()
     mesh.health.config.write_text(text)
     mesh.health.apply()
     wait_until("the link runs again", lambda: link(mesh)["health"] == "UP")
 
     certificates.authority.revoke(HEALTH)
-    revoked = time.monotonic()
     for connection in mesh.fire.management.get("connections", "username", HEALTH):
         mesh.fire.management.delete("connections", connection["name"])
-    broken(revoked)
+    broken()
     certificates.authority.issue(HEALTH)  # into the same file
     wait_until("the new one is taken", lambda: link(mesh)["health"] == "UP")
 

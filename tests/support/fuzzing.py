@@ -20,7 +20,6 @@ from tests.support.hostile import BROKER_HEADERS, Hostile
 from tests.support.repeated import judged_by
 from tests.unit.router.core.making import pack, rules
 
-LIMIT_SECONDS = 0.25
 FRAME_BYTES = 4096
 CHANNEL = 1
 RULES = rules()

@@ -9,6 +9,7 @@ from deploy.local.hubex_process import HubexProcess
 from router.core.outcomes import Failure
 from tests.support.hub import Hub
 from tests.support.pages import page
+from tests.support.waiting import PATIENCE_SECONDS
 
 CONFIRM_TIMEOUT_SECONDS = 5
 
@@ -24,7 +25,7 @@ def readiness(hub: Hub) -> tuple[int, str]:
     return page(hub.bench.config.http.port, "/readyz")
 
 
-def wait_readiness(hub: Hub, code: int, seconds: float = 40.0) -> str:
+def wait_readiness(hub: Hub, code: int, seconds: float = PATIENCE_SECONDS) -> str:
     deadline = time.monotonic() + seconds
     while (found := readiness(hub))[0] != code:
         assert time.monotonic() < deadline, found

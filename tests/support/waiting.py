@@ -1,11 +1,14 @@
-"""Waiting for a condition, never for a time."""
+"""Wait for a condition, never for a time; tell a stall from progress, never slow from fast."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TypeVar
 
 PATIENCE_SECONDS = 60.0
 """A busy machine takes ten times as long as an idle one. Whoever passes waits no longer than it takes."""
+STALL_CPU_SECONDS = 5.0
+"""Twenty times the cost of the worst message. Quadratic work on an input of a mebibyte takes minutes."""
 
 _T = TypeVar("_T")
 
@@ -17,3 +20,12 @@ def wait_until(what: str, test: Callable[[], _T | None], patience_seconds: float
         assert time.monotonic() < deadline, f"not within {patience_seconds} s: {what}"
         time.sleep(0.02)
     return value
+
+
+@contextmanager
+def no_stall(what: object = "") -> Iterator[None]:
+    """Fail if the block uses more than `STALL_CPU_SECONDS`. Give it an input large enough to show a stall."""
+    began = time.process_time()
+    yield
+    used_seconds = time.process_time() - began
+    assert used_seconds < STALL_CPU_SECONDS, f"stalled for {used_seconds:.0f} s of CPU: {what}"

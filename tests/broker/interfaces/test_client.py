@@ -20,6 +20,7 @@ from router.settings.config import load_config
 from tests.support.amqp import Properties
 from tests.support.hub import A2, CHECKOUT, FENCE, HUBEX, A, Hub, S, started, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
+from tests.support.waiting import PATIENCE_SECONDS
 
 REAL = "fr.health.samu001"
 CLIENTS = (
@@ -160,7 +161,7 @@ def test_recv_ends_when_another_consumer_comes(hub: Hub) -> None:
         consumers(hub, A, 1)
         with hub.party(A).another_connection() as other:
             other.consume(hub.party(A).inbox("ack"))
-            _, said = process.communicate(timeout=20)
+            _, said = process.communicate(timeout=PATIENCE_SECONDS)
     assert process.returncode == 2 and "somebody else reads" in said
 
 
@@ -182,7 +183,7 @@ def test_ctrl_c_is_a_clean_end(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         process.send_signal(signal.SIGINT)
-        out, said = process.communicate(timeout=20)
+        out, said = process.communicate(timeout=PATIENCE_SECONDS)
     assert (process.returncode, out, said) == (0, "", "")
     consumers(hub, A, 0)
 
@@ -193,7 +194,7 @@ def test_ctrl_c_ends_it_though_the_broker_hangs(hub: Hub) -> None:
         hub.cluster.nodes[0].sigstop()
         try:
             process.send_signal(signal.SIGINT)
-            out, said = process.communicate(timeout=20)
+            out, said = process.communicate(timeout=PATIENCE_SECONDS)
         finally:
             hub.cluster.nodes[0].sigcont()
     assert (process.returncode, out, said) == (0, "", "")
@@ -207,7 +208,7 @@ def test_a_lost_connection_is_told_and_made_again(hub: Hub) -> None:
         assert process.stderr is not None
         lost, again = process.stderr.readline(), process.stderr.readline()
         identifier = sent_id(send(hub, "--as", S, "--to", A, "--fresh"))
-        out, said = process.communicate(timeout=20)
+        out, said = process.communicate(timeout=PATIENCE_SECONDS)
     assert "lost; trying again in" in lost and (again, said) == ("hubex: connected again\n", "")
     assert process.returncode == 0 and identifier in out
 

@@ -17,11 +17,11 @@ from router.core.outcomes import Failure
 from router.names import DEAD_SHARD, shard_queue
 from tests.support.hub import Hub
 from tests.support.loss import broken
+from tests.support.waiting import PATIENCE_SECONDS
 
 CLIENTS = 8
 RATE = 200.0
 WORKERS = 2
-PATIENCE_SECONDS = 40.0
 
 
 @contextmanager

@@ -23,7 +23,8 @@ def run(hub: Hub, sabotage: str, kills: int = KILLS) -> Verdict:
                 kill9(pid)
             before = load.progress()
             load.wait_received(before.received + before.reported + 1000)
-        return load.finish(hub.idle, settle_seconds=8.0)
+        # What `early_ack` lost never comes, so waiting for it would only use up the time.
+        return load.finish(hub.idle, settle_seconds=8.0 if sabotage == "early_ack" else 90.0)
 
 
 def test_the_honest_router_passes(make_hub: Callable[[int], Hub], scale: Scale) -> None:

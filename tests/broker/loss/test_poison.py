@@ -11,6 +11,7 @@ from tests.support.amqp import Amqp, Properties
 from tests.support.hub import Hub
 from tests.support.messages import encoded, message
 from tests.support.sabotage.poisoned import POISON
+from tests.support.waiting import PATIENCE_SECONDS
 
 CLIENTS = 20
 MESSAGES = 1000
@@ -40,7 +41,7 @@ def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub]) -> None:
             properties = Properties(content_type="application/json", delivery_mode=2)
             amqp.publish(names.ENTRANCE, killer.publish_keys[0], encoded(poison), properties)
             assert amqp.confirm()
-        load.wait_sent(30.0)
+        load.wait_sent(PATIENCE_SECONDS)
         with hub.run("poisoned"):
             verdict = load.finish(hub.idle)
             with log_in(hub, killer) as amqp:

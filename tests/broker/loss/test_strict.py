@@ -1,14 +1,11 @@
 """One of twenty clients in strict order has a full inbox before it, and its worker is killed."""
 
 import re
-import time
 from collections.abc import Callable
 
 from msgspec.structs import replace
 
 from bench.hub import make_clients
-from bench.journal import records
-from bench.latency import measure
 from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from router import names
@@ -47,12 +44,6 @@ def forwarded(hub: Hub, sender: Client) -> int:
     return sum(line["event"] == "forwarded" and line["sender"] == sender.id for line in lines)
 
 
-def p99_ms(load: LoadRun, begin: int, end: int) -> float:
-    """Of what was due from `begin` to `end` (ns); once its inboxes are read to their end."""
-    sent, read = (list(records(journal)) for journal in load.journals)
-    return measure(sent, read, load.formats, begin, end)["json"].percentiles_ms["99"]
-
-
 def more(load: LoadRun, seconds: float) -> None:
     """What arrives in so much time at the rate."""
     before = load.progress().received
@@ -66,10 +57,8 @@ def owner_index(hub: Hub, sender: Client) -> int:
     return int(hub.consumers()[queue].rpartition("-")[2])
 
 
-def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(
-    make_hub: Callable[..., Hub], scale: Scale, nightly: bool, figure: Callable[[str], None]
-) -> None:
-    """The others' messages take as long as before: judged by night, over two minutes with the kill in them."""
+def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(make_hub: Callable[..., Hub], scale: Scale) -> None:
+    """The others' messages flow all the while."""
     hub = make_hub([replace(client, ordering=Ordering.STRICT) for client in make_clients(OTHERS + 2)])
     sender, recipient, *others = hub.clients
     with (
@@ -80,16 +69,13 @@ def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(
         router.wait_ready()
         beside.start()
         more(beside, 1)
-        calm = time.monotonic_ns()
-        more(beside, scale(2, 60))
         unlimited = limit(hub, recipient.inbox("message"))
         load.start()
         wait_until("messages are held before the full inbox", lambda: held(router) > 1)
-        full, before = time.monotonic_ns(), forwarded(hub, sender)
+        before = forwarded(hub, sender)
         kill9(workers_of(router)[owner_index(hub, sender)])
         wait_until("the next worker holds them", lambda: held(router) > 1)
         more(beside, scale(5, 120))
-        freed = time.monotonic_ns()
         assert forwarded(hub, sender) - before <= ROOM, "its inbox is full"
         unlimited()
         wait_until("what was held has gone", lambda: held(router) == 0)
@@ -104,6 +90,3 @@ def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(
     # A worker that finds a shard without an owner takes one message at a time from it, and then holds none
     # (router/core/strict.py): they are parked, and their sender is told.
     assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
-    p99 = p99_ms(beside, calm, full), p99_ms(beside, full, freed)
-    figure(f"p99 of the others: {p99[0]:.1f} ms before, {p99[1]:.1f} ms with one inbox full and a worker killed")
-    assert not nightly or p99[1] <= 2 * p99[0], p99

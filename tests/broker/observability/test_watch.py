@@ -11,6 +11,7 @@ import pytest
 from deploy.local import LocalCluster
 from router.core.directory import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, A, Hub, S, wait_until
+from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
@@ -97,4 +98,4 @@ def test_a_long_absence_is_no_lateness(hub: Hub, watch: Watch) -> None:
 def test_it_ends_when_told(watch: Watch) -> None:
     assert watch.process is not None
     watch.process.send_signal(signal.SIGTERM)
-    assert watch.process.wait(20) == 0
+    assert watch.process.wait(PATIENCE_SECONDS) == 0

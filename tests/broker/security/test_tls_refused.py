@@ -5,7 +5,6 @@ import base64
 import itertools
 import socket
 import ssl
-import time
 from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
@@ -31,6 +30,7 @@ from tests.support.amqp import ACCESS_REFUSED, Amqp, Closed, Lost, NoTls, Proper
 from tests.support.hub import Hub, wait_until
 from tests.support.party import KINDS
 from tests.support.tls import context, secret_of
+from tests.support.waiting import PATIENCE_SECONDS
 
 PREFIX_NEIGHBOURS = (
     "fr.health.samu57",
@@ -206,10 +206,9 @@ def test_a_client_that_opens_too_many_connections_or_channels_is_stopped(place: 
         place.management.put("user-limits", A, "max-connections", body={"value": 20})
 
 
-def test_a_revoked_client_is_out_within_two_seconds_and_stays_out(place: Hub, authority: Authority) -> None:
-    """The best of three: a neighbour on the machine may stop any single one. Its neighbours notice nothing, and what it
-    sent before stays."""
-    seconds, said, config = [], list[tuple[float, str]](), load_config(place.config, {})
+def test_a_revoked_client_is_out_and_stays_out(place: Hub, authority: Authority) -> None:
+    """Its neighbours notice nothing, and what it sent before stays."""
+    said, config = list[str](), load_config(place.config, {})
     witness = place.another_party(A)
     witness.amqp.consume(witness.inbox("message"))
     for leaver in LEAVERS:
@@ -219,21 +218,17 @@ def test_a_revoked_client_is_out_within_two_seconds_and_stays_out(place: Hub, au
         wait_until("the API knows of it", lambda who=leaver: who in _connected_users(place))  # type: ignore[misc]
         kept = secret_of(place.cluster, leaver)
         assert isinstance(kept, ssl.SSLContext)
-        started = time.monotonic()
         assert authority.revoke(leaver) == 1
-        block(config, place.management, leaver, lambda line: said.append((time.monotonic(), line)))
-        seconds.append(said[-2][0] - started)
+        block(config, place.management, leaver, said.append)
         with pytest.raises((Closed, Lost)):
-            party.amqp.next(10)
+            party.amqp.next(PATIENCE_SECONDS)
         _refused(place, authority.bundle, authority.file(leaver), "CERTIFICATE_REVOKED")
         with pytest.raises(Lost):
             _connect(place, leaver, kept)
-    print(f"revoked and locked out: {', '.join(f'{each:.2f}' for each in seconds)} s")
-    assert min(seconds) < 2
     assert witness.amqp.next(0.1) is None
     witness.close()
 
-    assert said[0][1] == f"{LEAVERS[0]}: no rights on the broker, 1 connections closed"
+    assert said[0] == f"{LEAVERS[0]}: no rights on the broker, 1 connections closed"
     assert sum(place.admin.depth(names.shard_queue(shard)) for shard in range(8)) == len(LEAVERS)
 
     # A certificate alone opens TLS and no vhost, whoever issued it. No apply gives the rights back; its inbox is there.

@@ -65,8 +65,6 @@ def test_chaos(
     tmp_path: Path,
     nightly: bool,
     scale: Scale,
-    reduced: Callable[[str], None],
-    figure: Callable[[str], None],
 ) -> None:
     """Each kind of fault once; by night for its whole time, for ten minutes, and each answered in time.
 
@@ -87,14 +85,14 @@ def test_chaos(
         repeated = len(strikes) >= TRIES_MAX
         assert repeated or any(strike.enough for strike in strikes), f"{kind.name} met too little, once\n{told}"
         if kind.gap_limit_seconds:
-            figure(f"{kind.name}: a client waited {max(strike.client_gap_seconds for strike in strikes):.1f} s")
+            print(f"{kind.name}: a client waited {max(strike.client_gap_seconds for strike in strikes):.1f} s")
     assert found.verdict.marked_duplicates > 0, "no fault struck between a confirm and its ack"
     if nightly:
         assert not found.unshown and not found.late, told
     elif found.unshown:
         # How much is in the hub's hands when it is struck is the machine's affair: a fault that met too little, with
         # all its repeats, is told and is no failure here. So is a wire that this machine does not let us cut.
-        reduced("; ".join(found.unshown))
+        print("; ".join(found.unshown))
 
 
 @pytest.mark.parametrize(("cut_from", "out"), [((2, 3), {1}), ((2,), {1, 2})], ids=["one node", "one link"])

@@ -77,7 +77,7 @@ def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     return make_hub(CLIENTS, on=three, workers={"count": int(workers)})
 
 
-def test_nobody_notices_what_is_done_to_it(three: LocalCluster, hub: Hub, figure: Callable[[str], None]) -> None:
+def test_nobody_notices_what_is_done_to_it(three: LocalCluster, hub: Hub) -> None:
     certificates = three.certificates
     assert certificates is not None
     with ExitStack() as stack, hub.load(rate=RATE) as load:
@@ -110,7 +110,7 @@ def test_nobody_notices_what_is_done_to_it(three: LocalCluster, hub: Hub, figure
         routers.scale(0)
     assert verdict.ok, verdict.faults
     assert (verdict.lost, verdict.unmarked_duplicates, verdict.reported, verdict.parked) == (0, 0, 0, 0), verdict
-    figure(f"{verdict.confirmed} messages at {RATE:.0f}/s, {verdict.marked_duplicates} marked copies, none lost")
+    print(f"{verdict.confirmed} messages at {RATE:.0f}/s, {verdict.marked_duplicates} marked copies, none lost")
 
 
 def more(load: LoadRun) -> None:

@@ -1,7 +1,7 @@
 """Two linked hubs under load while the link, the far broker or the far router fails (docs/mesh.md#promise)."""
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack
 
 import pytest
@@ -51,7 +51,7 @@ relaxed = pytest.mark.parametrize("mesh", [Ordering.RELAXED], indirect=True)
 
 
 @relaxed
-def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay, figure: Callable[[str], None]) -> None:
+def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay) -> None:
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     pause = 2 * BATCH / RATE  # both ways together
     with ExitStack() as stack:
@@ -65,12 +65,12 @@ def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay, figure: Ca
     assert relay.cuts >= CUTS
     verdicts = [load.verdict() for load in loads]
     copies = [verdict.marked_duplicates for verdict in verdicts]
-    figure(f"{sum(load.confirmed for load in loads)} messages, {relay.cuts} connections cut, {copies} marked copies")
+    print(f"{sum(load.confirmed for load in loads)} messages, {relay.cuts} connections cut, {copies} marked copies")
     assert all(kept(verdict) and not verdict.disorder for verdict in verdicts)
 
 
 @relaxed
-def test_the_far_broker_is_away_for_half_a_minute(mesh: Mesh, figure: Callable[[str], None]) -> None:
+def test_the_far_broker_is_away_for_half_a_minute(mesh: Mesh) -> None:
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     with Load([samu], sdis, pause_seconds=BATCH / RATE) as load:
         time.sleep(2)
@@ -80,12 +80,12 @@ def test_the_far_broker_is_away_for_half_a_minute(mesh: Mesh, figure: Callable[[
         mesh.fire.cluster.up()
         time.sleep(2)
     verdict = load.verdict(60.0)
-    figure(f"{load.confirmed} messages, {verdict.marked_duplicates} marked copies")
+    print(f"{load.confirmed} messages, {verdict.marked_duplicates} marked copies")
     assert kept(verdict) and not verdict.disorder
 
 
 @pytest.mark.parametrize("mesh", [Ordering.STRICT], indirect=True)
-def test_the_far_entrance_is_full(mesh: Mesh, figure: Callable[[str], None]) -> None:
+def test_the_far_entrance_is_full(mesh: Mesh) -> None:
     """Its router is away, until the dispatch queue refuses what comes."""
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     inbox = f"{FIRE}.in.message"
@@ -96,7 +96,7 @@ def test_the_far_entrance_is_full(mesh: Mesh, figure: Callable[[str], None]) -> 
     waited = waits(mesh, inbox)
     mesh.fire.start()
     verdict = load.verdict(60.0)
-    figure(f"{load.confirmed} messages, {waited} of them waited before the full hub")
+    print(f"{load.confirmed} messages, {waited} of them waited before the full hub")
     assert kept(verdict) and verdict.in_order
 
 

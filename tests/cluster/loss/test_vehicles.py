@@ -125,7 +125,7 @@ def hub(three: LocalCluster, tmp_path: Path) -> Any:
 
 
 def test_each_recipient_ends_with_the_last_status_of_each_vehicle(
-    three: LocalCluster, hub: Hub, tmp_path: Path, figure: Callable[[str], None]
+    three: LocalCluster, hub: Hub, tmp_path: Path
 ) -> None:
     replica = hub_in(three, tmp_path / "replica", http={"port": free_port()})
 
@@ -166,6 +166,6 @@ def test_each_recipient_ends_with_the_last_status_of_each_vehicle(
     lost = sent - seen  # the first message that the hub makes of another one keeps its id
     # The last two turns are each vehicle's own: 2 for the first, 3 for the second.
     wrong = {case: vehicles for case, vehicles in known.items() if sorted(vehicles.values()) != ["PEC", "RETOUR"]}
-    figure(f"{len(known)} cases, {total} messages, {len(lost)} lost, {len(wrong)} cases with another last status")
+    print(f"{len(known)} cases, {total} messages, {len(lost)} lost, {len(wrong)} cases with another last status")
     assert lost == set()
     assert len(known) == CASES and wrong == {}

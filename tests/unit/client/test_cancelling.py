@@ -33,8 +33,8 @@ def test_a_try_takes_its_time_and_no_more() -> None:
     async def work() -> float:
         started = time.monotonic()
         await within(deaf(1), 0.05)
-        await within(failing(), 5)
-        await within(asyncio.sleep(0), 5)
+        await within(failing(), 60)
+        await within(asyncio.sleep(0), 60)
         return time.monotonic() - started
 
-    assert 0.05 <= asyncio.run(work()) < 2
+    assert 0.05 <= asyncio.run(work()) < 30

@@ -19,8 +19,9 @@ with atheris.instrument_imports(include=["router", "validators"]):
     from router.amqp.reader import Event, Inbound
     from router.core.delivery import Delivery, Role
     from router.errors import FrameError
-    from tests.support.fuzzing import CHANNEL, FRAME_BYTES, LIMIT_SECONDS, RULES, delivered, holds, judged
+    from tests.support.fuzzing import CHANNEL, FRAME_BYTES, RULES, delivered, holds, judged
     from tests.support.hostile import hostile
+    from tests.support.waiting import no_stall
     from tests.unit.router.core.making import SAMU, SAMU2, SHARDS, XML
 
 FRAMES, MESSAGE = 0, 1
@@ -53,13 +54,9 @@ def message(data: bytes) -> None:
 
 
 def one_input(data: bytes) -> None:
-    """What libFuzzer calls. Once more when it was slow: a neighbour on the same core makes one slow, not the input."""
-    for _ in range(3):
-        begun = time.process_time()
+    """Run one input of libFuzzer."""
+    with no_stall():
         (frames if data[:1] == bytes((FRAMES,)) else message)(data[1:])
-        if time.process_time() - begun < LIMIT_SECONDS:
-            return
-    raise AssertionError(f"more than {LIMIT_SECONDS} s")
 
 
 def write_seeds(corpus: Path) -> None:

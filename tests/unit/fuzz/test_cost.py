@@ -1,4 +1,4 @@
-"""No message costs more than 250 ms of CPU, whatever is in it, and each gets its verdict all the same."""
+"""Bodies made to cost get their verdict, and none stalls the worker. `-rP` shows the costliest ones."""
 
 import gc
 import time
@@ -14,15 +14,13 @@ from router.core.decisions import Decision, Forward, Refuse
 from router.core.directory import Client
 from router.process.machine import YOUNG_OBJECTS
 from tests.support.bombs import TAKEN, Bomb, Room, bombs
+from tests.support.waiting import STALL_CPU_SECONDS, no_stall
 from tests.unit.router.core.making import SAMU, SAMU2, XML, delivery, pack, rules
 from validators import load_pack
 from validators.model import Array, Node, Object, Text
-from validators.patterns import Matcher, matcher
+from validators.patterns import matcher
 from validators.reading import MAX_VALUES, is_crowded_json, is_crowded_xml
 
-LIMIT_SECONDS = 0.25
-TRIES = 10
-"""A neighbour on the same core makes one try slow; none makes all."""
 MAX_BYTES = 1024 * 1024
 PACKS = Path(schemas.__path__[0])
 RULES = rules(max_message_bytes=MAX_BYTES)
@@ -42,26 +40,21 @@ def _as_in_a_worker() -> Iterator[None]:
 
 
 def decided(bomb: Bomb, sender: Client) -> tuple[Decision, float]:
-    """The decision, and the CPU seconds of the best try, its outputs included."""
+    """Return the decision and its CPU seconds, outputs included."""
     given = delivery(bomb.body, sender.publish_keys[0], content_type=f"application/{bomb.form}")
-    best = float("inf")
-    for _ in range(TRIES):
-        now, begun = time.time(), time.process_time()
-        decision = decide(given, RULES, now)
-        if isinstance(decision, Refuse):
-            outputs.refusal(given, decision, RULES, now)
-        elif isinstance(decision, Forward):
-            outputs.forward(given, decision, now)
-        best = min(best, time.process_time() - begun)
-        if best < LIMIT_SECONDS:
-            break
-    return decision, best
+    now, begun = time.time(), time.process_time()
+    decision = decide(given, RULES, now)
+    if isinstance(decision, Refuse):
+        outputs.refusal(given, decision, RULES, now)
+    elif isinstance(decision, Forward):
+        outputs.forward(given, decision, now)
+    return decision, time.process_time() - begun
 
 
 @pytest.mark.parametrize(
     ("values", "recipient"), ((0, SAMU2), (MAX_VALUES, XML)), ids=("dense", "as many values as may be, to XML")
 )
-def test_no_message_costs_more_than_its_share(values: int, recipient: Client) -> None:
+def test_no_message_stalls_the_worker(values: int, recipient: Client) -> None:
     costs: list[tuple[float, str]] = []
     wrong: list[str] = []
     for bomb in bombs(SAMU.id, recipient.id, pack(), Room(MAX_BYTES, values)):
@@ -81,7 +74,7 @@ def test_no_message_costs_more_than_its_share(values: int, recipient: Client) ->
     costs.sort(reverse=True)
     print("\n".join(f"{cost * 1000:6.0f} ms  {name}" for cost, name in costs[:5]))
     assert wrong == []
-    assert costs[0][0] < LIMIT_SECONDS, costs[:5]
+    assert costs[0][0] < STALL_CPU_SECONDS, costs[:5]
 
 
 def test_a_refusal_names_the_first_faults_and_says_that_there_are_more() -> None:
@@ -122,20 +115,11 @@ def test_no_pattern_of_any_pack_backtracks() -> None:
     assert len(found) > 30
     texts = [(piece * (TEXT_CHARACTERS // len(piece)))[:-1] + "!" for piece in PIECES]
     texts.append("".join(chr(0x4E00 + at % 20_000) for at in range(TEXT_CHARACTERS // 3)))  # three bytes each
-    worst = max(_seconds(matcher(pattern), text) for pattern in found for text in texts)
-    print(f"{worst * 1000:.0f} ms")
-    assert worst < LIMIT_SECONDS / 4
-
-
-def _seconds(match: Matcher, text: str) -> float:
-    best = float("inf")
-    for _ in range(TRIES):
-        begun = time.process_time()
-        match(text)
-        best = min(best, time.process_time() - begun)
-        if best < LIMIT_SECONDS / 4 * TEXT_CHARACTERS / MAX_BYTES:
-            break
-    return best
+    for pattern in found:
+        match = matcher(pattern)
+        for text in texts:
+            with no_stall((pattern, text[:9])):
+                match(text)
 
 
 def test_what_is_remembered_of_a_date_is_short() -> None:

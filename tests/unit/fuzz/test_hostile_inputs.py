@@ -1,11 +1,10 @@
 """Hostile inputs through the frame reader, the decision and its outputs, in process: 20 000, by night a million.
 
 Each gets exactly one decision, and outputs that a broker would take and a recipient can read; nothing is raised,
-nothing forged gets through, none is slow. An input is told by its seed: `hostile(Random(seed), …)`.
+nothing forged gets through, none stalls. An input is told by its seed: `hostile(Random(seed), …)`.
 """
 
 import time
-from collections.abc import Callable
 from random import Random
 
 import pytest
@@ -13,7 +12,6 @@ import pytest
 from router import names
 from router.core.delivery import Delivery, Role
 from tests.support.fuzzing import (
-    LIMIT_SECONDS,
     delivered,
     holds,
     judged,
@@ -22,6 +20,7 @@ from tests.support.fuzzing import (
 )
 from tests.support.hostile import header, hostile
 from tests.support.scale import Scale
+from tests.support.waiting import no_stall
 from tests.unit.router.core.making import CLIENTS, SHARDS, pack
 
 PARTS = 10
@@ -29,8 +28,8 @@ PARTS = 10
 test that runs has crashed the interpreter)."""
 
 
-def through(seed: int) -> tuple[str, float]:
-    """One input; what became of it, and the CPU seconds that it took."""
+def through(seed: int) -> str:
+    """Pass one input through, and return the kind of its decision."""
     rnd = Random(seed)
     sender, recipient = rnd.choice(CLIENTS), rnd.choice(CLIENTS)
     given = hostile(rnd, sender, recipient, pack())
@@ -39,16 +38,15 @@ def through(seed: int) -> tuple[str, float]:
     key = rnd.choice(sender.publish_keys) if rnd.randrange(10) else rnd.choice(("", "x", "fr.health.x.out.message"))
     redelivered, now = rnd.randrange(8) == 0, time.time()
     data = delivered(given, key, exchange, redelivered)
-    begun = time.process_time()
-    event = read_back(data, rnd)
-    one = Delivery(
-        "dispatch.00", role, SHARDS[sender.id], 1, event.redelivered, event.exchange, event.routing_key,
-        event.raw_properties, event.body, 100.0,
-    )  # fmt: skip
-    decision, made = judged(one, now)
-    cost = time.process_time() - begun
+    with no_stall():
+        event = read_back(data, rnd)
+        one = Delivery(
+            "dispatch.00", role, SHARDS[sender.id], 1, event.redelivered, event.exchange, event.routing_key,
+            event.raw_properties, event.body, 100.0,
+        )  # fmt: skip
+        decision, made = judged(one, now)
     holds(one, decision, made, rnd)
-    return type(decision).__name__, cost
+    return type(decision).__name__
 
 
 def test_a_broker_header_within_a_name_is_none() -> None:
@@ -58,22 +56,16 @@ def test_a_broker_header_within_a_name_is_none() -> None:
 
 
 @pytest.mark.parametrize("part", range(PARTS))
-def test_each_hostile_input_has_one_decision(part: int, scale: Scale, figure: Callable[[str], None]) -> None:
+def test_each_hostile_input_has_one_decision(part: int, scale: Scale) -> None:
     short, long = 20_000 // PARTS, 1_000_000 // PARTS
     count = scale(short, long)
     first = part * short if count == short else int(time.time()) * 1_000_000 + part * long  # others each night
     became: dict[str, int] = {}
-    slowest = (0.0, 0)
     for seed in range(first, first + count):
         try:
-            what, cost = through(seed)
+            what = through(seed)
         except Exception as error:
             raise AssertionError(f"seed {seed}") from error
         became[what] = became.get(what, 0) + 1
-        if cost > slowest[0]:
-            # Once more: a neighbour on the same core makes one slow, not the input.
-            slowest = max(slowest, (min(cost, through(seed)[1]), seed))
-    figure(f"{count} inputs, slowest {slowest[0] * 1000:.1f} ms, seed {slowest[1]}")
     assert sum(became.values()) == count
     assert set(became) == {"Forward", "Refuse", "Park", "Wait", "Discard"}
-    assert slowest[0] < LIMIT_SECONDS

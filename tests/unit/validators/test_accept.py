@@ -1,5 +1,4 @@
 import copy
-import time
 from collections.abc import Iterator
 from itertools import product
 from typing import Any
@@ -7,6 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from tests.support.waiting import no_stall
 from tests.unit.validators.support import dumped, own_bodies, own_message, pack, wrapped
 from validators import ContentFaults
 from validators.accept import MODEL_DATE_TIME, Acceptor, StructMaker, are_date_times, check_of, only_one
@@ -96,9 +96,8 @@ def test_classes_too_deep_for_a_function_are_left_to_the_slow_path(width: int, d
     node: Node = Text(pattern="^a$")
     for _ in range(depth):
         node = Object("level", {f"x{at}": Array(node) for at in range(width)})
-    began = time.process_time()
-    assert not decodes(node, b"{}")
-    assert time.process_time() - began < 2.0
+    with no_stall():
+        assert not decodes(node, b"{}")
 
 
 @pytest.mark.parametrize("required", [True, False])

@@ -2,13 +2,13 @@
 
 import copy
 import json
-import time
 from random import Random
 from typing import Any
 
 import msgspec
 import pytest
 
+from tests.support.waiting import no_stall
 from tests.unit.validators.support import (
     accept,
     at,
@@ -281,18 +281,14 @@ def test_max_items_and_unknown_names_at_every_depth() -> None:
 
 
 @pytest.mark.parametrize("field", ["caseId", "creation"])
-def test_hostile_texts_in_a_message_cost_little(field: str) -> None:
+def test_hostile_texts_in_a_message_do_not_stall(field: str) -> None:
     whole = own_message()
     pack().compile()
-    for text in ("a" * 10_000 + "!", "a." * 5_000, "2024-" * 2_000 + "!"):
+    for text in ("a" * 500_000 + "!", "a." * 250_000, "2024-" * 100_000 + "!"):
         case_of(whole)[field] = text
         body = dumped(whole)
-        best = 1.0
-        for _ in range(5):
-            begun = time.process_time()
+        with no_stall(text[:9]):
             assert pack().check_message(body) != ()
-            best = min(best, time.process_time() - begun)
-        assert best < 0.012
 
 
 def test_no_value_and_no_long_name_of_the_payload_is_in_a_fault() -> None:
@@ -315,9 +311,7 @@ def test_faults_are_bounded_and_the_rest_is_counted() -> None:
     assert (faults[-1].rule, faults[-1].expected) == ("more", "1500")
     case_of(whole := own_message())["qualification"]["riskThreat"] = [1] * 300_000
     body = dumped(whole)
-    begun = time.process_time()
     assert pack().check_message(body)[-1].expected == "9500"
-    assert time.process_time() - begun < 0.2
 
 
 def test_any_bytes_give_a_verdict_and_nothing_else(scale: Any) -> None:

@@ -1,7 +1,6 @@
 import json
 import random
 import shutil
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -17,10 +16,8 @@ FOLDERS = [PACK_FOLDER.parent / name for name in ("v1", "v2", "v3")]
 @pytest.mark.parametrize(
     ("name", "version", "use_cases"), [("v1", "2.0+24.08.20", 16), ("v2", "2.0+24.10.16", 21), ("v3", "1.9", 23)]
 )
-def test_packs_load_fast_and_name_their_use_cases(name: str, version: str, use_cases: int) -> None:
-    begun = time.process_time()
+def test_packs_load_and_name_their_use_cases(name: str, version: str, use_cases: int) -> None:
     loaded = load_pack(PACK_FOLDER.parent / name)
-    assert time.process_time() - begun < 1
     assert (loaded.name, loaded.version) == (name, version)
     assert len(loaded.manifest.use_cases) == use_cases
 

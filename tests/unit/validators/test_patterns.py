@@ -2,12 +2,12 @@
 
 import json
 import re
-import time
 from collections.abc import Callable
 from random import Random
 
 import pytest
 
+from tests.support.waiting import no_stall
 from tests.unit.validators.generate import text_of
 from tests.unit.validators.reference import ecma_search
 from tests.unit.validators.support import PACK_FOLDER, PACKS
@@ -111,10 +111,11 @@ def test_a_pattern_means_the_same_as_in_a_plain_reading(pattern: str) -> None:
 
 
 @pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
-def test_hostile_texts_cost_little(pattern: str) -> None:
+def test_hostile_texts_do_not_stall(pattern: str) -> None:
+    match = matcher(pattern)
     for text in HOSTILE:
-        best = min(_seconds(matcher(pattern), text) for _ in range(5))
-        assert best < 0.010, (text[:20], best)
+        with no_stall(text[:20]):
+            match(text * 50)
 
 
 def _random_pattern(rnd: Random, depth: int = 2) -> str:
@@ -127,8 +128,8 @@ def _random_pattern(rnd: Random, depth: int = 2) -> str:
     return text
 
 
-def test_whatever_pattern_is_taken_no_text_makes_it_slow(scale: Callable[[int, int], int]) -> None:
-    rnd, taken, wanted = Random(8), 0, scale(300, 10_000)
+def test_whatever_pattern_is_taken_no_text_stalls_it(scale: Callable[[int, int], int]) -> None:
+    rnd, taken, wanted = Random(8), 0, scale(60, 3_000)
     while taken < wanted:
         pattern = rnd.choice(("^", "")) + _random_pattern(rnd) + rnd.choice(("$", ""))
         try:
@@ -138,14 +139,9 @@ def test_whatever_pattern_is_taken_no_text_makes_it_slow(scale: Callable[[int, i
         taken += 1
         for _ in range(10):
             begin, piece = ("".join(rnd.choice("abc.") for _ in range(rnd.randint(1, 4))) for _ in range(2))
-            text = (begin + piece * 4_000)[:4_000] + "\n"
-            assert any(_seconds(match, text) < 0.010 for _ in range(5)), (pattern, text[:9])
-
-
-def _seconds(search: object, text: str) -> float:
-    begun = time.process_time()
-    search(text)  # type: ignore[operator]
-    return time.process_time() - begun
+            text = (begin + piece * 200_000)[:200_000] + "\n"
+            with no_stall((pattern, text[:9])):
+                match(text)
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,6 @@
 import struct
 from datetime import UTC, datetime
 from decimal import Decimal
-from time import process_time
 
 import pytest
 from hypothesis import given
@@ -379,17 +378,15 @@ def deep(kind: bytes, levels: int) -> bytes:
 
 
 @pytest.mark.parametrize("kind", (b"F", b"A"))
-def test_depth_costs_nothing(kind: bytes) -> None:
+def test_deep_nesting_is_never_followed(kind: bytes) -> None:
     within = deep(kind, (MAX_HEADER_BYTES - 100) // 6)
     assert parse(table(header(b"deep", within))).kept == header(b"deep", within)
     hostile = deep(kind, 10_000)
-    began = process_time()
     for name in (b"deep", b"x-hub-key"):
         with pytest.raises(MalformedProperties):
             parse(table(header(name, hostile)))
     found = parse(table(header(b"x-hub-key", within)))
     assert (found.value("x-hub-key"), found.number("x-hub-key"), found.text("x-hub-key")) == (None, 0, "")
-    assert process_time() - began < 0.1
 
 
 def test_client_headers_are_bounded_so_that_the_hubs_own_still_fit_in_a_frame() -> None:

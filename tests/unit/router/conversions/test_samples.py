@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -51,12 +51,12 @@ def test_a_sample_is_valid_wherever_it_comes(model: str) -> None:
 
 
 @pytest.mark.skipif(not PUBLISHED, reason="the published samples are not on this machine")
-def test_every_published_sample_is_valid_or_refused_for_a_reason(figure: Callable[[str], None]) -> None:
+def test_every_published_sample_is_valid_or_refused_for_a_reason() -> None:
     outcomes: Counter[str] = Counter()
     for path in PUBLISHED:
         found = json.loads(text := path.read_bytes())
         use_case = use_case_in(text) if "senderID" in found else found
         for _, outcome in _every_way(use_case):
             outcomes["without a way" if " has no conversion " in outcome else outcome] += 1
-    figure(f"{len(PUBLISHED)} samples: " + ", ".join(f"{count} {name}" for name, count in outcomes.most_common()))
+    print(f"{len(PUBLISHED)} samples: " + ", ".join(f"{count} {name}" for name, count in outcomes.most_common()))
     assert outcomes.keys() == {"valid", "without a way", "without announcement"}

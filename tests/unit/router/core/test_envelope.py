@@ -1,7 +1,6 @@
 """The envelope: the fast path accepts only what the pack accepts, and the reference id is found in any bytes, in linear
 time."""
 
-from time import process_time
 from typing import Any
 
 import orjson
@@ -20,6 +19,7 @@ from router.core.envelope import (
 )
 from router.core.error_codes import MAX_ID_CHARACTERS
 from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
+from tests.support.waiting import no_stall
 from tests.unit.router.core.making import NOW, SAMU, SDIS, body, envelope, pack, when
 from validators import ContentFaults
 
@@ -250,11 +250,10 @@ HOSTILE = {
 
 @pytest.mark.parametrize("name", HOSTILE)
 def test_the_scan_is_linear_whatever_the_bytes(name: str) -> None:
-    """It runs on poison, and on every unreadable body of a client: a second per mebibyte would stop the worker."""
-    began = process_time()
-    assert scan_reference(HOSTILE[name]) == NO_REFERENCE
-    assert reference_id(HOSTILE[name]) == NO_REFERENCE
-    assert process_time() - began < 1.0
+    """It runs on poison, and on every unreadable body of a client: a quadratic scan would stop the worker."""
+    with no_stall():
+        assert scan_reference(HOSTILE[name]) == NO_REFERENCE
+        assert reference_id(HOSTILE[name]) == NO_REFERENCE
 
 
 REPORTS = {
@@ -296,9 +295,8 @@ HOSTILE_KINDS = {
 @pytest.mark.parametrize("name", [*HOSTILE, *HOSTILE_KINDS])
 def test_so_it_is_in_linear_time(name: str) -> None:
     raw = {**HOSTILE, **HOSTILE_KINDS}[name]
-    began = process_time()
-    assert not is_error_report(raw) and not is_error_report(b'"distributionKind":"Error"' + raw)
-    assert process_time() - began < 0.5
+    with no_stall():
+        assert not is_error_report(raw) and not is_error_report(b'"distributionKind":"Error"' + raw)
 
 
 def test_when_is_what_the_models_want() -> None:

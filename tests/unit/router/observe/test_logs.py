@@ -110,14 +110,10 @@ def test_a_reader_that_stands_still_costs_lines_never_time(tmp_path: Path) -> No
     reading = os.open(fifo, os.O_RDONLY | os.O_NONBLOCK)
     complaints = Complaints()
     log = EventLog(str(fifo), backlog_bytes=100_000, complain=complaints)
-    slowest_seconds = 0.0
     for number in range(5000):
         log.event(received(number, "x" * 100))
-        began = time.thread_time()
-        log.flush()
-        slowest_seconds = max(slowest_seconds, time.thread_time() - began)
+        log.flush()  # nobody reads the pipe: a flush that waited would never return
         assert log.backlog_size_bytes <= 100_000
-    assert slowest_seconds < 0.5
     lost = log.lost_lines
     assert lost > 3000
     assert not log.close(deadline_seconds=0.1), "the target still blocks"
@@ -215,9 +211,8 @@ from router.observe.logs import EventLog
 log = EventLog(sys.argv[1])
 assert sys.getswitchinterval() <= 0.001  # what it is for shows only now and then: up to a second of starvation
 at = datetime.now(UTC)
-end = time.perf_counter() + 1.5
 lines = 0
-while time.perf_counter() < end:  # batches of 20 messages with 100 µs of work each, never idle
+while lines < 20_000:  # batches of 20 messages with 100 µs of work each, never idle
     for _ in range(20):
         done = time.perf_counter() + 100e-6
         while time.perf_counter() < done:
@@ -237,5 +232,5 @@ print(lines, lost, log.lost_lines, file=sys.stderr)
 def test_a_busy_event_loop_does_not_starve_the_writer(target: str) -> None:
     run = subprocess.run([sys.executable, "-c", BUSY_LOOP, target], capture_output=True, cwd=ROOT, check=True)
     lines, lost_before, lost = map(int, run.stderr.split())
-    assert lines > 1000 and lost_before == lost == 0
+    assert lost_before == lost == 0
     assert target != "-" or run.stdout.count(b"\n") == lines

@@ -9,6 +9,7 @@ import pytest
 
 from router.observe.metrics import Counts
 from router.process.heartbeat import SupervisorLink, supervised_workers
+from tests.support.waiting import PATIENCE_SECONDS
 
 
 @pytest.fixture
@@ -180,7 +181,7 @@ def test_a_worker_that_ends_does_not_wait_long_for_a_supervisor_that_does_not_re
 ) -> None:
     began = time.monotonic()
     SupervisorLink(ends[1]).finish(counted(8000).changes())
-    assert time.monotonic() - began < 10
+    assert time.monotonic() - began < PATIENCE_SECONDS
 
 
 def test_without_a_supervisor_everything_is_quiet() -> None:

@@ -2,6 +2,8 @@
 
 import re
 import time
+import timeit
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -422,7 +424,9 @@ def test_no_blank_of_a_text_is_lost(parts: list[str]) -> None:
 def test_attributes_cost_no_more_than_their_number() -> None:
     attributes = " ".join(f'a{i}="1"' for i in range(30_000))
     body = bare("").replace(b" xmlns", f" {attributes} xmlns".encode())
-    begun = time.process_time()
-    faults = xml_faults(body)
-    assert time.process_time() - begun < 1.5, "30 ms where it is linear, some seconds where it is quadratic"
-    assert faults[-1].rule == "more"
+    few = bare("").replace(b" xmlns", f" {attributes[: attributes.index(' a1000=')]} xmlns".encode())
+    many_seconds, few_seconds = (
+        timeit.timeit(partial(xml_faults, each), timer=time.process_time, number=5) for each in (body, few)
+    )
+    assert many_seconds < 300 * few_seconds, "30 times as many: 30 times the cost if linear, 900 times if quadratic"
+    assert xml_faults(body)[-1].rule == "more"
