@@ -9,7 +9,7 @@ import typer
 from cli.parts.fail import fail
 from deploy.local.places import checkout
 
-LANES: Final = ("-n", "2", "--dist", "loadfile", "--no-loadscope-reorder")
+LANES: Final = ("-n", "2", "--dist", "loadfile", "--no-loadscope-reorder", "--max-worker-restart", "0")
 """Two processes. A file stays in one, and the short unit tests come last to fill the gaps."""
 NIGHTLY: Final = ("--nightly", "-o", "faulthandler_timeout=1800")
 """By night a test that takes a quarter of an hour does not hang."""
@@ -22,16 +22,20 @@ def register(app: typer.Typer) -> None:
 
 def test(
     context: typer.Context,
-    full: Annotated[bool, typer.Option("--full", help="All tests: what must pass before a change lands.")] = False,
+    full: Annotated[bool, typer.Option("--full", help="The tests that a change must pass to land.")] = False,
+    since: Annotated[
+        str, typer.Option("--since", metavar="COMMIT", help="The long tests of what has changed since this commit.")
+    ] = "",
     nightly: Annotated[bool, typer.Option("--nightly", help="All tests, with bigger numbers: hours.")] = False,
 ) -> None:
-    """Run the tests that a developer wants between two edits; with paths, all that is there. Further arguments go to
-    pytest."""
+    """Run the quick tests, or all tests in the given paths. Further arguments go to pytest."""
     folder = checkout()
     if folder is None:
         fail("there are no tests here: hubex was installed from a wheel; use the ./hubex of a checkout")
+    if full + nightly + bool(since) > 1:
+        fail("choose one of --full, --since and --nightly")
     # The tests of a file share a lane, and starting two takes longer than most files.
     lanes = () if any(".py" in word for word in context.args) else LANES
-    size = NIGHTLY if nightly else ("--full",) if full else ()
+    size = NIGHTLY if nightly else (f"--since={since}",) if since else ("--full",) if full else ()
     os.chdir(folder)
     os.execv(sys.executable, [sys.executable, "-m", "pytest", "--install", *lanes, *size, *context.args])

@@ -13,16 +13,15 @@ import pytest
 from bench.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.core.directory import Client
-from tests.support import needs
+from tests.support import needs, selection
 from tests.support.hub import CLIENTS, Hub
 from tests.support.needs import RABBITMQ, need
 from tests.support.scale import Scale
 
-UNIT = Path(__file__).parent / "unit"
-
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--full", action="store_true", help="the tests that a change must pass")
+    parser.addoption("--since", metavar="COMMIT", help="the long tests of what has changed since this commit")
     parser.addoption("--nightly", action="store_true", help="all tests, with bigger numbers")
     parser.addoption("--install", action="store_true", help="install what a test needs and the machine lacks")
 
@@ -42,22 +41,24 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     for item in items:
-        if UNIT in item.path.parents and {"cluster", "tls_cluster", "make_hub"} & set(
+        if selection.UNIT in item.path.parents and {"cluster", "tls_cluster", "make_hub"} & set(
             getattr(item, "fixturenames", ())
         ):
             raise pytest.UsageError(f"{item.nodeid} starts a broker: move it to tests/broker")
-    if not (config.option.file_or_dir or config.option.nightly):
-        items[:] = filter(_is_for_landing if config.option.full else _is_quick, items)
+    option = config.option
+    if option.since:
+        changed = selection.changed_since(option.since)
+        items[:] = [item for item in items if selection.covers_any(item, changed)]
+    elif not (option.file_or_dir or option.nightly):
+        items[:] = filter(selection.is_for_landing if option.full else selection.is_quick, items)
 
 
-def _is_for_landing(item: pytest.Item) -> bool:
-    return not item.get_closest_marker("covers")
-
-
-def _is_quick(item: pytest.Item) -> bool:
-    if UNIT in item.path.parents:
-        return _is_for_landing(item) and not item.get_closest_marker("needs")
-    return bool(item.get_closest_marker("quick"))
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if "skipped" in terminalreporter.stats and not terminalreporter.hasopt("s"):
+        terminalreporter.write_line("Some tests need a tool or reference files that are not here: -rs lists them.")
+    option = config.option
+    if not (option.file_or_dir or option.nightly or option.since or option.full):
+        terminalreporter.write_line("These were the quick tests. `./hubex test --full` also tests loss and the pages.")
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from bench.latency import REPORT
 from bench.results import NULL, RIVALS, ROUTER, SHOVEL, Options, Round
 from bench.run import Bench
@@ -9,6 +11,8 @@ from deploy.local import LocalCluster
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folders
 from tests.support.scale import Scale
+
+pytestmark = pytest.mark.covers("bench")
 
 MESSAGES = 1500
 

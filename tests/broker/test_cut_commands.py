@@ -221,6 +221,7 @@ COMMANDS: dict[str, Callable[[str], Sequence[str]]] = {
 
 
 @pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.covers("router/topology", "admin/clients")
 def test_a_command_for_one_client(stage: Stage, cuts: Cuts, name: str) -> None:
     command = COMMANDS[name]
 
@@ -291,6 +292,7 @@ class Fresh:
         }
 
 
+@pytest.mark.covers("router/topology", "admin/clients")
 def test_the_first_apply(cluster: LocalCluster, tmp_path: Path, cuts: Cuts) -> None:
     with Cutter() as cutter:
         fresh = Fresh(cluster, tmp_path, cutter)
@@ -312,6 +314,7 @@ def test_the_first_apply(cluster: LocalCluster, tmp_path: Path, cuts: Cuts) -> N
             arrives(one.send(one.message(other)), other)
 
 
+@pytest.mark.covers("router/topology", "admin/clients")
 def test_resharding(stage: Stage, cuts: Cuts) -> None:
     """It wants the hub at rest. The router runs between the cut and the next attempt."""
     hub = stage.hub

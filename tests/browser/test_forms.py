@@ -15,6 +15,8 @@ from tests.support.ihm import Site
 from validators import load_pack
 from validators.documents import judge
 
+pytestmark = pytest.mark.covers("ihm/pages", "schemas")
+
 ROOT: Final = Path(__file__).parents[2]
 REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"
 """Published examples: bodies of use cases, where this folder is."""

@@ -11,6 +11,8 @@ from tests.support.browser import ARTEFACTS, window
 from tests.support.hub import A, B, S
 from tests.support.ihm import NEW, Site, enter, say, send_story
 
+pytestmark = pytest.mark.covers("ihm")
+
 SIZES: Final = {"wide": {"width": 1280, "height": 800}, "narrow": {"width": 390, "height": 780}}
 FIRST_PAGE_BYTES: Final = 60 * 1024
 WRITING_BYTES: Final = 220 * 1024

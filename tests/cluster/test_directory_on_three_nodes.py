@@ -74,6 +74,7 @@ def first_message(hub: Hub, client_id: str) -> None:
     party.receives(payload)
 
 
+@pytest.mark.covers("router/topology", "router/broker")
 def test_a_client_added_anywhere_is_known_to_all_replicas_at_once(
     three: LocalCluster, operator: Hub, replicas: list[Hub], tmp_path: Path
 ) -> None:
@@ -100,6 +101,7 @@ def test_no_version_is_lost_when_the_node_that_leads_the_directory_dies(
         first_message(operator, client_id)
 
 
+@pytest.mark.covers("router/topology", "router/broker")
 def test_a_router_starts_while_a_node_is_away(three: LocalCluster, operator: Hub, tmp_path: Path) -> None:
     three.leader(VHOST, names.DIRECTORY).kill9()
     with replica(three, tmp_path / "late") as late:

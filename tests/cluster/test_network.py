@@ -15,6 +15,8 @@ from deploy.local.network import Network
 from tests.support.needs import need_namespaces
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.covers("deploy/local/network.py")
+
 PORT = 7000
 SHAPE = Shape(3, lb=True, netns=True)
 ECHO = (

@@ -21,6 +21,8 @@ from tests.support.messages import encoded
 from tests.support.party import Party
 from tests.support.tls import context, secret_of
 
+pytestmark = pytest.mark.covers("deploy/local", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/topology")
+
 VHOST = "three"
 MESSAGE_SECONDS = 60.0
 """A confirm that was asked of a dying leader comes when another leads; a router's session backs off to 30 s."""

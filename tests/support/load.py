@@ -1,6 +1,7 @@
 """Clients that go on sending while a test does something to the hub, and the ledger of what became of it."""
 
 import json
+import secrets
 import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -9,6 +10,7 @@ from bench.ledger import Ledger, Verdict
 from tests.support.amqp import Amqp
 from tests.support.messages import encoded
 from tests.support.party import Party, error_of, is_marked
+from tests.support.waiting import PATIENCE_SECONDS
 
 BATCH = 10
 PAUSE_SECONDS = 0.02
@@ -21,6 +23,8 @@ class Sender:
         self, party: Party, recipient: Party, stop: threading.Event, go: threading.Event, pause_seconds: float
     ) -> None:
         self.party, self.recipient = party, recipient
+        self.prefix = f"{party.id}_{secrets.token_hex(4)}"
+        """Of its messages' ids: a late copy from an earlier load must not count."""
         self.confirmed = 0
         """Its messages 1 to this one are the broker's."""
         self._stop, self._go, self._pause_seconds = stop, go, pause_seconds
@@ -41,7 +45,7 @@ class Sender:
                 while not self._stop.wait(self._pause_seconds):
                     self._go.wait()
                     for number in range(self.confirmed + 1, self.confirmed + 1 + BATCH):
-                        body = self.party.message(self.recipient, identifier=f"{self.party.id}_{number}")
+                        body = self.party.message(self.recipient, identifier=f"{self.prefix}_{number}")
                         self.party.publish(encoded(body), amqp=amqp)
                     assert amqp.confirm(), "the broker did not store it"
                     self.confirmed += BATCH
@@ -83,14 +87,14 @@ class Load:
     def confirmed(self) -> int:
         return sum(sender.confirmed for sender in self.senders)
 
-    def verdict(self, patience_seconds: float = 20.0) -> Verdict:
+    def verdict(self, patience_seconds: float = PATIENCE_SECONDS) -> Verdict:
         """Reads the recipient's inbox until nothing is missing and the inbox is empty, then the senders' reports."""
         ledger = Ledger()
         inbox = self.recipient.inbox("message")
         for sender in self.senders:
             for number in range(1, sender.confirmed + 1):
-                ledger.published(sender.party.id, number, inbox)
-                ledger.confirmed(sender.party.id, number)
+                ledger.published(sender.prefix, number, inbox)
+                ledger.confirmed(sender.prefix, number)
         with self.recipient.another_connection() as amqp:
             missing = self.confirmed
             amqp.consume(inbox, prefetch=200)
@@ -115,5 +119,6 @@ class Load:
             return False
         amqp.ack(arrived)
         client, _, number = json.loads(arrived.body)["distributionID"].rpartition("_")
-        ledger.received(client, int(number), is_marked(arrived), self.recipient.inbox("message"))
+        if any(client == sender.prefix for sender in self.senders):
+            ledger.received(client, int(number), is_marked(arrived), self.recipient.inbox("message"))
         return True

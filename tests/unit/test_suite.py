@@ -1,9 +1,15 @@
 """Rules of the suite itself."""
 
 import ast
+import shutil
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
+
+import pytest
+
+from tests.support.selection import changed_since, covers_any, is_for_landing, is_quick
 
 TESTS = Path(__file__).parents[1]
 
@@ -23,15 +29,54 @@ def test_no_file_imports_a_test_file_or_a_conftest() -> None:
     assert found == [], "move what they share to tests/support"
 
 
+def test_every_covered_path_exists() -> None:
+    marks = [
+        (file.name, ast.literal_eval(path))
+        for file in TESTS.rglob("test_*.py")
+        for node in ast.walk(_parsed(file))
+        if isinstance(node, ast.Call) and ast.unparse(node.func) == "pytest.mark.covers"
+        for path in node.args
+    ]
+    assert marks and [(file, path) for file, path in marks if not (TESTS.parent / path).exists()] == []
+
+
+@pytest.mark.parametrize(
+    ("changed", "runs"),
+    [("router/amqp/reader.py", True), ("router/amqp2.py", False), ("tests/unit/test_suite.py", True)],
+)
+def test_a_long_test_runs_for_its_paths_and_its_own_file(
+    request: pytest.FixtureRequest, changed: str, runs: bool
+) -> None:
+    assert is_quick(request.node) and not covers_any(request.node, [TESTS.parent / changed])
+    request.node.add_marker(pytest.mark.covers("router/amqp"))
+    assert not is_for_landing(request.node) and covers_any(request.node, [TESTS.parent / changed]) is runs
+
+
+@pytest.mark.skipif(not shutil.which("git"), reason="there is no git")
+def test_changes_are_committed_edited_and_new_files(tmp_path: Path) -> None:
+    script = """git init; touch same edited; git add .; git commit -m 1; git tag base
+        touch committed; git add .; git commit -m 2; echo more >edited; touch new"""
+    git = 'git() { command git -c user.name=a -c user.email=a@example.org -c commit.gpgsign=false "$@"; }; '
+    subprocess.run(["sh", "-ec", git + script], cwd=tmp_path, check=True, capture_output=True)
+    assert {file.name for file in changed_since("base", tmp_path)} == {"committed", "edited", "new"}
+    with pytest.raises(pytest.UsageError, match="--since nowhere"):
+        changed_since("nowhere", tmp_path)
+
+
 def test_programs_take_a_ctrl_c_whoever_started_the_suite() -> None:
     code = "import signal, sys; sys.exit(signal.getsignal(signal.SIGINT) is not signal.default_int_handler)"
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
 
 
+@cache
+def _parsed(file: Path) -> ast.Module:
+    return ast.parse(file.read_text("utf-8"))
+
+
 def _imports(file: Path) -> list[str]:
     return [
         f"{node.module}.{alias.name}" if isinstance(node, ast.ImportFrom) else alias.name
-        for node in ast.walk(ast.parse(file.read_text("utf-8")))
+        for node in ast.walk(_parsed(file))
         if isinstance(node, ast.Import | ast.ImportFrom)
         for alias in node.names
     ]

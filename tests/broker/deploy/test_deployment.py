@@ -28,6 +28,15 @@ from tests.support.pages import page
 from tests.support.waiting import wait_until
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, tool
 
+pytestmark = pytest.mark.covers(
+    "deploy/kubernetes",
+    "deploy/compose.yaml",
+    "deploy/rabbitmq",
+    "deploy/haproxy",
+    "deploy/prometheus",
+    "router/settings",
+)
+
 VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["project"]["version"]
 KUBERNETES: Final = "1.37"
 COMPONENTS: Final = ("broker", "monitoring", "logs", "pages")

@@ -19,7 +19,7 @@ from deploy.local.ports import free_base_port
 from tests.support.listening import listeners
 from tests.support.needs import RABBITMQ
 
-pytestmark = pytest.mark.needs(RABBITMQ)
+pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.covers("deploy/local")]
 
 ROOT = Path(__file__).parents[3]
 MARK = "survivor"

@@ -30,6 +30,7 @@ def test_every_listening_socket_is_on_loopback(cluster: LocalCluster) -> None:
     assert found - {("::1", ports.epmd)} == {("127.0.0.1", port) for port in wanted}
 
 
+@pytest.mark.covers("deploy/local", "deploy/rabbitmq")
 def test_none_is_elsewhere_while_it_starts_and_its_tools_run(tmp_path: Path) -> None:
     own = LocalCluster(tmp_path, base_port=free_base_port("127.0.0.1"), name="watched")
     seen: set[Listener] = set()
@@ -52,6 +53,7 @@ def test_none_is_elsewhere_while_it_starts_and_its_tools_run(tmp_path: Path) -> 
     assert {port for _, port in seen} >= {own.ports.amqp, own.ports.epmd}
 
 
+@pytest.mark.covers("deploy/local", "deploy/rabbitmq")
 def test_the_deployed_exporter_is_on_loopback_unless_told_otherwise() -> None:
     """It has neither TLS nor passwords. A node of ours has its own address from a later file."""
     assert "prometheus.tcp.ip = 127.0.0.1\n" in common_files(None)["rabbitmq.conf"]

@@ -87,6 +87,7 @@ def test_once_plays_ten_steps_beside_another_hub_and_leaves_nothing(cluster: Loc
     assert cluster.status() == before
 
 
+@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
 def test_two_linked_hubs_play_and_leave_nothing(tmp_path: Path) -> None:
     done = demo(tmp_path, "--mesh", "--once")
     assert (done.returncode, done.stderr) == (0, ""), done
@@ -101,6 +102,7 @@ def test_two_linked_hubs_play_and_leave_nothing(tmp_path: Path) -> None:
     assert not [found for name in ("demo-fire", "demo-health") for found in left_of(tmp_path, name)]
 
 
+@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
 def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
     config = root.resolve() / "demo" / "hubex.toml"
     with started("demo", "--root", str(root)) as running:
@@ -135,6 +137,7 @@ def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
 def test_a_signal_ends_all_of_it(root: Path, number: signal.Signals) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "Ctrl-C")
@@ -144,6 +147,7 @@ def test_a_signal_ends_all_of_it(root: Path, number: signal.Signals) -> None:
     assert left_of(root) == []
 
 
+@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
 def test_a_signal_while_it_is_being_set_up_ends_all_of_it(root: Path) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "the private broker starts")

@@ -20,6 +20,8 @@ from tests.support.hub import CHECKOUT, FENCE, A, Hub, S
 from tests.support.messages import encoded, message
 from tests.support.needs import in_node, installed
 
+pytestmark = pytest.mark.covers("router/amqp", "router/core/outputs.py", "tests/support/editors")
+
 PROGRAMS: Final = CHECKOUT / "tests" / "support" / "editors"
 CLIENTS: Final = (Client(S, format=Format.JSON), Client(A), Client(FENCE))
 SECONDS: Final = 60

@@ -91,10 +91,12 @@ def test_the_client_in_python_runs_as_it_stands(hub: Hub, folder: Path, tmp_path
     run(reads_xml, sys.executable, "client.py", PYTHONPATH=str(tmp_path))
 
 
+@pytest.mark.covers("ihm/specs")
 def test_the_client_in_node_runs_as_it_stands(folder: Path, tmp_path: Path) -> None:
     run(folder, "node", "client.js", NODE_PATH=str(in_node(tmp_path, "amqplib")))
 
 
+@pytest.mark.covers("ihm/specs")
 def test_the_client_in_java_runs_as_it_stands_and_opens_both_stores(folder: Path) -> None:
     if shutil.which("keytool") is None:
         pytest.skip("there is no JDK")

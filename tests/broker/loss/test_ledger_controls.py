@@ -3,6 +3,8 @@ ledger's controls: the same run, with routers that are wrong, must fail."""
 
 from collections.abc import Callable
 
+import pytest
+
 from bench.ledger import Verdict
 from tests.support.hub import Hub
 from tests.support.loss import kill9, workers_of
@@ -39,9 +41,11 @@ def test_a_router_that_acknowledges_before_the_confirm_loses(make_hub: Callable[
     assert run(make_hub(CLIENTS), "early_ack").lost > 0
 
 
+@pytest.mark.covers("bench/ledger.py", "bench/load.py", "tests/support/sabotage")
 def test_a_router_that_omits_the_mark_is_caught(make_hub: Callable[[int], Hub]) -> None:
     assert run(make_hub(CLIENTS), "unmarked").unmarked_duplicates > 0
 
 
+@pytest.mark.covers("bench/ledger.py", "bench/load.py", "tests/support/sabotage")
 def test_a_router_that_swaps_two_messages_is_caught(make_hub: Callable[[int], Hub]) -> None:
     assert run(make_hub(CLIENTS), "swapped").disorder > 0

@@ -4,6 +4,8 @@ import time
 from collections import Counter
 from collections.abc import Callable
 
+import pytest
+
 from deploy.local.hubex_process import HubexProcess
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
@@ -11,7 +13,6 @@ from tests.support.loss import kill_all
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
-CLIENTS = 200
 RATE = 500.0
 PATIENCE_SECONDS = 60.0
 """On a machine that other work shares: 3 to 4 s otherwise, of which the management API takes one to show it."""
@@ -46,8 +47,8 @@ def hand_overs(router: HubexProcess) -> float:
 def test_order_through_two_replicas_of_which_one_is_killed_and_one_added(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
-    hub = make_hub(CLIENTS)
-    count = scale(20_000, 200_000)
+    hub = make_hub(scale(64, 200))
+    count = scale(10_000, 200_000)
     with (
         hub.replica("killed") as killed,
         hub.replica("lasting") as lasting,
@@ -81,6 +82,7 @@ def test_order_through_two_replicas_of_which_one_is_killed_and_one_added(
     assert min(added_0, added_1) >= 0.1 * left, (added_0, added_1, left)
 
 
+@pytest.mark.covers("router/session", "router/core/assignment.py")
 def test_a_new_replica_takes_its_share_from_a_router_under_load_without_a_marked_disorder(
     make_hub: Callable[[int], Hub],
 ) -> None:

@@ -1,5 +1,5 @@
 """All replicas of the router replaced and its topology changed, under load: no client notices. The nodes too,
-one after the other, are in test_cluster, in the nightly form."""
+one after the other, are in tests/cluster/loss/test_cluster.py."""
 
 from collections.abc import Callable
 from contextlib import ExitStack

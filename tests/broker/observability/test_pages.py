@@ -17,7 +17,10 @@ from tests.support.messages import encoded
 from tests.support.monitoring import PAGE_SECONDS, Alert, Receivers, monitoring
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monitoring
 
-pytestmark = needs_monitoring
+pytestmark = [
+    needs_monitoring,
+    pytest.mark.covers("deploy/prometheus", "deploy/alertmanager", "router/observe", "router/status"),
+]
 RUNBOOKS = load(PROMETHEUS / "prometheus.yml")["global"]["external_labels"]["runbooks"]
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 

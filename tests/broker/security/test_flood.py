@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
 from pamqp.commands import Queue
 
 from bench.hub import BenchHub, make_clients
@@ -27,6 +28,8 @@ from tests.support.bombs import Room, bombs
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 from tests.unit.router.core.making import pack
+
+pytestmark = pytest.mark.covers("router/session")
 
 SHARDS = 2
 RATE = 50.0

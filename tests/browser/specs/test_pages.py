@@ -81,6 +81,7 @@ def place_of(pack: str, *parts: str) -> str:
 
 @pytest.mark.skipif(not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout")
 @pytest.mark.parametrize("pack", NAMES)
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_every_field_of_the_tables_is_there(tab: Tab, files: Path, pack: str) -> None:
     models = Models(PACK_FOLDER.parent / pack)
     described, lists = (
@@ -120,6 +121,7 @@ def times(required: str, repeats: str, low: str, high: str) -> str:
 
 
 @pytest.mark.parametrize("pack", NAMES)
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_the_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
     page = tab.open(place_of(pack))
     page.keyboard.press("/")
@@ -162,6 +164,7 @@ def test_search_tree_and_comparison_work_by_keyboard(tab: Tab) -> None:
     assert "devient obligatoire" in page.locator("article").inner_text()
 
 
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_a_model_shows_what_is_required_and_what_differs(tab: Tab) -> None:
     page = tab.open("#/RC-EDA/qualification.victims")
     times = page.locator(".tree li > span:nth-of-type(1)")
@@ -185,6 +188,7 @@ def test_the_protocol_has_the_names_of_the_client_that_one_types(tab: Tab) -> No
     expect(page.locator(".box table")).to_contain_text("fr.fire.b.ack")
 
 
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_pages_are_light(tab: Tab, files: Path) -> None:
     def weight() -> int:
         return sum(len(gzip.compress((files / name).read_bytes())) for name in set(tab.asked))
@@ -207,6 +211,7 @@ PLACES = [
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("width", [1280, 390])
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_axe_finds_nothing_serious(tab: Tab, scheme: Literal["light", "dark"], width: int) -> None:
     """The pictures are left in the artefacts' folder, to be looked at."""
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
@@ -229,6 +234,7 @@ def look(page: Page, name: str, width: int) -> None:
     assert [(each["id"], each["nodes"][0]["html"]) for each in serious] == [], name
 
 
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_a_printed_model_has_its_heading_on_each_page(tab: Tab) -> None:
     """The document is left in the artefacts' folder, to be looked at."""
     need(PDF_READER)
@@ -256,6 +262,7 @@ def test_a_printed_model_has_its_heading_on_each_page(tab: Tab) -> None:
         ("#/comparer/v2/v33", "v3", "#/comparer/v2/v3"),
     ],
 )
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_what_is_not_there_is_said_with_the_nearest_names(tab: Tab, place: str, near: str, leads_to: str) -> None:
     page = tab.open("")
     page.goto(page.url.partition("#")[0] + place)
@@ -268,6 +275,7 @@ def test_what_is_not_there_is_said_with_the_nearest_names(tab: Tab, place: str, 
     assert page.url.endswith(leads_to)
 
 
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_a_found_code_is_shown_in_its_list(tab: Tab, files: Path) -> None:
     lists = json.loads((files / "data/v3/codes.json").read_text())
     last = lists["HubSante.lieu"]["codes"][-1][0]
@@ -277,6 +285,7 @@ def test_a_found_code_is_shown_in_its_list(tab: Tab, files: Path) -> None:
     expect(page.locator("main .code-list code").first).to_have_text(last)
 
 
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_a_pack_that_no_vhost_uses_has_no_program(tab: Tab) -> None:
     page = tab.open("#/protocole?v2")
     expect(page.get_by_text("Aucun vhost de ce hub n'utilise ces modèles.")).to_be_visible()

@@ -25,11 +25,12 @@ from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.covers("bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session")
+
 CLIENTS = 12
 RATE = 200.0
 CUT_CLIENTS, CUT_RATE = 6, 30.0
 REDELIVERIES_MAX = 2
-OUTAGE_SECONDS = 900.0
 
 
 @pytest.fixture(scope="module")
@@ -47,10 +48,7 @@ def trio() -> Iterator[LocalCluster]:
 
 
 @pytest.fixture
-def hub(trio: LocalCluster, make_hub: Callable[..., Hub], nightly: bool) -> Hub:
-    """The short form has no minutes for what is done to it: `test_rolling` replaces all that is the router's."""
-    if not nightly:
-        pytest.skip("only in hubex test --nightly: three nodes restarted in turn and without a majority under load")
+def hub(trio: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     return make_hub(CLIENTS, on=trio)
 
 
@@ -161,7 +159,7 @@ def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
     assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))
 
 
-def test_without_a_majority(hub: Hub, trio: LocalCluster) -> None:
+def test_without_a_majority(hub: Hub, trio: LocalCluster, scale: Scale) -> None:
     """Two nodes are away: not ready, nobody confirms; then all goes on, and no message was tried often meanwhile."""
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
@@ -170,7 +168,7 @@ def test_without_a_majority(hub: Hub, trio: LocalCluster) -> None:
         for node in trio.nodes[:2]:
             node.kill9()
         wait_readiness(hub, 503)
-        time.sleep(OUTAGE_SECONDS)
+        time.sleep(scale(20, 900))
         assert not router.ready()
         trio.up()
         wait_readiness(hub, 200, 90.0)

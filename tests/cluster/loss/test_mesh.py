@@ -8,28 +8,28 @@ import pytest
 
 from bench.ledger import Verdict
 from router.core.directory import Ordering
+from tests.support.hub import Hub
 from tests.support.load import BATCH, Load
 from tests.support.mesh import FIRE, SAMU, SDIS, Mesh, linked_hubs
 from tests.support.needs import RABBITMQ
 from tests.support.relay import Relay
+from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
 RATE = 200
-CUTS = 10
-AWAY_SECONDS = 30
 SMALL_SHARD_BYTES = 1 << 20
 WORKERS = {"count": 1, "drain_seconds": 10}
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def relay() -> Iterator[Relay]:
     with Relay() as made:
         yield made
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def mesh(tmp_path_factory: pytest.TempPathFactory, relay: Relay, request: pytest.FixtureRequest) -> Iterator[Mesh]:
     """`request.param`: the ordering of both hubs. In strict order their dispatch queues are small."""
     strict = request.param is Ordering.STRICT
@@ -47,11 +47,18 @@ def kept(verdict: Verdict) -> bool:
     return True
 
 
+def flows(hub: Hub, sender: str) -> None:
+    """Wait until the hub has forwarded some more messages of this sender."""
+    before = len(hub.events("forwarded", sender=sender))
+    wait_until(f"messages of {sender} flow", lambda: len(hub.events("forwarded", sender=sender)) > before + 5 * BATCH)
+
+
 relaxed = pytest.mark.parametrize("mesh", [Ordering.RELAXED], indirect=True)
 
 
 @relaxed
-def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay) -> None:
+def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay, scale: Scale) -> None:
+    cuts = scale(4, 10)
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     pause = 2 * BATCH / RATE  # both ways together
     with ExitStack() as stack:
@@ -59,10 +66,11 @@ def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay) -> None:
             stack.enter_context(Load([sender], recipient, pause_seconds=pause))
             for sender, recipient in ((sdis, samu), (samu, sdis))
         ]
-        for _ in range(CUTS):
-            time.sleep(1.5)
+        for _ in range(cuts):
+            flows(mesh.health, SDIS)
+            flows(mesh.fire, SAMU)
             relay.cut()
-    assert relay.cuts >= CUTS
+    assert relay.cuts >= cuts
     verdicts = [load.verdict() for load in loads]
     copies = [verdict.marked_duplicates for verdict in verdicts]
     print(f"{sum(load.confirmed for load in loads)} messages, {relay.cuts} connections cut, {copies} marked copies")
@@ -70,21 +78,22 @@ def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay) -> None:
 
 
 @relaxed
-def test_the_far_broker_is_away_for_half_a_minute(mesh: Mesh) -> None:
+def test_the_far_broker_is_killed(mesh: Mesh, scale: Scale) -> None:
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     with Load([samu], sdis, pause_seconds=BATCH / RATE) as load:
-        time.sleep(2)
+        flows(mesh.fire, SAMU)
         mesh.fire.disconnect()
         mesh.fire.cluster.nodes[0].kill9()
-        time.sleep(AWAY_SECONDS)
+        time.sleep(scale(5, 30))
         mesh.fire.cluster.up()
-        time.sleep(2)
-    verdict = load.verdict(60.0)
+        flows(mesh.fire, SAMU)
+    verdict = load.verdict()
     print(f"{load.confirmed} messages, {verdict.marked_duplicates} marked copies")
     assert kept(verdict) and not verdict.disorder
 
 
 @pytest.mark.parametrize("mesh", [Ordering.STRICT], indirect=True)
+@pytest.mark.covers("router/topology", "router/session", "deploy/rabbitmq")
 def test_the_far_entrance_is_full(mesh: Mesh) -> None:
     """Its router is away, until the dispatch queue refuses what comes."""
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
@@ -95,7 +104,7 @@ def test_the_far_entrance_is_full(mesh: Mesh) -> None:
         time.sleep(5)  # some hundred deliveries of the same message
     waited = waits(mesh, inbox)
     mesh.fire.start()
-    verdict = load.verdict(60.0)
+    verdict = load.verdict()
     print(f"{load.confirmed} messages, {waited} of them waited before the full hub")
     assert kept(verdict) and verdict.in_order
 

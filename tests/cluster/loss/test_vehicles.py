@@ -24,11 +24,11 @@ from tests.support.hub import INPUT_QUEUES, MIB, Hub
 from tests.support.listening import free_port
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of
+from tests.support.scale import Scale
 
 HEALTH, FIRE = "vehicles-15-15", "vehicles-15-18"
 SAMUS = tuple(Client(f"fr.health.samu{number}0", vhosts=(HEALTH,)) for number in range(1, 5))
 SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))
-CASES = 200
 STATUSES = ("DEPART", "ARRIVEE", "PEC", "RETOUR")
 PATIENCE_SECONDS = 120.0
 WATCHED = (*INPUT_QUEUES, names.PARKED)
@@ -125,15 +125,16 @@ def hub(three: LocalCluster, tmp_path: Path) -> Any:
 
 
 def test_each_recipient_ends_with_the_last_status_of_each_vehicle(
-    three: LocalCluster, hub: Hub, tmp_path: Path
+    three: LocalCluster, hub: Hub, tmp_path: Path, scale: Scale
 ) -> None:
+    cases = scale(48, 200)
     replica = hub_in(three, tmp_path / "replica", http={"port": free_port()})
 
     def kill_a_worker() -> None:
         workers = [process.pid for process in tree(hub.running_pid)[1:]]
         os.kill(workers[0], signal.SIGKILL)
 
-    total = CASES * len(STATUSES)
+    total = cases * len(STATUSES)
     faults: dict[int, Callable[[], object]] = {
         total * 2 // 10: kill_a_worker,
         total * 4 // 10: lambda: replica.start(ready=False),
@@ -144,7 +145,7 @@ def test_each_recipient_ends_with_the_last_status_of_each_vehicle(
     numbers, sent = count(), set[str]()
     with replica:
         for turn in range(len(STATUSES)):
-            for case in range(CASES):
+            for case in range(cases):
                 if fault := faults.get(next(numbers)):
                     fault()
                 samu = samus[case % len(samus)]
@@ -168,4 +169,4 @@ def test_each_recipient_ends_with_the_last_status_of_each_vehicle(
     wrong = {case: vehicles for case, vehicles in known.items() if sorted(vehicles.values()) != ["PEC", "RETOUR"]}
     print(f"{len(known)} cases, {total} messages, {len(lost)} lost, {len(wrong)} cases with another last status")
     assert lost == set()
-    assert len(known) == CASES and wrong == {}
+    assert len(known) == cases and wrong == {}

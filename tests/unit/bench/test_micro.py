@@ -18,6 +18,8 @@ from bench.micro.parts import (
 )
 from bench.micro.parts import rows as rows_of
 
+pytestmark = pytest.mark.covers("bench/micro")
+
 
 def test_the_baseline_is_kept_and_compared_with(tmp_path: Path) -> None:
     path = tmp_path / "baseline.json"

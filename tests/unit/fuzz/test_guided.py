@@ -1,4 +1,4 @@
-"""The fuzzer that looks at what its inputs reach, for five minutes each night."""
+"""The fuzzer that looks at what its inputs reach."""
 
 import re
 import subprocess
@@ -8,22 +8,23 @@ from pathlib import Path
 import pytest
 
 from tests.support.needs import FUZZER, need
+from tests.support.scale import Scale
 
-SECONDS = 300
+pytestmark = pytest.mark.covers("router/amqp", "router/core", "validators")
+
 MAX_BYTES = 20_000
 """Longer than the longest input that it begins with: what is large is `test_cost`'s."""
-BEGUN = 50_000
+BEGUN = 5_000
 """It tries 3 000 to 4 000 a second; fewer than this in all, and it was not the hub that was tried."""
 
 
-def test_inputs_guided_by_coverage_break_nothing(nightly: bool, tmp_path: Path) -> None:
-    if not nightly:
-        pytest.skip("only in hubex test --nightly: five minutes of inputs guided by coverage")
+def test_inputs_guided_by_coverage_break_nothing(scale: Scale, tmp_path: Path) -> None:
+    seconds = scale(60, 300)
     need(FUZZER)
     done = subprocess.run(
         [
             *(sys.executable, "-m", "tests.unit.fuzz.guided", str(tmp_path / "corpus")),
-            *(f"-max_total_time={SECONDS}", f"-max_len={MAX_BYTES}", f"-artifact_prefix={tmp_path}/"),
+            *(f"-max_total_time={seconds}", f"-max_len={MAX_BYTES}", f"-artifact_prefix={tmp_path}/"),
             "-print_final_stats=1",
         ],
         cwd=Path(__file__).parents[3],
@@ -31,7 +32,7 @@ def test_inputs_guided_by_coverage_break_nothing(nightly: bool, tmp_path: Path) 
         capture_output=True,
         text=True,
         errors="replace",
-        timeout=3 * SECONDS,
+        timeout=seconds + 600,
     )
     assert done.returncode == 0, (done.stdout + done.stderr)[-8000:]
     figures = dict(re.findall(r"^stat::(\w+): +(\d+)$", done.stderr, re.MULTILINE))

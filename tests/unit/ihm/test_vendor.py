@@ -7,6 +7,8 @@ import pytest
 
 from tests.support.needs import NODE
 
+pytestmark = pytest.mark.covers("ihm/vendor")
+
 VENDOR = Path(__file__).parents[3] / "ihm" / "vendor"
 
 

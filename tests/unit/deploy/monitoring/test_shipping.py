@@ -19,6 +19,8 @@ from tests.support.waiting import wait_until
 from tests.unit.admin.trace.making import passed
 from tests.unit.deploy.monitoring.deployed import DEPLOY, load
 
+pytestmark = pytest.mark.covers("deploy/elk", "router/observe")
+
 ELK = DEPLOY / "elk"
 PATIENCE_SECONDS = 60.0
 

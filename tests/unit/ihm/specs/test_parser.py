@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import orjson
+import pytest
 
 from ihm.specs.asyncapi import document
 from ihm.specs.fields import Models
@@ -16,6 +17,8 @@ from tests.support.hub import CHECKOUT, HUBEX
 from tests.support.needs import in_node
 from tests.unit.validators.published_form import published
 from tests.unit.validators.support import PACK_FOLDER, PACKS
+
+pytestmark = pytest.mark.covers("ihm/specs", "schemas")
 
 PARSE = """
 const { Parser } = require('@asyncapi/parser');
