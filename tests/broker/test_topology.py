@@ -71,14 +71,15 @@ class Planner:
             writer.write({self.vhost: replace(now, former=former)})
 
     def queues(self) -> set[str]:
-        return {queue["name"] for queue in self.api.get("queues", self.vhost)}
+        """Return the queues' names, without the lock: the broker deletes that a moment after its command has ended."""
+        return {queue["name"] for queue in self.api.get("queues", self.vhost)} - {names.DIRECTORY_LOCK}
 
     def state(self) -> dict[str, Any]:
         """Everything but the numbers."""
         permissions = [self.api.get("vhosts", self.vhost, kind) for kind in ("permissions", "topic-permissions")]
         bindings = [(b["source"], b["destination"], b["routing_key"]) for b in self.api.get("bindings", self.vhost)]
         return {
-            "bindings": sorted(bindings),
+            "bindings": sorted(each for each in bindings if each[1] != names.DIRECTORY_LOCK),
             "rights": sorted(json.dumps(right, sort_keys=True) for rights in permissions for right in rights),
             "queues": self.queues(),
         }
