@@ -25,7 +25,7 @@ from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.covers("bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session")
+long = pytest.mark.covers("bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session")
 
 CLIENTS = 12
 RATE = 200.0
@@ -58,6 +58,7 @@ def more(load: LoadRun, count: int) -> None:
     load.wait_received(before.received + before.reported + count, 120.0)
 
 
+@long
 def test_chaos(
     trio: LocalCluster,
     tmp_path: Path,
@@ -93,39 +94,38 @@ def test_chaos(
         print("; ".join(found.unshown))
 
 
-@pytest.mark.parametrize(("cut_from", "out"), [((2, 3), {1}), ((2,), {1, 2})], ids=["one node", "one link"])
+@pytest.mark.parametrize(
+    ("cut_from", "out"), [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=long)], ids=["one node", "one link"]
+)
 def test_the_hub_goes_on_while_a_cut_lasts(
-    trio: LocalCluster, tmp_path: Path, cut_from: tuple[int, ...], out: set[int]
+    trio: LocalCluster, make_hub: Callable[..., Hub], cut_from: tuple[int, ...], out: set[int]
 ) -> None:
     """The cut is mended only after the verdict, so a stall cannot pass, however slow or fast the machine is."""
     need_namespaces()
     network, balancer = trio.network, trio.balancer
     assert network is not None and balancer is not None
     trio.up()
-    hub = Hub(trio, tmp_path / "hub", make_clients(CUT_CLIENTS), f"cut-{time.monotonic_ns()}")
-    try:
-        with hub.run() as router, hub.load(rate=CUT_RATE) as load:
-            router.wait_ready()
-            load.start()
-            more(load, CUT_CLIENTS)
-            for other in cut_from:
-                network.partition(trio.nodes[0].address, trio.nodes[other - 1].address)
-            wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in out}
-            wait_until(
-                f"nodes {out} are out, and no other",
-                lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
-            )
-            more(load, int(CUT_RATE))
-            assert load.stop_sending(120.0), "every publish is confirmed"
-            verdict = load.finish()
-            assert verdict.ok, verdict.faults
-            network.heal()
-            wait_until("all nodes are in again", balancer.serves)
-    finally:
-        trio.up()
-        hub.bench.remove()
+    hub = make_hub(CUT_CLIENTS, on=trio)
+    with hub.run() as router, hub.load(rate=CUT_RATE) as load:
+        router.wait_ready()
+        load.start()
+        more(load, CUT_CLIENTS)
+        for other in cut_from:
+            network.partition(trio.nodes[0].address, trio.nodes[other - 1].address)
+        wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in out}
+        wait_until(
+            f"nodes {out} are out, and no other",
+            lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
+        )
+        more(load, int(CUT_RATE))
+        assert load.stop_sending(120.0), "every publish is confirmed"
+        verdict = load.finish()
+        assert verdict.ok, verdict.faults
+        network.heal()
+        wait_until("all nodes are in again", balancer.serves)
 
 
+@long
 def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
     """Nodes, replicas and the topology change one after the other; whoever waits for confirms and reconnects sees no
     error."""
@@ -159,6 +159,7 @@ def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
     assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))
 
 
+@long
 def test_without_a_majority(hub: Hub, trio: LocalCluster, scale: Scale) -> None:
     """Two nodes are away: not ready, nobody confirms; then all goes on, and no message was tried often meanwhile."""
     with hub.run() as router, hub.load(rate=RATE) as load:
