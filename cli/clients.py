@@ -126,7 +126,7 @@ def block(id: Id, config: ConfigFile = None) -> None:
 
 
 def unblock(id: Id, config: ConfigFile = None) -> None:
-    """Give a client its rights back: one that was blocked, or that the hub has muted because it sent with BCC or CC.
+    """Give a blocked client its rights back.
 
     A certificate that was revoked stays revoked.
     """

@@ -22,6 +22,7 @@ DEAD_INBOX: Final = "hub.dead.inbox"  # fanout -> queue of the same name
 DEAD_SHARD: Final = "hub.dead.shard"  # fanout -> queue of the same name
 DEAD_PARKED: Final = "hub.dead.parked"  # fanout -> queue of the same name
 PARKED: Final = "hub.parked"  # fanout -> queue of the same name
+UNREADABLE: Final = "hub.unreadable"  # fanout -> queue of the same name, which nobody consumes
 PROBE: Final = "hub.probe"  # fanout -> queue of the same name
 EVENTS: Final = "hub.events"  # topic; routing key = stage; listeners bind queues of their own, called hub.events.…
 
@@ -67,7 +68,12 @@ KIND_OF_DISTRIBUTION: Final[dict[str, str]] = {
 """distributionKind -> inbox kind. The envelope check refuses any other distributionKind."""
 
 # ---- headers of the hub's own --------------------------------------------------------------------
-HUB_HEADER_PREFIX: Final = "x-hub-"
+RESERVED_HEADERS: Final = r"x-hub-|x-(first-|last-)?death|(B?CC|x-(delivery|acquired)-count|x-stream-offset)$"
+"""How the names of the hub's and the broker's headers begin. A client's header with such a name is never forwarded."""
+TRACE_HEADERS: Final = (
+    "traceparent",
+    "tracestate",
+)  # W3C Trace Context: the client's headers that are always forwarded
 HEADER_CLIENT: Final = "x-hub-client"  # str: the id of the client that published it
 HEADER_KEY: Final = "x-hub-key"  # str: its routing key; written by releases before 0.2 only
 HEADER_ATTEMPT: Final = "x-hub-attempt"  # int: retries so far; absent means 0
@@ -100,7 +106,6 @@ REASON_STRICT_ORDER: Final = "strict_order"
 # ---- reasons for discarding that the log and the metrics distinguish ------------------------------
 REASON_NOTHING_NEW: Final = "nothing_new"
 """What a client of another vhost would read of it, it knows already."""
-REASON_MISROUTED_COPY: Final = "misrouted_copy"
 REASON_PARKED_EXPIRED: Final = "parked_expired"
 
 # ---- AMQP's bound on a name or a key (a short string), in bytes ----------------------------------

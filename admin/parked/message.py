@@ -1,6 +1,6 @@
 """What is known of a parked message, and what its replay publishes. Pure.
 
-A replay has the body and the client's properties byte for byte as they were parked, and of the hub headers those that
+A replay has the body and the client's ids and headers as they were parked, and of the hub headers those that
 say who published it, when it was first seen, its history, that it is a replay, and that it may be a duplicate.
 """
 
@@ -52,7 +52,7 @@ def as_delivery(tag: int, redelivered: bool, raw_properties: bytes, body: bytes)
     """The answer to `basic.get` as the router's type for deliveries."""
     # The role has no effect here: it tells a worker how to decide.
     return Delivery(
-        names.PARKED, Role.DEAD_PARKED, 0, tag, redelivered, names.PARKED, names.PARKED, raw_properties, body, 0.0
+        names.PARKED, Role.DEAD_PARKED, tag, redelivered, names.PARKED, names.PARKED, raw_properties, body, 0.0
     )
 
 

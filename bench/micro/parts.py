@@ -110,7 +110,7 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
     made = []
     for number in range(count):
         body = bodies.message(0, SENDER, RECIPIENT, number).body
-        delivery = Delivery("dispatch.00", Role.SHARD, 0, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0)
+        delivery = Delivery("dispatch.00", Role.SHARD, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0)
         delivery.decision = decide(delivery, in_use, started)
         assert delivery.decision.facts.use_case
         made.append(delivery)
@@ -160,7 +160,7 @@ def frames_in(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 
 def frames_out(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
-    made = [outputs.forward(delivery, delivery.decision, time.time()) for delivery in messages]
+    made = [outputs.forward(delivery, delivery.decision, in_use, time.time()) for delivery in messages]
     method = writer.publish_method(CHANNEL, made[0].exchange, made[0].queue)
 
     def write() -> bytes:
@@ -194,9 +194,9 @@ def decision(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
     return lambda: [decide(delivery, in_use, now) for delivery in messages]
 
 
-def output(messages: list[Delivery], _: Rules) -> Callable[[], object]:
+def output(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
     now = time.time()
-    return lambda: [outputs.forward(delivery, delivery.decision, now) for delivery in messages]
+    return lambda: [outputs.forward(delivery, delivery.decision, in_use, now) for delivery in messages]
 
 
 def digest(messages: list[Delivery], _: Rules) -> Callable[[], object]:

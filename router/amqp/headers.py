@@ -1,19 +1,20 @@
-"""AMQP header tables as bytes: one client's headers apart from those of the hub and of the broker.
+"""AMQP header tables as bytes: the hub's and the broker's headers, and a client's short texts.
 
-Law: headers of the hub that a client wrote are never believed, and CC, BCC, x-death*, x-first-death*, x-last-death*,
-x-delivery-count and x-stream-offset never travel on.
+Law (docs/delivery.md#hub-headers): of a client's own headers the hub keeps short texts only. Every AMQP library can
+read those; libraries disagree about most other field types, and one that fails closes its connection.
 """
 
+import re
 from collections.abc import Iterator
 from functools import lru_cache
 from struct import Struct as Packer
 from struct import error as StructError
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from pamqp.decode import embedded_value
 
 from router.errors import MalformedProperties
-from router.names import HUB_HEADER_PREFIX
+from router.names import RESERVED_HEADERS
 
 _U32 = Packer(">I")
 
@@ -23,12 +24,8 @@ _FIXED: Final = {
     ord("l"): 8, ord("L"): 8, ord("f"): 4, ord("d"): 8, ord("D"): 5, ord("T"): 8, ord("V"): 0,
 }  # fmt: skip
 _SIZED: Final = frozenset(b"SxAF")
-TIME: Final = ord("T")
-NESTED: Final = frozenset(b"AF")
-
-_DEATH_PREFIXES: Final = (b"x-death", b"x-first-death", b"x-last-death")
-_NEVER_FORWARDED: Final = frozenset((b"CC", b"BCC", b"x-delivery-count", b"x-stream-offset"))
-_HUB_PREFIX: Final = HUB_HEADER_PREFIX.encode("ascii")
+_TEXT: Final = ord("S")
+_IS_RESERVED: Final = re.compile(RESERVED_HEADERS).match
 
 MAX_HEADER_BYTES: Final = 16 * 1024
 """A client's own headers; longer ones are malformed. A content header is one frame: the hub's headers must fit behind
@@ -36,7 +33,8 @@ the client's within frame_max, or the broker cuts the connection for the message
 headers, forged ones too, are held to the same, each by itself: a message that is retried never becomes malformed."""
 MAX_VALUE_BYTES: Final = 4096
 """A hub or broker header longer than this is none: depth costs time only when a value is decoded."""
-
+MAX_TEXT_BYTES: Final = 512
+"""A client's longer text is left out. W3C Trace Context asks to pass on this much of `tracestate`."""
 
 CACHED_BYTES: Final = 128
 CACHED: Final = 1024
@@ -44,19 +42,17 @@ CACHED: Final = 1024
 those has but the broker's own header. 1 MB at most."""
 
 
-class Table:
-    """A sorted field table; shared by every message that carries the same bytes, so nothing may change it."""
+class Table(NamedTuple):
+    """A field table by name. Messages with the same bytes share it, so nothing may change it."""
 
-    __slots__ = ("has_cc", "kept", "odd", "trusted")
-
-    def __init__(self, kept: bytes, trusted: dict[str, bytes], odd: bool) -> None:
-        self.kept, self.trusted, self.odd = kept, trusted, odd
-        self.has_cc = "CC" in trusted
+    texts: dict[str, bytes]
+    """The client's headers that are short texts: whole entries, ready to be written again."""
+    reserved: dict[str, bytes]
+    """The encoded values of hub and broker headers. A client may have forged them."""
 
 
 def entries(raw: bytes) -> Iterator[bytes]:
-    """The headers of a field table, each with its name; nested tables are skipped by their length, so depth costs
-    nothing."""
+    """Yield the headers of a field table, each with its name. Nested tables are skipped by their length."""
     at, end = 0, len(raw)
     while at < end:
         start = at
@@ -75,26 +71,32 @@ def entries(raw: bytes) -> Iterator[bytes]:
 
 
 def sorted_table(raw: bytes) -> Table:
-    """Of a field table without its length. Raises MalformedProperties, IndexError and struct.error."""
-    kept: list[bytes] = []
-    trusted: dict[str, bytes] = {}
-    kept_bytes, odd = 0, False
+    """Sort a field table, given without its length. Raises MalformedProperties, IndexError and struct.error."""
+    table, client_bytes = Table({}, {}), 0
     for header in entries(raw):
         value = 1 + header[0]
-        key = header[1:value]
-        if key.startswith(_HUB_PREFIX) or key.startswith(_DEATH_PREFIXES) or key in _NEVER_FORWARDED:
+        name = header[1:value].decode("latin-1")
+        if _IS_RESERVED(name):
             # Of two, the broker writes the first anew (its delivery count) and leaves a client's own behind it.
-            trusted.setdefault(key.decode("latin-1"), header[value:])
-        else:
-            kept.append(header)
-            kept_bytes += len(header)
-            odd = odd or header[value] == TIME or header[value] in NESTED or not key.isascii()
-    if max(kept_bytes, len(raw) - kept_bytes) > MAX_HEADER_BYTES:
+            table.reserved.setdefault(name, header[value:])
+            continue
+        client_bytes += len(header)
+        if header[value] == _TEXT and name.isascii() and is_short_text(header[value + 5 :]):
+            table.texts.setdefault(name, header)
+    if max(client_bytes, len(raw) - client_bytes) > MAX_HEADER_BYTES:
         raise MalformedProperties
-    return Table(b"".join(kept), trusted, odd)
+    return table
 
 
 sorted_once: Final = lru_cache(CACHED)(sorted_table)
+
+
+def is_short_text(raw: bytes) -> bool:
+    """Return whether these bytes are at most `MAX_TEXT_BYTES` of printable UTF-8."""
+    try:
+        return len(raw) <= MAX_TEXT_BYTES and raw.decode().isprintable()
+    except UnicodeDecodeError:
+        return False
 
 
 def decoded(raw: bytes) -> Any:

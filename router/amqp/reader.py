@@ -20,8 +20,9 @@ METHOD, HEADER, BODY, HEARTBEAT = 1, 2, 3, 8
 FRAME_END: Final = 0xCE
 FRAME_OVERHEAD_BYTES: Final = 8  # type, channel, size, end octet
 SLACK_BYTES: Final = 64 * 1024
-"""How much larger than frame_max a frame may be: the broker adds its headers (x-delivery-count, x-death) to a client's
-without looking at frame_max; to refuse that frame would let one message end the connection again and again."""
+"""How much larger than frame_max and the largest body together a frame may be. The broker writes all headers into one
+frame without looking at frame_max: its own (x-death), and those of a client of AMQP 1.0, which can be as long as a
+body."""
 OFFERED_FRAME_BYTES: Final = 131_072
 """frame_max as RabbitMQ offers it: the bound until a connection is tuned."""
 _HEADER_FIXED_BYTES: Final = 12  # class, weight, body size
@@ -32,6 +33,7 @@ HEARTBEAT_FRAME: Final = b"\x08\x00\x00\x00\x00\x00\x00\xce"
 _DELIVER, _RETURN = b"\x00\x3c\x00\x3c", b"\x00\x3c\x00\x32"
 _ACK, _NACK = b"\x00\x3c\x00\x50", b"\x00\x3c\x00\x78"
 _CLOSE = b"\x00\x14\x00\x28"
+_INTERNAL_ERROR = b"\x00\x0a\x00\x32\x02\x1d"  # connection.close with the reply code 541
 _BLOCKED, _UNBLOCKED = b"\x00\x0a\x00\x3c", b"\x00\x0a\x00\x3d"
 _FRAME = Packer(">BHI").unpack_from
 _HEADER_FRAME = Packer(">BHI4xQ").unpack_from
@@ -124,6 +126,10 @@ class Inbound:
     def __init__(self, max_frame_bytes: int, max_body_bytes: int) -> None:
         self.max_frame_bytes = max_frame_bytes
         self._max_body_bytes = max_body_bytes
+        self._slack_bytes = SLACK_BYTES + max_body_bytes
+        self.undeliverable = False
+        """Whether the connection ended as it does on a message that the broker cannot deliver: with the broker's
+        INTERNAL_ERROR, or with a frame that cannot be read."""
         self._rest = b""
         self._hot: set[int] = set()
         self._partial: dict[int, _Partial] = {}
@@ -145,7 +151,7 @@ class Inbound:
         if self._rest:
             data = self._rest + data
         at, end = 0, len(data)
-        hot, partial, largest = self._hot, self._partial, self.max_frame_bytes + SLACK_BYTES
+        hot, partial, largest = self._hot, self._partial, self.max_frame_bytes + self._slack_bytes
         others: list[bytes] = []
         try:
             while end - at >= FRAME_OVERHEAD_BYTES:
@@ -174,6 +180,8 @@ class Inbound:
                         events.append(Blocked(method == _BLOCKED))
                     elif method == _RETURN:
                         self._returning.add(channel)
+                    elif channel == 0 and data.startswith(_INTERNAL_ERROR, at + 7):
+                        self.undeliverable = True
                 elif kind == HEADER:
                     if channel not in self._returning:
                         others.append(wrapped(data[at:after]))
@@ -231,7 +239,7 @@ class Inbound:
             kind, header_channel, size, body_bytes = _HEADER_FRAME(data, at)
             behind_header = at + FRAME_OVERHEAD_BYTES + size
             after: int = behind_header + FRAME_OVERHEAD_BYTES + body_bytes
-            largest = self.max_frame_bytes + SLACK_BYTES
+            largest = self.max_frame_bytes + self._slack_bytes
             if (
                 after <= len(data)
                 and kind == HEADER

@@ -1,4 +1,4 @@
-"""The frames that the hub writes itself: `basic.publish` with its content, and `basic.ack`."""
+"""The frames that the hub writes itself: `basic.publish` with its content, `basic.ack` and `basic.reject`."""
 
 from struct import Struct as Packer
 from typing import Final
@@ -10,7 +10,7 @@ _ACK = Packer(">BHIHHQBB").pack
 _HEADER = Packer(">BHIHHQ").pack
 _BODY = Packer(">BHI").pack
 _END: Final = bytes((FRAME_END,))
-_BASIC, _PUBLISH_METHOD, _ACK_METHOD = 60, 40, 80
+_BASIC, _PUBLISH_METHOD, _ACK_METHOD, _REJECT_METHOD = 60, 40, 80, 90
 _SHORT_STRING_BYTES: Final = 255  # AMQP short strings carry their length in one octet
 
 
@@ -50,3 +50,8 @@ def content(channel: int, properties: bytes, body: bytes, max_frame_bytes: int, 
 def ack(channel: int, tag: int, multiple: bool) -> bytes:
     """`basic.ack` of one delivery, or of all up to `tag` when `multiple`."""
     return _ACK(METHOD, channel, 13, _BASIC, _ACK_METHOD, tag, multiple, FRAME_END)
+
+
+def requeue(channel: int, tag: int) -> bytes:
+    """Encode the `basic.reject` that gives one delivery back to its queue."""
+    return _ACK(METHOD, channel, 13, _BASIC, _REJECT_METHOD, tag, True, FRAME_END)

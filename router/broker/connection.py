@@ -125,13 +125,15 @@ class Link:
             why = error.args[-1] if error.args else type(error).__name__
             raise BrokerError(f"no broker answers at {where}: {why}"[:MAX_WHY_CHARACTERS]) from error
 
-    async def channel(self, confirms: bool, timeout_seconds: float | None = RPC_TIMEOUT_SECONDS) -> AbstractChannel:
-        """A new channel whose deliveries and confirms come as events (`on_events`), not through aiormq.
+    async def channel(
+        self, confirms: bool, timeout_seconds: float | None = RPC_TIMEOUT_SECONDS, number: int | None = None
+    ) -> AbstractChannel:
+        """Open a channel whose deliveries and confirms come as events (`on_events`), not through aiormq.
 
         Raises BrokerError. With `timeout_seconds` None the caller limits the wait.
         """
         async with broker_errors():
-            channel = await self._connection.channel(publisher_confirms=confirms, timeout=timeout_seconds)
+            channel = await self._connection.channel(number, publisher_confirms=confirms, timeout=timeout_seconds)
         self.inbound.take_channel(channel.number)
         self._taken[channel.number] = channel
         return channel

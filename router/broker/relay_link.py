@@ -18,7 +18,7 @@ from router.amqp.reader import Blocked, Confirm, Content, Event
 from router.broker.connection import Link, PersistentLink, cancelled
 from router.broker.half_open_probe import ProbeLink
 from router.core.ledger import UnconfirmedOutputs
-from router.core.outcomes import CircuitBreaker, Outcome, SpuriousNacks
+from router.core.outcomes import CircuitBreaker, Outcome
 from router.core.outputs import Output
 from router.errors import FrameError, MalformedProperties
 
@@ -45,7 +45,7 @@ class RelayLink(PersistentLink):
         self.max_body_bytes = max_body_bytes
         self._timeout_seconds, self._answered, self._tell_failure = confirm_timeout_seconds, answered, failed
         self._probing = ProbeLink(url("relay trial"), max_body_bytes, confirm_timeout_seconds, tls)
-        self._breaker, self._nacks = CircuitBreaker(), SpuriousNacks()
+        self._breaker = CircuitBreaker()
         self._tasks: set[asyncio.Task[None]] = set()
         self._link: Link | None = None
         self._ledger: UnconfirmedOutputs | None = None
@@ -117,7 +117,9 @@ class RelayLink(PersistentLink):
         try:
             for event in events:
                 if isinstance(event, Confirm):
-                    answers += [(output, self._outcome(output, event)) for output in self._taken(event)]
+                    outcome = Outcome.CONFIRMED if event.stored else Outcome.NACKED
+                    taken = self._ledger.take(event.number, event.multiple)
+                    answers += [(output, Outcome.RETURNED if output.returned else outcome) for output in taken]
                 elif isinstance(event, Content):
                     self._ledger.returned(publish_number(event.raw_properties))
                 elif isinstance(event, Blocked):
@@ -126,23 +128,6 @@ class RelayLink(PersistentLink):
             self._link.abort()
         if answers:
             self._answered(answers)
-
-    def _taken(self, confirm: Confirm) -> list[Output]:
-        assert self._ledger is not None
-        return self._ledger.take(confirm.number, confirm.multiple)
-
-    def _outcome(self, output: Output, confirm: Confirm) -> Outcome:
-        """A nack that may be spurious is answered by a new channel (docs/delivery.md#settlement)."""
-        assert self._ledger is not None and self._link is not None
-        if output.returned:
-            return Outcome.RETURNED
-        if confirm.stored:
-            output.target.confirmed = True
-            return Outcome.CONFIRMED
-        now = time.monotonic()
-        if self._ledger.may_be_spurious(output) and self._nacks.doubt("", output.exchange, output.queue, now):
-            self._link.abort()
-        return Outcome.NACKED
 
     def _block(self, blocked: bool) -> None:
         """Confirm timers stand still while the broker blocks publishers."""

@@ -57,6 +57,7 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         try:
             others = self._inbound.feed(data, events)
         except FrameError as error:
+            self._inbound.undeliverable = True
             self.fail(error.what)
             return
         if others:

@@ -11,7 +11,6 @@ from typing import Final
 
 from router import names
 from router.conversions.context import own_id
-from router.core.assignment import shard_of
 from router.core.decisions import (
     POISON_PARK_COUNT,
     Convert,
@@ -25,8 +24,8 @@ from router.core.decisions import (
     Rules,
     Wait,
 )
-from router.core.delivery import KEPT_MAX_MS, Delivery, Role
-from router.core.directory import Client, Format, KeyOwner, owner_by_key
+from router.core.delivery import KEPT_MAX_MS, NORMAL_PRIORITY_MAX, Delivery, Role
+from router.core.directory import Client, Directory, Format, KeyOwner, Ordering, owner_by_key
 from router.core.envelope import (
     Envelope,
     Reading,
@@ -38,7 +37,7 @@ from router.core.envelope import (
     scan_reference,
 )
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cause, conversion_code, cut
-from router.core.formats import FORMATS, NotConvertible, converted, readable, written_in
+from router.core.formats import CONTENT_TYPE, FORMATS, NotConvertible, converted, readable, written_in
 from router.core.message_ids import (
     ABOUT_ANOTHER,
     ABOUT_NONE,
@@ -118,12 +117,6 @@ def _from_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
     owner = rules.directory.owners.get(delivery.publish_key)
     if owner is None:
         return Wait(delivery.publisher)
-    if delivery.exchange == names.ENTRANCE and shard_of(owner.client.id, rules.shards) != delivery.shard:
-        report = None
-        if not delivery.has_copies:  # with CC, the message itself is refused in its own queue, and reported once
-            text, reference = cause("hidden_copies"), scan_reference(delivery.body)
-            report = _refuse_unread(Code.SENDER_INCONSISTENCY, text, reference, owner.client, delivery, _NOTHING)
-        return Discard(names.REASON_MISROUTED_COPY, owner.client.id, _NOTHING, report)
     return _from_client(delivery, rules, now, owner)
 
 
@@ -133,6 +126,8 @@ def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) 
         code, text = Code.INVALID_MESSAGE, cause("properties")
     elif delivery.has_copies:
         code, text = Code.SENDER_INCONSISTENCY, cause("copies")
+    elif delivery.overtakes and owner.client.ordering is Ordering.STRICT:
+        code, text = Code.INVALID_MESSAGE, cause("priority", most=NORMAL_PRIORITY_MAX)
     elif len(delivery.body) > rules.max_message_bytes:
         code, text = Code.INVALID_MESSAGE, cause("too_large", limit=rules.max_message_bytes)
     else:
@@ -191,6 +186,8 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
             refused = conversion_code(rules.pack), error.cause
     elif form is _XML:
         body = readable(body)
+    if refused is None and reader in rules.directory.size_limits:
+        refused = refused_size(body, rules.directory, reader)
     if refused is not None:
         reference = facts.reference or names.NO_REFERENCE
         client = None if _is_report(envelope, use_cases) else owner.client
@@ -204,7 +201,10 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
     warnings = found.warnings
     if warnings and converted_to is None:  # who reads XML gets what JSON has no place for
         warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
-    return Forward(queue, expiration_ms, body, converted_to, warnings, owner.client, owner.client.id, facts)
+    content_type = CONTENT_TYPE[converted_to or form]
+    return Forward(
+        queue, expiration_ms, body, content_type, converted_to, warnings, owner.client, owner.client.id, facts
+    )
 
 
 def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:
@@ -277,6 +277,14 @@ def refused_sharing(unshared: Refused, envelope: Envelope, recipient: str) -> tu
         return Code.UNROUTABLE_MESSAGE, cause("exercise", sender=sender, recipient=recipient)
     text = cause("sharing", rule=unshared.rule, use_case=unshared.use_case, sender=sender, recipient=recipient)
     return Code.UNROUTABLE_MESSAGE, text
+
+
+def refused_size(body: bytes, directory: Directory, reader: str) -> tuple[Code, str] | None:
+    """Return the code and the cause for a body above the limit of the client that would read it; None if it fits."""
+    limit_bytes = directory.size_limits.get(reader)
+    if limit_bytes is None or len(body) <= limit_bytes:
+        return None
+    return Code.UNROUTABLE_MESSAGE, cause("too_large_for", reader=reader, size=len(body), limit=limit_bytes)
 
 
 def _refused_recipient(recipient: str, rules: Rules, kind: str) -> tuple[Code, str] | None:

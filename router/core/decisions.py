@@ -13,6 +13,7 @@ from router.core.directory import Client, Directory, Format
 from router.core.envelope import Reading
 from router.core.error_codes import Code
 from router.core.sharing import Sharing
+from router.names import TRACE_HEADERS
 from validators import Fault, Pack
 
 POISON_ALONE_COUNT: Final = 3
@@ -42,6 +43,8 @@ class Rules(Struct, frozen=True):
     sharing: Sharing
     other_vhosts: tuple[OtherVhost, ...] = ()
     """Where a recipient is looked for that is not on this vhost, in this order."""
+    forwarded_headers: tuple[str, ...] = TRACE_HEADERS
+    """The names of a client's headers that reach the recipient."""
 
     def other_vhost(self, name: str) -> OtherVhost | None:
         """By its name; None for "" too."""
@@ -89,6 +92,7 @@ class Forward(Struct, frozen=True):
     queue: str
     expiration_ms: int | None
     body: bytes
+    content_type: str
     converted_to: Format | None
     warnings: tuple[Fault, ...]
     client: Client
@@ -172,8 +176,8 @@ class Park(Struct, frozen=True):
 
 
 class Discard(Struct, frozen=True):
-    """Settle and count it: a copy, a dead report, a parked message that expired. `report` is the error report about it,
-    where somebody needs one."""
+    """Settle and count it: a dead report, a parked message that expired. `report` is the error report about it, where
+    somebody needs one."""
 
     reason: str
     client_id: str

@@ -14,6 +14,8 @@ from router.errors import MalformedProperties
 
 KEPT_MAX_MS: Final = 24 * 3600 * 1000
 """The hub keeps no message for longer than this after it first saw it."""
+NORMAL_PRIORITY_MAX: Final = 4
+"""A quorum queue delivers messages with a higher AMQP priority ahead of the others (docs/delivery.md#order)."""
 
 
 class Role(IntEnum):
@@ -36,7 +38,6 @@ class Delivery(Struct, eq=False):
 
     queue: str
     role: Role
-    shard: int
     tag: int
     redelivered: bool
     exchange: str
@@ -55,6 +56,8 @@ class Delivery(Struct, eq=False):
     """Whether its client published it with CC."""
     transient: bool = False
     """Whether its client published it as not persistent. What the hub stores is always persistent."""
+    overtakes: bool = False
+    """Whether its client gave it an AMQP priority with which the broker may deliver it before earlier messages."""
     replayed: bool = False
     """Whether it was parked, and an operator replayed it."""
     home: str = ""
@@ -90,7 +93,8 @@ class Delivery(Struct, eq=False):
         except MalformedProperties:
             pass
         else:
-            self.has_copies, self.transient = properties.has_cc, not properties.persistent
+            self.has_copies, self.transient = "CC" in properties.headers.reserved, not properties.persistent
+            self.overtakes = properties.priority > NORMAL_PRIORITY_MAX
             # Only on a redelivery: on a first one, newer brokers leave this header to whatever the client wrote.
             if self.redelivered:
                 self.delivery_count = properties.number("x-delivery-count")
@@ -126,6 +130,18 @@ class Delivery(Struct, eq=False):
     def publisher(self) -> str:
         """The id of the client that published it, whether the directory knows it or not."""
         return names.sender_of(self.publish_key)[0]
+
+    @property
+    def fingerprint(self) -> int:
+        """A number that all deliveries of one dead letter share, within one process."""
+        number = self.properties.number(names.HEADER_PUBLISH) if self.properties is not None else 0
+        return hash((self.routing_key, number, self.first_seen_ms, self.body))
+
+    def count_own_deliveries(self) -> None:
+        """Correct the count of a dead letter that this channel has requeued: every channel does that once, so half of
+        its deliveries are real ones (docs/delivery.md#dead-letters-and-parking)."""
+        self.delivery_count //= 2
+        self.redelivered = self.possible_duplicate = self.delivery_count > 0
 
     @property
     def came_marked(self) -> bool:

@@ -8,9 +8,9 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
 from types import MappingProxyType
-from typing import Final
+from typing import Annotated, Final
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from router import names
 
@@ -53,8 +53,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """What the sharing policy may call it by (`group:<name>`)."""
     blocked: bool = False
     """True: it has no rights on the broker. Its inboxes stay, and what it sent before is delivered."""
-    muted: bool = False
-    """True: it may read its inboxes, and publish nothing: its messages did others harm."""
+    max_message_bytes: Annotated[int, Meta(ge=0)] = 0
+    """The largest body that it can receive; 0: the hub's own limit. A larger one goes back to its sender."""
     speaks_for: tuple[str, ...] = ()
     """Of a partner hub, who is behind it: ids, and prefixes (`fr.fire` is each `fr.fire.…` too). It publishes for them,
     and receives for those that the directory does not list. Empty: it publishes for its force, whose ids share the
@@ -265,6 +265,7 @@ class Directory:
         "owners",
         "removed",
         "senders",
+        "size_limits",
         "strict_ids",
         "vhost",
     )
@@ -294,6 +295,8 @@ class Directory:
         """By routing key: the client of this vhost that publishes with it, or did so lately."""
         self.strict_ids = frozenset(client.id for client in self.senders if client.ordering is Ordering.STRICT)
         """Of clients in strict order; usually empty."""
+        self.size_limits = {client.id: client.max_message_bytes for client in self.clients if client.max_message_bytes}
+        """In bytes, of the clients that receive less than the hub allows."""
         self.inboxes = {(client.id, kind): client.inbox(kind) for client in self.clients for kind in names.KINDS}
         """The queue of each client and kind."""
         self._hubs = {party: client for client in self.clients for party in client.speaks_for}

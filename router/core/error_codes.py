@@ -50,6 +50,14 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Le message dépasse la taille permise ({limit} octets).",
         "The message exceeds the size allowed ({limit} bytes).",
     ),
+    "too_large_for": (
+        "{reader} accepte au plus {limit} octets par message ; celui-ci en aurait {size}.",
+        "{reader} accepts at most {limit} bytes in a message; this one would have {size}.",
+    ),
+    "priority": (
+        "Ce client est en ordre strict : avec une priority AMQP supérieure à {most}, un message doublerait les autres.",
+        "This client is in strict order: with an AMQP priority above {most}, a message would overtake the others.",
+    ),
     "content_type": (
         "Le content_type AMQP doit être application/json ou application/xml.",
         "The AMQP content_type must be application/json or application/xml.",
@@ -61,10 +69,6 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
     "copies": (
         "Un message a un seul destinataire : l'en-tête CC n'est pas permis.",
         "A message has one recipient: the CC header is not allowed.",
-    ),
-    "hidden_copies": (
-        "L'en-tête BCC copie des messages chez d'autres clients : le hub retire le droit de publier à qui le fait.",
-        "The BCC header copies messages to other clients: whoever uses it loses the right to publish.",
     ),
     "no_own_actor": (
         "Ni l'émetteur ni le destinataire n'est de la force de ce hub ({force}).",

@@ -22,12 +22,12 @@ def written_in(properties: Properties | None, client: Client | None) -> Format |
     content_type = properties.content_type if properties is not None else None
     if content_type in FORMATS:
         return FORMATS[content_type]
-    if is_partners_xml(content_type):
+    if _is_partners_xml(content_type):
         return Format.XML if client is not None and not client.is_health else None
     return FORMATS.get(_plain(content_type))
 
 
-def is_partners_xml(content_type: str | None) -> bool:
+def _is_partners_xml(content_type: str | None) -> bool:
     """Whether this content type means XML when a partner hub writes it: `text/xml`, or none."""
     return not content_type or _plain(content_type) == "text/xml"
 

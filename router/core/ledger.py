@@ -8,8 +8,6 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from msgspec import Struct
-
 from router.amqp import writer
 from router.amqp.properties import pack_number
 from router.core.delivery import Delivery
@@ -28,6 +26,9 @@ class UnsettledInputs:
         """How many wait for another attempt or behind such a message: nothing is published for them."""
         self.urgent = False
         """Whether a settled input must be acknowledged now, ahead of earlier unsettled ones."""
+        self.to_requeue: list[int] = []
+        """Tags of deliveries that were never added. Reject them before any acknowledgement: a cumulative one would
+        settle them."""
 
     def __len__(self) -> int:
         """How many are being decided on or published."""
@@ -67,13 +68,6 @@ TARGETS_KEPT: Final = 2048
 """More inboxes than the clients of one dispatch queue write to; about 300 bytes each."""
 
 
-class Target(Struct, eq=False):
-    """A queue that a channel has published to. `method` is the frame of `basic.publish`, the same each time."""
-
-    method: bytes
-    confirmed: bool = False
-
-
 class UnconfirmedOutputs:
     """Publishes of one channel in confirm mode, numbered from 1 as the broker numbers them."""
 
@@ -82,38 +76,28 @@ class UnconfirmedOutputs:
         self.last_number = 0
         self._open: dict[int, Output] = {}
         """By number, in the order of their publishing."""
-        self._targets: dict[tuple[str, str], Target] = {}
+        self._methods: dict[tuple[str, str], bytes] = {}
+        """The frame of `basic.publish` for each exchange and queue."""
 
     def __len__(self) -> int:
         return len(self._open)
 
     def publish(self, output: Output, now: float, max_frame_bytes: int, frames: list[bytes]) -> None:
         """Append the frames of a publish. An exception leaves the numbers in step."""
-        output.target = target = self._targets.get((output.exchange, output.queue)) or self._new_target(output)
+        method = self._methods.get((output.exchange, output.queue)) or self._new_method(output)
         output.published_at = now
         self.last_number = number = self.last_number + 1
         self._open[number] = output
-        frames.append(target.method)
+        frames.append(method)
         properties = b"".join((output.first, pack_number(number), output.last))
         writer.content(self.channel, properties, output.body, max_frame_bytes, frames)
 
-    def _new_target(self, output: Output) -> Target:
-        if len(self._targets) >= TARGETS_KEPT:
-            self._targets.clear()
+    def _new_method(self, output: Output) -> bytes:
+        if len(self._methods) >= TARGETS_KEPT:
+            self._methods.clear()
         method = writer.publish_method(self.channel, output.exchange, output.queue)
-        target = self._targets[output.exchange, output.queue] = Target(method)
-        return target
-
-    def may_be_spurious(self, nacked: Output) -> bool:
-        """Whether this is the channel's first publish to the queue that nacked it (docs/delivery.md#settlement).
-
-        A later one is believed even while earlier ones have no answer: a queue that has just become full refuses at
-        once, and confirms afterwards what it accepted before (7 of 60 times on 3.10.8). New channels would deliver
-        those twice.
-        """
-        target = nacked.exchange, nacked.queue
-        earlier = self.older_than(nacked.published_at)
-        return not nacked.target.confirmed and all((each.exchange, each.queue) != target for each in earlier)
+        self._methods[output.exchange, output.queue] = method
+        return method
 
     def returned(self, number: int) -> None:
         """`basic.return` of a publish; its confirm follows on the same channel. Raises FrameError."""

@@ -1,8 +1,8 @@
 """What follows from each outcome of a publish and from each failure of the broker: two tables, no empty cell.
 
 Law: an input is settled only by steps that say DONE (or by PUBLISH_NEXT, where nothing is left to publish). Every
-other step replaces the output or leaves the input to the broker. Below the tables: which answers are believed, and
-which inboxes get no publish for now.
+other step replaces the output or leaves the input to the broker. Below the tables: which inboxes get no publish for
+now.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto
@@ -20,8 +20,8 @@ class OutputKind(StrEnum):
     REPORT = "report"
     """An RS-ERROR to the sender's info inbox."""
     PARKED_REPORT = "parked_report"
-    """The RS-ERROR about a parked message, sent after the copy is confirmed, or about discarded copies. The input does
-    not depend on it: if it is not stored, it is only counted."""
+    """The RS-ERROR about a parked message, sent after the copy is confirmed. The input does not depend on it: if it is
+    not stored, it is only counted."""
     RELAY = "relay"
     """A forward to an inbox of another vhost, on a connection of its own. No answer there counts as a nack:
     the connections of this vhost work on."""
@@ -106,8 +106,8 @@ class Failure(StrEnum):
     """The broker ended a subscription: its queue was deleted."""
     CHANNEL_CLOSED = "channel_closed"
     """The broker closed a channel: a delivery older than `consumer_timeout`, an exchange that is gone."""
-    NACK_DOUBTED = "nack_doubted"
-    """A nack that may be spurious (`SpuriousNacks`)."""
+    UNDELIVERABLE = "undeliverable"
+    """The broker could not deliver a queue's next message (docs/delivery.md#unreadable-messages)."""
     CONNECTION_LOST = "connection_lost"
     """A connection ended, whoever ended it."""
     DELIVERIES_STOPPED = "deliveries_stopped"
@@ -135,7 +135,7 @@ SCOPES: Final = {
     Failure.BLOCKED:            Scope.NOTHING,
     Failure.CONSUMER_CANCELLED: Scope.PIPELINE,
     Failure.CHANNEL_CLOSED:     Scope.PIPELINE,
-    Failure.NACK_DOUBTED:       Scope.PIPELINE,
+    Failure.UNDELIVERABLE:      Scope.PIPELINE,
     Failure.DELIVERIES_STOPPED: Scope.PIPELINE,
     Failure.CONNECTION_LOST:    Scope.SESSION,
     Failure.HEARTBEAT_MISSED:   Scope.SESSION,
@@ -162,28 +162,3 @@ class CircuitBreaker:
         self.probing = False
         if answered:
             self.open.discard(inbox)
-
-
-BELIEVED_SECONDS: Final = 60.0
-"""A second nack within this time is believed. Less than all retry delays together (71 s), so that the last retry's nack
-is doubted once more before the message is parked; and a full inbox costs its senders' queues one channel a minute."""
-NACKS_KEPT: Final = 4096
-"""More inboxes than one worker finds full in a minute; some 200 bytes each."""
-
-
-class SpuriousNacks:
-    """When the first nack of a queue was taken for spurious (docs/delivery.md#settlement). It outlives connections."""
-
-    def __init__(self) -> None:
-        self._doubted_at: dict[tuple[str, str, str], float] = {}
-
-    def doubt(self, source: str, exchange: str, key: str, now: float) -> bool:
-        """Whether to disbelieve a nack of a publish to `exchange` and `key` (together they lead to one queue) for an
-        input of the queue `source`. True once a minute."""
-        before = self._doubted_at.get((source, exchange, key))
-        if before is not None and now - before < BELIEVED_SECONDS:
-            return False
-        if len(self._doubted_at) >= NACKS_KEPT:
-            self._doubted_at.clear()
-        self._doubted_at[source, exchange, key] = now
-        return True

@@ -10,14 +10,14 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.headers import entry
-from router.amqp.properties import fitting, numbered, own, pack_number, retyped, room_beside
+from router.amqp.properties import CONVERSION_MAX_BYTES, numbered, own, pack_number, retyped
 from router.conversions.context import own_id
 from router.core.decisions import POISON_PARK_COUNT, Forward, Park, Refuse, Relay, Rules
 from router.core.delivery import KEPT_MAX_MS, Delivery
 from router.core.directory import Client
 from router.core.envelope import read_envelope, scan_sender
 from router.core.error_codes import Code, cause
-from router.core.formats import CONTENT_TYPE, XML_TYPE, is_partners_xml, written_in
+from router.core.formats import CONTENT_TYPE, written_in
 from router.core.outcomes import OutputKind
 from router.core.report import Report, report, report_id
 from validators import Pack
@@ -25,7 +25,6 @@ from validators import Pack
 _POSSIBLE_DUPLICATE: Final = entry(names.HEADER_POSSIBLE_DUPLICATE, True)
 _FIRST_SEEN: Final = entry(names.HEADER_FIRST_SEEN, 0)[:-8]
 """All of that header but its number."""
-_USUAL_TYPES: Final = frozenset(CONTENT_TYPE.values())
 _FORWARD: Final = OutputKind.FORWARD  # looked up once, as in `delivery`
 _NO_PROPERTIES: Final = own("application/octet-stream")
 """Stands in for properties that cannot be read, when their message is parked."""
@@ -50,8 +49,6 @@ class Output(Struct, eq=False):
     """Published once this one is confirmed."""
     own_bytes: int = 0
     """The size of a body that is not its delivery's, while it is published and not confirmed."""
-    target: Any = None
-    """The queue that it is published to (`ledger.Target`)."""
     vhost: str = ""
     """Another vhost that it is published in."""
     unit: "list[Output] | None" = None
@@ -64,36 +61,35 @@ class Output(Struct, eq=False):
         return b"".join((self.first, pack_number(number), self.last))
 
 
-def forward(delivery: Delivery, decision: Forward, now: float) -> Output:
-    """The message to its inbox."""
-    assert delivery.properties is not None  # a message whose properties cannot be read is refused
-    first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
-    headers = b"".join((_usual_entry(names.HEADER_CLIENT, decision.client_id), _FIRST_SEEN, first_seen))
-    if delivery.possible_duplicate:
-        headers += _POSSIBLE_DUPLICATE
-    properties = delivery.properties if delivery.properties.fits else fitting(delivery.properties)[0]
+def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> Output:
+    """Return the publish of a message to its inbox."""
+    properties = delivery.properties
+    assert properties is not None  # a message whose properties cannot be read is refused
+    headers = _hub_headers(delivery, decision.client_id, now)
+    if properties.headers.texts:
+        headers += properties.client_headers(rules.forwarded_headers)
     if decision.converted_to is not None:
         headers += entry(names.HEADER_CONVERSION, decision.converted_to.value)
-        properties = retyped(properties, CONTENT_TYPE[decision.converted_to])
-    elif properties.content_type not in _USUAL_TYPES and is_partners_xml(properties.content_type):
-        properties = retyped(properties, XML_TYPE)  # the national libraries know no other name for it
+    if properties.content_type != decision.content_type:
+        properties = retyped(properties, decision.content_type)
     first, last = numbered(properties, headers, decision.expiration_ms)
     return Output(_FORWARD, delivery, names.INBOX_EXCHANGE, decision.queue, first, last, decision.body)
 
 
-def relay(delivery: Delivery, decision: Relay, vhost: str, now: float) -> list[Output]:
-    """The messages to their inbox in another vhost, from `vhost`: one unit."""
+def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list[Output]:
+    """Return the publishes of converted messages to their inbox in another vhost: one unit."""
     assert delivery.properties is not None
-    first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
-    client = _usual_entry(names.HEADER_CLIENT, decision.client_id)
-    headers = b"".join((client, _FIRST_SEEN, first_seen, _usual_entry(names.HEADER_VHOST, vhost)))
-    if delivery.possible_duplicate:
-        headers += _POSSIBLE_DUPLICATE
     content_type = CONTENT_TYPE[decision.format]
-    clients = fitting(delivery.properties)[0]
-    properties = own(content_type) if decision.leaves_perimeter else retyped(clients, content_type)
+    properties = own(content_type) if decision.leaves_perimeter else retyped(delivery.properties, content_type)
     told = f"{decision.conversion}; lost: {', '.join(decision.lost)}" if decision.lost else decision.conversion
-    headers += entry(names.HEADER_CONVERSION, told[: max(0, room_beside(properties) - len(vhost))])
+    headers = b"".join(
+        (
+            _hub_headers(delivery, decision.client_id, now),
+            _usual_entry(names.HEADER_VHOST, rules.vhost),
+            entry(names.HEADER_CONVERSION, told.encode()[:CONVERSION_MAX_BYTES].decode(errors="ignore")),
+            properties.client_headers(rules.forwarded_headers),
+        )
+    )
     halves = numbered(properties, headers, decision.expiration_ms)
     unit: list[Output] = []
     for body in decision.bodies:
@@ -103,6 +99,13 @@ def relay(delivery: Delivery, decision: Relay, vhost: str, now: float) -> list[O
     return unit
 
 
+def _hub_headers(delivery: Delivery, client_id: str, now: float) -> bytes:
+    """Encode the headers that every message in an inbox has."""
+    first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
+    mark = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
+    return b"".join((_usual_entry(names.HEADER_CLIENT, client_id), _FIRST_SEEN, first_seen, mark))
+
+
 def record(delivery: Delivery, body: bytes) -> Output:
     """To the stream of what recipients know."""
     return Output(
@@ -110,14 +113,12 @@ def record(delivery: Delivery, body: bytes) -> Output:
     )
 
 
-def refusal(
-    delivery: Delivery, decision: Refuse, rules: Rules, now: float, kind: OutputKind = OutputKind.REPORT
-) -> Output | None:
+def refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> Output | None:
     """The error report, None when nobody is left to report to."""
     client = decision.client
     if client is None:
         return None
-    return _report(kind, delivery, client, (decision.code, decision.cause, decision.reference), rules, now)
+    return _report(OutputKind.REPORT, delivery, client, (decision.code, decision.cause, decision.reference), rules, now)
 
 
 def parking(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Output:
@@ -185,11 +186,11 @@ def _history(delivery: Delivery, reason: str, now: float) -> bytes:
 
 
 def publication(delivery: Delivery) -> bytes:
-    """Headers that say who published an input, and how."""
+    """Encode the headers that say who published an input and how, and the client's own."""
     client_id, kind = names.sender_of(delivery.publish_key)
     said = [kind] * bool(kind) + [names.PUBLISHED_COPIES] * delivery.has_copies
     said += [names.PUBLISHED_TRANSIENT] * delivery.transient
-    client = entry(names.HEADER_CLIENT, client_id)
+    client = entry(names.HEADER_CLIENT, client_id) + (delivery.properties or _NO_PROPERTIES).all_client_headers()
     if delivery.home:
         client += entry(names.HEADER_VHOST, delivery.home)
     return client + entry(names.HEADER_PUBLISHED, " ".join(said)) if said else client

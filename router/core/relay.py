@@ -9,7 +9,7 @@ from typing import Final
 import orjson
 
 from router.conversions.vehicles import Fleet
-from router.core.decide import ERROR_KIND, refused_sharing
+from router.core.decide import ERROR_KIND, refused_sharing, refused_size
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause, cause_of_converted, conversion_code
@@ -50,6 +50,9 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
                 refused = Code.UNROUTABLE_MESSAGE
                 raise NotConvertible(kept)
             bodies.append(converted(text, wanted, other.pack, rules.max_message_bytes))
+            if (too_large := refused_size(bodies[-1], other.directory, convert.reader)) is not None:
+                refused = too_large[0]
+                raise NotConvertible(too_large[1])
     except NotConvertible as error:
         reference = facts.reference or NO_REFERENCE
         client = None if facts.kind == ERROR_KIND else convert.client

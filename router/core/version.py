@@ -147,15 +147,11 @@ def _changed(what: str, before: Mapping[str, Any], after: Mapping[str, Any]) -> 
             yield f"~ {what} {name} ({', '.join(field.encode_name for field in keys)})"
 
 
-def with_marks(
-    clients: Sequence[Client], client_id: str, *, blocked: bool = False, muted: bool = False
-) -> tuple[Client, ...]:
-    """The clients with this one blocked, muted, or (neither) let in again. Raises NotPossible when it is not there."""
+def with_blocked(clients: Sequence[Client], client_id: str, blocked: bool) -> tuple[Client, ...]:
+    """Return the clients with this one blocked, or let in again. Raises NotPossible when it is not there."""
     if client_id not in {client.id for client in clients}:
         raise NotPossible(f"client {client_id} is not in the directory")
-    return tuple(
-        replace(client, blocked=blocked, muted=muted) if client.id == client_id else client for client in clients
-    )
+    return tuple(replace(client, blocked=blocked) if client.id == client_id else client for client in clients)
 
 
 def next_version(

@@ -66,7 +66,6 @@ METRICS: Final = (
     Metric("hubex_messages_parked_total", _C, ("vhost", "reason"), "Inputs parked"),
     Metric("hubex_messages_discarded_total", _C, ("vhost", "reason"), "Inputs settled without an output"),
     Metric("hubex_messages_expired_total", _C, ("vhost",), "Parked messages that reached their end"),
-    Metric("hubex_misrouted_copies_total", _C, ("vhost",), "BCC copies, found in a shard not their key's"),
     Metric("hubex_possible_duplicates_total", _C, ("vhost",), "Outputs marked possible duplicate"),
     Metric(
         "hubex_messages_converted_total", _C, ("vhost", "to"),
@@ -130,7 +129,7 @@ METRICS: Final = (
     Metric("hubex_connection_failures_total", _C, ("vhost", "role"), "Connections lost while in use"),
     Metric(
         "hubex_broker_failures_total", _C, ("vhost", "failure"),
-        "What broke between the hub and the broker (blocked, consumer_cancelled, channel_closed, nack_doubted,"
+        "What broke between the hub and the broker (blocked, consumer_cancelled, channel_closed, undeliverable,"
         " deliveries_stopped, connection_lost, heartbeat_missed, silent, not_stored), once for each session or queue"
         " that it hit",
     ),

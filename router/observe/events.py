@@ -126,8 +126,6 @@ class Forwarded(MessageEvent):
     - `inbox_vhost`: that other vhost. The answer and a dead letter are logged there.
     - `lost`: the fields that the recipient's models do not have, or not so exactly.
     - `warnings`: the number of codes outside their nomenclature.
-    - `properties_left_out`: the number of AMQP properties and headers that were not forwarded, because some recipients
-      cannot read them.
     - `ack_refused`, `ack_step`: what an acknowledgement says of the message that it `references`: the recipient refused
       it, and its state there (RECU, ERREUR, INTEGRE, CONSULTE, SUPPRIME).
     """
@@ -140,7 +138,6 @@ class Forwarded(MessageEvent):
     converted: str = ""
     lost: str = ""
     warnings: int = 0
-    properties_left_out: int = 0
     ack_refused: bool = False
     ack_step: str = ""
     inbox_vhost: str = ""
@@ -192,7 +189,7 @@ class Parked(MessageEvent):
 
 
 class Discarded(MessageEvent):
-    """The input was acknowledged without an output, for instance a misrouted copy."""
+    """The input was acknowledged without an output, for instance a dead error report."""
 
     text: str = always("input settled without an output")
     action: str = always("discarded")

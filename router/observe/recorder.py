@@ -10,7 +10,6 @@ from hashlib import sha256
 from typing import Any
 
 from router import names
-from router.amqp.properties import fitting
 from router.core.decisions import Convert, Decision, Discard, Forward, Park, Refuse, Relay, Retry, Wait
 from router.core.delivery import Delivery, Role
 from router.core.directory import Client
@@ -38,7 +37,6 @@ class Recorder:
         self._forwarded = counts.cell("hubex_messages_forwarded_total", vhost)
         self._marked = counts.cell("hubex_possible_duplicates_total", vhost)
         self._unreported = counts.cell("hubex_unreported_total", vhost)
-        self._misrouted = counts.cell("hubex_misrouted_copies_total", vhost)
         self._expired = counts.cell("hubex_messages_expired_total", vhost)
         self._delivery = counts.latency("hubex_delivery_seconds", vhost)
         self._confirm = counts.latency("hubex_confirm_seconds", vhost)
@@ -47,8 +45,6 @@ class Recorder:
             for kind in OutputKind
             for outcome in Outcome
         }
-        self.copies: dict[str, int] = {}
-        """Client -> its misrouted copies."""
         self._bind_rare()
         self._at_seconds = 0.0
         self._at = datetime.now(UTC)
@@ -157,7 +153,6 @@ class Recorder:
             converted,
             lost,
             len(decision.warnings),
-            0 if delivery.properties is None or delivery.properties.fits else fitting(delivery.properties)[1],
             facts.ack_refused,
             facts.ack_step,
             inbox_vhost,
@@ -241,9 +236,6 @@ class Recorder:
             self._unreported.n += decision.report is None
             self._write(events.Expired(**common, reason=decision.reason))
             return
-        if decision.reason == names.REASON_MISROUTED_COPY:
-            self._misrouted.n += 1
-            self.copies[decision.client_id] = self.copies.get(decision.client_id, 0) + 1
         self._write(events.Discarded(**common, reason=decision.reason))
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:

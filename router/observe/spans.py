@@ -125,7 +125,7 @@ class TracingRecorder(Recorder):
 def span_of(delivery: Delivery, now_ns: int, duration_ns: int) -> Span | None:
     """The span of a settled delivery, until its last confirm; None when its client's trace is not sampled."""
     properties = delivery.properties
-    found = _TRACEPARENT.search(properties.kept) if properties is not None else None
+    found = _TRACEPARENT.match(properties.headers.texts.get("traceparent", b"")) if properties is not None else None
     if found is not None and not int(found[4], 16) & 1:
         return None
     trace_id, parent_id = (found[2].decode(), found[3].decode()) if found is not None else (os.urandom(16).hex(), "")

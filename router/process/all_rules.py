@@ -13,6 +13,7 @@ from router.conversions.rules import load_rules
 from router.core.decisions import OtherVhost, Rules
 from router.core.sharing import Sharing
 from router.core.version import Version
+from router.names import TRACE_HEADERS
 from router.settings.config import Config
 from router.settings.pack_folders import shipped_packs
 from validators import Pack
@@ -32,6 +33,7 @@ def rules_of(config: Config, vhost: str, version: Version, pack: Pack) -> Rules:
         config.delivery.max_message_bytes,
         int(config.delivery.inbox_ttl_seconds * 1000),
         Sharing(version.sharing, directory.senders),
+        forwarded_headers=tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),
     )
 
 

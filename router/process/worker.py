@@ -37,7 +37,6 @@ from router.observe.spans import SpanExport, TracingRecorder
 from router.process.all_rules import AllRules, rules_of
 from router.process.heartbeat import AFTER_CRASH_VARIABLE, SupervisorLink, refuse, replica_name, supervised_workers
 from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections
-from router.process.muting import Muting
 from router.session.connections import Settings
 from router.session.other_vhosts import OtherVhosts
 from router.session.shared import groups_of, sources_of
@@ -73,7 +72,6 @@ class Worker:
         """The version from which the rules of each vhost were made."""
         self._use_lock = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
-        self._muting = Muting(config, self._notice, self._spawn)
         self._sessions: dict[str, VhostSession] = {}
         self._running: list[asyncio.Task[None]] = []
         self._why = {vhost.name: WAITS for vhost in config.vhosts}
@@ -145,7 +143,6 @@ class Worker:
                 return
             session = self._sessions.get(vhost)
             if session is not None and session.rules.shards != version.shards:
-                # Before anything else: with new rules, messages in the old queues would count as misrouted copies.
                 self._notice("info", "shards_changed", "the number of shards has changed: starting again")
                 self._stop.set()
                 return
@@ -161,10 +158,6 @@ class Worker:
             self._using[vhost] = version
             self._all_rules.put(vhost, rules)
             self._replace_all()
-            for client in content_of(before).clients:
-                now = rules.directory.by_id.get(client.id)
-                if client.muted and now is not None and not now.muted:
-                    self._muting.unmuted(client.id, self._recorders[vhost])
             changed = ", ".join(changes(content_of(before), content_of(version))) or "the clients as they were"
             text = f"version {version.number} of the clients directory, by {version.by}: {changed}"
             self._recorders[vhost].notice("info", "directory_used", text, pack=rules.pack.name)
@@ -319,7 +312,6 @@ class Worker:
         while True:
             await asyncio.sleep(FLUSH_SECONDS)
             self._flush()
-            self._muting.check(self._recorders.values())
 
     def _flush(self) -> None:
         """An error in the metrics must not keep the log from being written."""

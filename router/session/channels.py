@@ -3,10 +3,11 @@
 import asyncio
 import contextlib
 import random
-from collections.abc import Collection
+from collections.abc import Callable, Collection
+from itertools import count
 from typing import Final
 
-from pamqp.common import FieldValue
+from aiormq.abc import AbstractChannel
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors
 from router.core.assignment import consumer_tag
@@ -16,19 +17,37 @@ from router.session.flow import Flow
 from router.session.life import Life
 from router.session.relaying import RelayingPipeline
 
-OWNER_ARGUMENTS: Final[dict[str, FieldValue]] = {"x-priority": 1}
-"""From 4.0 on the owner is preferred to a stand-by; 3.x accepts the argument and ignores it (seen on 3.10.8)."""
 RESTART_SECONDS: Final = 1.0
 """At most, before a pipeline that failed alone subscribes again: a missing queue is asked for once a second."""
+UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
+"""The same after an unreadable message: it leaves its queue at the delivery limit, and the others wait until then."""
 DRAIN_CHECK_SECONDS: Final = 0.01
 
 
 class Channels:
-    """The channels of one life. `worker` is the name that the consumer tags carry."""
+    """The channels of one life. `worker` is the name that the consumer tags carry.
 
-    def __init__(self, life: Life, flow: Flow, publishing: Link, consuming: Link, worker: str) -> None:
+    With `new_link`, each queue is consumed on a connection of its own, which this function makes: then a message that
+    ends its connection delays no other queue (docs/delivery.md#unreadable-messages).
+    """
+
+    def __init__(
+        self,
+        life: Life,
+        flow: Flow,
+        publishing: Link,
+        consuming: Link,
+        worker: str,
+        new_link: Callable[[], Link] | None = None,
+    ) -> None:
         self._life, self._flow, self._worker = life, flow, worker
-        self._publishing, self._consuming = publishing, consuming
+        self._publishing, self._consuming, self._new_link = publishing, consuming, new_link
+        self._isolated = flow.shared.outbox.isolated
+
+    @property
+    def isolates(self) -> bool:
+        """Whether each queue is consumed on a connection of its own."""
+        return self._new_link is not None
 
     async def open(self, pipeline: RelayingPipeline) -> None:
         """Both channels of a pipeline, then its subscription. Raises BrokerError."""
@@ -45,21 +64,49 @@ class Channels:
             await self._consume(pipeline)
 
     async def _consume(self, pipeline: RelayingPipeline) -> None:
-        channel = await self._consuming.channel(confirms=False)
+        channel = await self._open_consuming()
         pipeline.consume_on(channel)
         self._flow.by_consume[channel.number] = pipeline
         channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
         channel.on_consumer_cancel_callbacks.add(lambda _: self._lost(pipeline, channel, Failure.CONSUMER_CANCELLED))
         queue = pipeline.source.queue
-        async with broker_errors():
-            await channel.basic_qos(prefetch_count=pipeline.prefetch, timeout=RPC_TIMEOUT_SECONDS)
-            await channel.basic_consume(
-                queue,
-                _never_called,
-                consumer_tag=consumer_tag(self._worker, queue),
-                arguments=OWNER_ARGUMENTS if pipeline.owner else None,
-                timeout=RPC_TIMEOUT_SECONDS,
-            )
+        # No `x-priority`: for a consumer that has it, the broker stops the queue until the active one has acknowledged
+        # everything, held messages too (docs/delivery.md#assignment).
+        tag = consumer_tag(self._worker, queue)
+        try:
+            async with broker_errors():
+                await channel.basic_qos(prefetch_count=pipeline.prefetch, timeout=RPC_TIMEOUT_SECONDS)
+                await channel.basic_consume(queue, _never_called, consumer_tag=tag, timeout=RPC_TIMEOUT_SECONDS)
+        except BrokerError:
+            if not self._is_undeliverable(channel):
+                raise
+            self._lost(pipeline, channel, Failure.UNDELIVERABLE)
+
+    async def _open_consuming(self) -> AbstractChannel:
+        if self._new_link is None:
+            return await self._consuming.channel(confirms=False)
+        # The flow finds a pipeline by the number of its channel, so no two connections may use the same one.
+        number = next(each for each in count(1) if each not in self._isolated)
+        link = self._isolated[number] = self._new_link()
+        try:
+            await link.open()
+            return await link.channel(confirms=False, number=number)
+        except BaseException:
+            self._isolated.pop(number).abort()
+            raise
+
+    async def _close_consuming(self, channel: AbstractChannel) -> None:
+        link = self._isolated.get(channel.number)
+        if link is None:
+            await self._consuming.close_channel(channel)
+        else:
+            await link.close()
+            del self._isolated[channel.number]
+
+    def _is_undeliverable(self, channel: AbstractChannel | None) -> bool:
+        """Return whether an unreadable message ended this consuming channel's own connection."""
+        link = self._isolated.get(channel.number) if channel is not None else None
+        return link is not None and link.inbound.undeliverable
 
     def _lost(self, pipeline: RelayingPipeline, channel: object, failure: Failure) -> None:
         """A channel ended, perhaps one that the pipeline has replaced."""
@@ -68,15 +115,19 @@ class Channels:
             and not pipeline.restarting
             and not self._flow.shared.stopping
         ):
-            self.restart(pipeline, failure)
+            self.restart(pipeline, Failure.UNDELIVERABLE if self._is_undeliverable(pipeline.consuming) else failure)
 
     def restart(self, pipeline: RelayingPipeline, failure: Failure) -> None:
         """Close both channels and open new ones. The broker redelivers."""
         if self._life.broke(failure):
             pipeline.restarting = True
-            self._life.spawn(self._restart(pipeline))
+            self._life.spawn(self._restart(pipeline, failure))
 
-    async def _restart(self, pipeline: RelayingPipeline) -> None:
+    async def _restart(self, pipeline: RelayingPipeline, failure: Failure) -> None:
+        pause_seconds = RESTART_SECONDS
+        if failure is Failure.UNDELIVERABLE:
+            # Alone, so that only the unreadable message counts deliveries.
+            pipeline.prefetch, pause_seconds = 1, UNDELIVERABLE_RESTART_SECONDS
         while True:
             consuming, publishing = pipeline.consuming, pipeline.publishing
             self._flow.abandon(pipeline)
@@ -84,11 +135,11 @@ class Channels:
             pipeline.consuming = pipeline.publishing = None
             async with pipeline.changing:
                 if consuming is not None:
-                    await self._consuming.close_channel(consuming)
+                    await self._close_consuming(consuming)
                 if publishing is not None:
                     await self._publishing.close_channel(publishing)
-            await asyncio.sleep(random.uniform(RESTART_SECONDS / 2, RESTART_SECONDS))
-            pipeline.restarting = False
+            await asyncio.sleep(random.uniform(pause_seconds / 2, pause_seconds))
+            pipeline.restarting, pause_seconds = False, RESTART_SECONDS
             try:
                 await self.open(pipeline)
                 return
@@ -130,7 +181,7 @@ class Channels:
             pipeline.consuming = None
             self._flow.by_consume.pop(pipeline.consume_number, None)
             pipeline.orphan()
-            await self._consuming.close_channel(channel)
+            await self._close_consuming(channel)
             return True
 
     async def waiting_in(self, queues: Collection[str]) -> set[str]:

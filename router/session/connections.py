@@ -16,7 +16,7 @@ from yarl import URL
 from router.amqp.reader import Event
 from router.broker.connection import Link, ignore
 from router.broker.half_open_probe import ProbeLink
-from router.core.outcomes import SCOPES, Failure, Outcome, Scope
+from router.core.outcomes import Failure, Outcome
 from router.core.outputs import Output
 from router.errors import FrameError, MalformedProperties
 from router.names import PROBE
@@ -56,9 +56,11 @@ class Connections:
         lost: Callable[[str], None],
         alarm: Callable[[bool, float], None],
         read_cases: Callable[[float], Awaitable[bool]],
+        isolate: bool = False,
     ) -> None:
         """`tls` is called before each connection, so that the next one has the newest certificates; `lost(role)` when a
-        connection that is in use ends; `read_cases` reads all that is known of vehicles, in so many seconds."""
+        connection that is in use ends; `read_cases` reads all that is known of vehicles, in so many seconds. With
+        `isolate` each queue is consumed on a connection of its own."""
         self._settings, self.life, self.flow, self._alarm = settings, life, flow, alarm
         self._read_cases = read_cases
         self._loop = asyncio.get_running_loop()
@@ -75,7 +77,21 @@ class Connections:
         self._consuming = link("consume", self.consumed, ignore)
         self._publishing = link("publish", self.published, self._writable)
         self._probing = ProbeLink(url("trial"), settings.max_body_bytes, settings.confirm_timeout_seconds, tls)
-        self.channels = Channels(life, flow, self._publishing, self._consuming, settings.worker)
+
+        def isolated_link() -> Link:
+            """Make a connection whose loss only restarts its pipeline, as the closing of its channel does."""
+            return Link(url("consume"), settings.max_body_bytes, self.consumed, ignore, lambda _: None, tls())
+
+        new_link = isolated_link if isolate else None
+        self.channels = Channels(life, flow, self._publishing, self._consuming, settings.worker, new_link)
+
+    @property
+    def met_unreadable(self) -> bool:
+        """Whether a message that the broker cannot deliver has ended the shared consuming connection."""
+        return self._consuming.inbound.undeliverable
+
+    def _consuming_links(self) -> tuple[Link, ...]:
+        return self._consuming, *self.flow.shared.outbox.isolated.values()
 
     async def open(self) -> None:
         """Open both, and prove that the broker stores before anything is subscribed. Raises BrokerError."""
@@ -89,7 +105,7 @@ class Connections:
         """Never hangs. All that was unsettled is the broker's to redeliver."""
         await self.life.cancel_tasks()
         self.flow.shared.breaker.probing = False  # a task cancelled before its first step says nothing itself
-        for link in (self._consuming, self._publishing):
+        for link in (*self._consuming_links(), self._publishing):
             if polite:
                 await link.close()
             else:
@@ -147,13 +163,11 @@ class Connections:
                 self.life.spawn(self._catch_up(queue))
             case Resubscribe(queue):
                 self.life.spawn(self.channels.resubscribe(pipelines[queue]))
-            case Broken(failure, why, queue):
-                if SCOPES[failure] is Scope.PIPELINE:
-                    self.channels.restart(pipelines[queue], failure)
-                else:
-                    self.life.broke(failure, why)
+            case Broken(failure, why):
+                self.life.broke(failure, why)
             case ReadInputs(reading):
-                self._consuming.pause_reading(not reading)
+                for link in self._consuming_links():
+                    link.pause_reading(not reading)
             case Alarm(blocked, seconds):
                 self.life.alarm(blocked)
                 self._alarm(blocked, seconds)
@@ -210,7 +224,7 @@ class Connections:
             before, at = at, time.monotonic()
             if at - before > LATE_SECONDS:
                 continue  # the process itself stood still: that says nothing about the broker
-            for link in (self._consuming, self._publishing):
+            for link in (*self._consuming_links(), self._publishing):
                 if link.heartbeat_missed(at):
                     self.life.broke(Failure.HEARTBEAT_MISSED, "a connection brought not a byte for two heartbeats")
             if not self.life.blocked:

@@ -79,12 +79,11 @@ class Flow:
             pipeline = self.by_consume.get(event.channel)
             if pipeline is None or pipeline.state is not _OPEN:
                 continue
-            queue, role, shard = pipeline.source
+            queue, role = pipeline.source
             pipeline.pending.append(
                 Delivery(
                     queue,
                     role,
-                    shard,
                     event.tag,
                     event.redelivered,
                     event.exchange,

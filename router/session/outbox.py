@@ -34,11 +34,10 @@ class CatchUp(Struct, frozen=True):
 
 
 class Broken(Struct, frozen=True):
-    """Count this failure, and start again what its scope says: `queue`'s channels, or both connections."""
+    """Count this failure, and cut both connections."""
 
     failure: Failure
-    why: str = ""
-    queue: str = ""
+    why: str
 
 
 class Alarm(Struct, frozen=True):
@@ -72,6 +71,8 @@ class Outbox:
         one batch: with a write for each costly message, the broker would work half as much again (measured)."""
         self.to_acknowledge: dict[UnsettledInputs, int] = {}
         """Ledgers with newly settled inputs, and the numbers of their channels."""
+        self.isolated: dict[int, Link] = {}
+        """Consuming channels that have a connection of their own, by number (docs/delivery.md#unreadable-messages)."""
         self.requests: list[Request] = []
 
     def write(self, publishing: Link, consuming: Link) -> None:
@@ -84,10 +85,15 @@ class Outbox:
                 relayed, self.relayed = self.relayed, []
                 self._relay(relayed)
         if self.to_acknowledge:
-            acks = []
+            shared: list[bytes] = []
             for inputs, channel in self.to_acknowledge.items():
-                for tag, multiple in inputs.take_acks():
-                    acks.append(writer.ack(channel, tag, multiple))
+                frames = [writer.requeue(channel, tag) for tag in inputs.to_requeue]
+                inputs.to_requeue.clear()
+                frames += [writer.ack(channel, tag, multiple) for tag, multiple in inputs.take_acks()]
+                if channel in self.isolated:
+                    self.isolated[channel].write(b"".join(frames))
+                else:
+                    shared += frames
             self.to_acknowledge.clear()
-            if acks:
-                consuming.write(b"".join(acks))
+            if shared:
+                consuming.write(b"".join(shared))

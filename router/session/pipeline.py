@@ -49,9 +49,12 @@ class Pipeline(PipelineState):
             self._decide_ready(self.ready.popleft())
             return
         delivery = self.pending[0]
-        if POISON_ALONE_COUNT <= delivery.delivery_count < POISON_PARK_COUNT and self.prefetch != 1:
-            self._resubscribe(1)
-            return
+        if delivery.redelivered:
+            if delivery.exchange in names.DEAD_QUEUES and self._requeue_to_count(delivery):
+                return
+            if POISON_ALONE_COUNT <= delivery.delivery_count < POISON_PARK_COUNT and self.prefetch != 1:
+                self._resubscribe(1)
+                return
         self.pending.popleft()
         delivery.ledger = self.inputs
         self.inputs.add(delivery)
@@ -64,6 +67,23 @@ class Pipeline(PipelineState):
                     return
         shared.pending_bytes -= len(delivery.body)
         self._decide(delivery)
+
+    def _requeue_to_count(self, dead_letter: Delivery) -> bool:
+        """Requeue the first pending delivery, unless this channel has done so before; return whether it did now.
+
+        A dead letter's first delivery shows the count of the queue where it died, and looks like any redelivery. Only
+        from the second one on does the broker show the hub's own count (docs/delivery.md#dead-letters-and-parking).
+        """
+        fingerprint = dead_letter.fingerprint
+        if fingerprint in self.requeued:
+            self.requeued.remove(fingerprint)
+            dead_letter.count_own_deliveries()
+            return False
+        self.requeued.add(fingerprint)
+        self._shared.pending_bytes -= len(self.pending.popleft().body)
+        self.inputs.to_requeue.append(dead_letter.tag)
+        self._shared.outbox.to_acknowledge[self.inputs] = self.consume_number
+        return True
 
     def _decide(self, delivery: Delivery, parking: str = "") -> None:
         """`parking`: the reason to park it, whatever it holds."""
@@ -103,6 +123,7 @@ class Pipeline(PipelineState):
             client_id, identifier = decision.client_id, decision.facts.distribution_id
             if (
                 (first and self.window.repeated(client_id, identifier, delivery.received_at))
+                or delivery.overtakes
                 or decision.queue in shared.breaker.open
                 or (decision.client.speaks_for and delivery.came_marked)
             ):
@@ -110,7 +131,7 @@ class Pipeline(PipelineState):
             if isinstance(decision, Convert):
                 self.convert(delivery, decision, wall)
             else:
-                self._publish(outputs.forward(delivery, decision, wall), wall)
+                self._publish(outputs.forward(delivery, decision, shared.rules, wall), wall)
         elif isinstance(decision, Refuse):
             self._report(delivery, decision, wall)
         elif isinstance(decision, Park):
@@ -121,14 +142,9 @@ class Pipeline(PipelineState):
     def _discard(self, delivery: Delivery, decision: Discard, wall: float) -> None:
         if decision.report is None:
             self._settle(delivery)
-        elif decision.reason != names.REASON_MISROUTED_COPY:
+        else:
             delivery.only_here = True
             self._report(delivery, decision.report, wall)
-        # One report for each client, queue and ten minutes: a flood of copies is no flood of reports.
-        elif self.window.repeated(decision.client_id, names.REASON_MISROUTED_COPY, delivery.received_at):
-            self._settle(delivery)
-        else:
-            self._report(delivery, decision.report, wall, OutputKind.PARKED_REPORT)
 
     # ---- publishing ------------------------------------------------------------------------------
 
@@ -151,12 +167,12 @@ class Pipeline(PipelineState):
         else:
             self._retry(output.delivery, "inbox_silent", wall)
 
-    def _report(self, delivery: Delivery, refused: Refuse, wall: float, kind: OutputKind = OutputKind.REPORT) -> None:
+    def _report(self, delivery: Delivery, refused: Refuse, wall: float) -> None:
         """Publish an error report. Where nobody gets one, the input is settled."""
         shared = self._shared
         if refused.client is not None and refused.client.inbox(names.INFO) in shared.breaker.open:
             delivery.possible_duplicate = True
-        report = outputs.refusal(delivery, refused, shared.rules, wall, kind)
+        report = outputs.refusal(delivery, refused, shared.rules, wall)
         if report is None:
             self._settle(delivery)
         else:
@@ -195,23 +211,9 @@ class Pipeline(PipelineState):
             if output.returned:
                 self.finish(output, Outcome.RETURNED, now)
             elif confirm.stored:
-                output.target.confirmed = True
                 self.finish(output, _CONFIRMED, now)
             else:
-                self.finish(output, Outcome.LOST if self._disbelieves(output) else Outcome.NACKED, now)
-
-    def _disbelieves(self, nacked: Output) -> bool:
-        """Whether a nack may be spurious. Then both channels are opened again, and the broker redelivers."""
-        shared, queue = self._shared, self.source.queue
-        if self.restarting:
-            return True
-        # With a prefetch of 1, a message that is given back would come after its own followers (seen on 3.10.8).
-        if self.prefetch == 1 or shared.stopping or not self.outputs.may_be_spurious(nacked):
-            return False
-        if shared.nacks.doubt(queue, nacked.exchange, nacked.queue, shared.clock()):
-            self.restarting = True
-            shared.outbox.requests.append(Broken(Failure.NACK_DOUBTED, queue=queue))
-        return self.restarting
+                self.finish(output, Outcome.NACKED, now)
 
     def finish(self, output: Output, outcome: Outcome, now: float) -> None:
         """Do what the table of outcomes says."""

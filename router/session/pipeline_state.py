@@ -27,13 +27,11 @@ class PipelineState:
         prefetch: int,
         *,
         alone: bool = False,
-        owner: bool = False,
         window: DuplicateWindow | None = None,
     ) -> None:
         """`alone`: begin with a prefetch of 1, because the first message may be poison."""
         self.source, self._shared, self._full_prefetch = source, shared, prefetch
         self.prefetch = 1 if alone else prefetch
-        self.owner = owner
         self.window = window or DuplicateWindow()
         self.state = State.CLOSED
         self.restarting = False
@@ -55,6 +53,8 @@ class PipelineState:
         """Deliveries in the order of their arrival, not decided on."""
         self.ready: deque[Delivery] = deque()
         """Held messages whose turn it is again. They go before the pending ones."""
+        self.requeued: set[int] = set()
+        """The fingerprints of dead letters that this channel has requeued and not got again."""
         self.inputs = UnsettledInputs()
         self.order = StrictOrder(self.inputs)
 
@@ -67,6 +67,7 @@ class PipelineState:
         self.consuming, self.consume_number = channel, channel.number
         self.inputs = UnsettledInputs()
         self.order = StrictOrder(self.inputs)
+        self.requeued.clear()
         self.state = State.OPEN
         self.delivered_at = None
 

@@ -56,8 +56,7 @@ class Queues:
                 self._sources[queue],
                 flow.shared,
                 self._prefetch,
-                alone=self.cautious and not (seen or {}).get(queue, NOBODY).workers,
-                owner=move is Move.OWN,
+                alone=channels.isolates or (self.cautious and not self._seen.get(queue, NOBODY).workers),
                 window=self.windows[queue],
             )
             coming.append(pipeline)
@@ -92,7 +91,6 @@ class Queues:
 
     def _hand_over(self, pipeline: RelayingPipeline, move: Move, life: Life, channels: Channels) -> None:
         self.hand_overs += move is not Move.LEAVE
-        pipeline.owner = False
         if move is Move.HAND_OVER:
             self.assignment.handed_over(pipeline.source.queue, time.monotonic())
             life.spawn(channels.resubscribe(pipeline))

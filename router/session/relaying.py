@@ -58,7 +58,7 @@ class RelayingPipeline(Pipeline):
         if made.bodies:
             delivery.relayed_bytes = sum(map(len, made.bodies))
             shared.unsettled_bytes += delivery.relayed_bytes
-            for output in outputs.relay(delivery, made, shared.rules.vhost, wall):
+            for output in outputs.relay(delivery, made, shared.rules, wall):
                 output.then = record
                 shared.outbox.relayed.append(output)
             return

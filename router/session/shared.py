@@ -9,7 +9,7 @@ from router.amqp.reader import OFFERED_FRAME_BYTES
 from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
 from router.core.fleets import Fleets
-from router.core.outcomes import CircuitBreaker, Outcome, OutputKind, SpuriousNacks, Step
+from router.core.outcomes import CircuitBreaker, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.session.outbox import Outbox
 
@@ -24,17 +24,16 @@ class State(Enum):
 
 
 class Source(NamedTuple):
-    """A queue that a session consumes; `shard` is -1 for the hub's own queues."""
+    """A queue that a session consumes."""
 
     queue: str
     role: Role
-    shard: int = -1
 
 
 def sources_of(shards: int) -> list[Source]:
     """Every queue that a vhost's workers consume."""
     return [
-        *(Source(names.shard_queue(shard), Role.SHARD, shard) for shard in range(shards)),
+        *(Source(names.shard_queue(shard), Role.SHARD) for shard in range(shards)),
         Source(names.UNKNOWN_QUEUE, Role.UNKNOWN),
         Source(names.DEAD_INBOX, Role.DEAD_INBOX),
         Source(names.DEAD_SHARD, Role.DEAD_SHARD),
@@ -66,7 +65,6 @@ class Shared:
         self,
         rules: Rules,
         breaker: CircuitBreaker,
-        nacks: SpuriousNacks,
         observer: Observer,
         pending_max_bytes: int,
         clock: Callable[[], float],
@@ -76,7 +74,7 @@ class Shared:
         fleets: Fleets | None = None,
     ) -> None:
         """`relay` publishes outputs in other vhosts."""
-        self.rules, self.breaker, self.nacks, self.observer = rules, breaker, nacks, observer
+        self.rules, self.breaker, self.observer = rules, breaker, observer
         self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
         self.processor = processor
         self.fleets = Fleets("") if fleets is None else fleets

@@ -16,7 +16,7 @@ from yarl import URL
 from router.broker.backoff import Backoff
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.decisions import Rules
-from router.core.outcomes import CircuitBreaker, Failure, Outcome, SpuriousNacks
+from router.core.outcomes import CircuitBreaker, Failure, Outcome
 from router.core.outputs import Output
 from router.errors import BrokerError
 from router.session.connections import Connections, Settings
@@ -56,8 +56,10 @@ class VhostSession:
         self._others = others
         others.answered = self._answered
         self._queues = Queues(sources, assignment, read, settings.prefetch, settings.cautious)
-        self._breaker, self._nacks = CircuitBreaker(), SpuriousNacks()
+        self._breaker = CircuitBreaker()
         self._connections: Connections | None = None
+        self._isolate = False
+        """Whether an unreadable message ended the last connections (docs/delivery.md#unreadable-messages)."""
         self._ready = False
         self._subscribed: dict[str, int] = {}
         self._stopping = asyncio.Event()
@@ -145,7 +147,6 @@ class VhostSession:
         shared = Shared(
             self.rules,
             self._breaker,
-            self._nacks,
             self._observer,
             settings.pending_max_bytes,
             time.monotonic,
@@ -156,7 +157,7 @@ class VhostSession:
         )
         flow = Flow(shared, settings.unsettled_max_bytes)
         connections = Connections(
-            self._url, self._tls, settings, life, flow, self._lost, self._alarm, self._others.catch_up
+            self._url, self._tls, settings, life, flow, self._lost, self._alarm, self._others.catch_up, self._isolate
         )
         self._connections = connections
         try:
@@ -170,7 +171,7 @@ class VhostSession:
         except BrokerError as error:
             return error.what
         finally:
-            self._ready = False
+            self._ready, self._isolate = False, connections.met_unreadable
             try:
                 await connections.close(polite=self._stopping.is_set())
             finally:

@@ -107,6 +107,8 @@ def _line(field: FieldInfo, value: Any) -> str:
 def _literal(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
+    if isinstance(value, int):
+        return str(value)
     if isinstance(value, tuple):
         return f"[{', '.join(_literal(item) for item in value)}]"
     # A JSON string is a TOML string too, except for DEL, which TOML wants escaped.

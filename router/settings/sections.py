@@ -11,7 +11,7 @@ from msgspec.structs import fields
 
 from router.core.assignment import SHARDS_MAX
 from router.core.directory import IdRules
-from router.names import DEFAULT_HUB_ID
+from router.names import DEFAULT_HUB_ID, RESERVED_HEADERS
 from router.settings.strict import SettingsError, SettingsFault, is_secret
 
 KIB: Final = 1024
@@ -191,12 +191,16 @@ class VhostConfig(_Section, frozen=True):
 class LinkConfig(_Section, frozen=True):
     # The broker's nodes connect, so the files are theirs. docs/mesh.md
     client: Annotated[str, Meta(min_length=1, description="The partner hub, as the clients directory calls it.")]
-    host: Annotated[str, Meta(min_length=1, description="Host of its broker, as in its certificate.")]
+    host: Annotated[str, Meta(min_length=1, description="Host of its broker.")]
     vhost: Annotated[str, Meta(min_length=1, description="The vhost to link; both hubs call it so.")]
     ca_file: Annotated[str, Meta(pattern="^/", description="On the broker's nodes: the partner's authorities, PEM.")]
     certificate_file: Annotated[
         str, Meta(pattern="^/", description="There too: the certificate that the partner knows this hub by (`hub.id`).")
     ]
+    # The broker's TLS client matches no wildcard: the name must stand in the certificate as it is written here.
+    tls_name: Annotated[
+        str, Meta(description="The name in its certificate, if that is not `host`: for instance `*.fire.example.org`.")
+    ] = ""
     # AMQP over TLS.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Its port.")] = 5671
     key_file: Annotated[
@@ -245,7 +249,7 @@ class TopologyConfig(_Section, frozen=True):
     # When it is full, messages go back to their senders.
     parked_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of the parked messages.")] = 256 * MIB
     # The router settles dead letters at once.
-    dead_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each dead-letter queue.")] = 64 * MIB
+    dead_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each queue of dead letters.")] = 64 * MIB
     # Messages with an unknown routing key are rare, and parked after a minute.
     unknown_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of `dispatch.unknown`.")] = 64 * MIB
     # A client has one or two, and after a crash the broker still counts the old ones for a while.
@@ -289,6 +293,11 @@ class DeliveryConfig(_Section, frozen=True):
     ] = 30
     # The same as on the broker (`max_message_size`).
     max_message_bytes: Annotated[int, Meta(ge=KIB, le=128 * MIB, description="Largest body.")] = MIB
+    # None: a header that the recipient's library cannot read would keep it from its inbox.
+    forwarded_headers: Annotated[
+        tuple[Annotated[str, Meta(pattern=rf"^(?!{RESERVED_HEADERS})[A-Za-z0-9_.-]{{1,64}}$")], ...],
+        Meta(description="Text headers of senders that reach recipients, beside `traceparent` and `tracestate`."),
+    ] = ()
     # Nothing is kept longer than a day.
     inbox_ttl_seconds: Annotated[int, Meta(ge=1, le=DAY_SECONDS, description="How long an inbox keeps a message.")] = (
         DAY_SECONDS

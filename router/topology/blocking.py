@@ -1,4 +1,4 @@
-"""Blocks and mutes clients.
+"""Blocks and unblocks clients.
 
 A blocked client loses its rights and connections first, without waiting for a file or the directory. Then it is marked
 in the directory, or the next apply would give the rights back. They are taken once more at the end, in case another
@@ -8,14 +8,13 @@ command has given them back meanwhile.
 from collections.abc import Callable
 
 from router.broker.management import Management, ManagementError, NotFound
-from router.core.version import Content, NotPossible, Version, with_marks
+from router.core.version import Content, NotPossible, Version, with_blocked
 from router.names import ENTRANCE
-from router.observe.audit import AuditFact
 from router.settings.config import Config
 from router.settings.strict import SettingsError
 from router.topology.apply import Applied, change
 from router.topology.file import first_content, follow
-from router.topology.lockout import lock_out, mute
+from router.topology.lockout import lock_out
 
 
 class NoClient(NotPossible):
@@ -32,7 +31,7 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
     closed = lock_out(api, client_id)
     say(f"{client_id}: no rights on the broker, {len(closed)} connections closed")
     try:
-        done = mark(config, api, client_id, say, action="clients block", blocked=True)
+        done = _mark(config, api, client_id, say, blocked=True)
     except (SettingsError, ManagementError):
         say(f"{client_id}: the next command that changes the hub lets it in again, unless you run this one once more")
         raise
@@ -41,36 +40,20 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
     lock_out(api, client_id, closed)
 
 
-def silence(config: Config, api: Management, client_id: str, reason: str, say: Callable[[str], None]) -> None:
-    """Take a client's right to publish, because its messages harm others. It can still read: lives may depend on what
-    it receives. Raises as `block`."""
-    mute(api, client_id)
-    mark(config, api, client_id, say, action="hub mutes client", reason=reason, muted=True)
-
-
 def unblock(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
-    """Give a blocked or muted client its rights back. Raises as `block`."""
-    follow(config, mark(config, api, client_id, say, action="clients unblock"), [client_id], say)
+    """Give a blocked client its rights back. Raises as `block`."""
+    follow(config, _mark(config, api, client_id, say, blocked=False), [client_id], say)
 
 
-def mark(
-    config: Config,
-    api: Management,
-    client_id: str,
-    say: Callable[[str], None],
-    *,
-    action: str,
-    reason: str = "",
-    **marks: bool,
-) -> Applied:
-    """Write a client's marks `blocked` and `muted` into the directory."""
+def _mark(config: Config, api: Management, client_id: str, say: Callable[[str], None], *, blocked: bool) -> Applied:
+    """Write into the directory whether a client is blocked."""
 
     def edit(before: Version | None) -> Content:
         content = first_content(config, before)
-        return Content(with_marks(content.clients, client_id, **marks), content.sharing)
+        return Content(with_blocked(content.clients, client_id, blocked), content.sharing)
 
-    facts: dict[str, AuditFact] = {"client": client_id, "reason": reason}
-    return change(config, api, edit, action=action, facts=facts, urgent=bool(marks), say=say)
+    action = "clients block" if blocked else "clients unblock"
+    return change(config, api, edit, action=action, facts={"client": client_id}, urgent=blocked, say=say)
 
 
 def _check_client(config: Config, api: Management, user: str) -> None:
@@ -80,7 +63,7 @@ def _check_client(config: Config, api: Management, user: str) -> None:
         rights = api.get("users", user, "permissions")
         keys = api.get("users", user, "topic-permissions")
     except NotFound:
-        return  # no user, no rights to take; `mark` checks the directory
-    is_client = any(each["exchange"] == ENTRANCE for each in keys)  # a muted one too
+        return  # no user, no rights to take; `_mark` checks the directory
+    is_client = any(each["exchange"] == ENTRANCE for each in keys)
     if user in config.own_users or tags or (rights and not is_client):
         raise NoClient(f"{user} is a user of the broker, and no client")

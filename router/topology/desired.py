@@ -1,6 +1,6 @@
 """What the broker should have, by the configuration and the directory. Pure.
 
-The rules for queues and policies are in docs/delivery.md#queue-limits. Policy keys are those of RabbitMQ 3.10.
+The rules for queues and policies are in docs/delivery.md#queue-limits.
 """
 
 from collections.abc import Iterable, Mapping
@@ -25,6 +25,8 @@ PRIORITY: Final = 100
 
 DELIVERY_LIMIT: Final = 20
 """For queues that dead-letter, above the router's own limit (docs/delivery.md#poison-messages)."""
+DEAD_LETTER_DELIVERY_LIMIT: Final = 2 * DELIVERY_LIMIT
+"""For the queues of dead letters, where each of the router's deliveries counts twice."""
 NO_DELIVERY_LIMIT: Final = 1_000_000
 """For queues without a dead-letter exchange: 4.x drops messages after 20 deliveries, and browsing a queue counts."""
 PROBE_TTL_MS: Final = 1_000
@@ -104,7 +106,7 @@ def client_rights(*namings: Client) -> Rights:
     """A client declares nothing, publishes to `hubsante` only and reads its own inboxes only. `namings`: the client,
     and its former forms as long as their queues exist."""
     inboxes = dict.fromkeys(inbox for client in namings for inbox in client.inboxes)
-    return Rights(namings[0].id, NOTHING, NOTHING if namings[0].muted else CLIENT_WRITE, names.exactly(*inboxes))
+    return Rights(namings[0].id, NOTHING, CLIENT_WRITE, names.exactly(*inboxes))
 
 
 def client_topic_rights(*namings: Client) -> TopicRights:
@@ -123,6 +125,7 @@ def hub_exchanges() -> Iterable[Exchange]:
     for queue in (
         *names.DEAD_QUEUES,
         names.PARKED,
+        names.UNREADABLE,
         names.PROBE,
         names.CASES,
         *(delay.name for delay in names.RETRY_QUEUES),
@@ -141,7 +144,7 @@ def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
         yield Queue(name, single_active=True)
     yield Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
     yield Queue(names.CASES, stream_max_bytes=CASES_MAX_BYTES, stream_max_age="1D")
-    for name in (names.PARKED, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES)):
+    for name in (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES)):
         yield Queue(name)
     for name in shards:
         yield Queue(name, single_active=True)
@@ -152,6 +155,7 @@ def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
     for name in (
         *names.DEAD_QUEUES,
         names.PARKED,
+        names.UNREADABLE,
         names.PROBE,
         names.CASES,
         *(delay.name for delay in names.RETRY_QUEUES),
@@ -194,14 +198,17 @@ def hub_policies(config: Config) -> Iterable[Policy]:
         name = delay.name.removeprefix("hub.retry.")
         pattern = names.exactly(delay.name)
         yield _dead_lettering(f"rung-{name}", pattern, limits.rung_max_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
-    yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), limits.dead_max_bytes)
-    yield _queue_policy("unknown", names.exactly(names.UNKNOWN_QUEUE), limits.unknown_max_bytes)
+    unreadable = _dead_letters(names.UNREADABLE) | {"delivery-limit": DEAD_LETTER_DELIVERY_LIMIT}
+    yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), limits.dead_max_bytes, **unreadable)
+    a_day = {"message-ttl": KEPT_MAX_MS}
+    yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), limits.dead_max_bytes, **a_day)
+    yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), limits.unknown_max_bytes, names.DEAD_SHARD)
     yield _queue_policy(
         "parked",
         names.exactly(names.PARKED),
         limits.parked_max_bytes,
         **_dead_letters(names.DEAD_PARKED),
-        **{"message-ttl": KEPT_MAX_MS},
+        **a_day,
     )
     yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
 

@@ -118,7 +118,7 @@ def own_max_bytes(config: Config) -> int:
     one_vhost = (
         limits.shards * limits.shard_max_bytes
         + len(names.RETRY_QUEUES) * limits.rung_max_bytes
-        + len(names.DEAD_QUEUES) * limits.dead_max_bytes
+        + len((*names.DEAD_QUEUES, names.UNREADABLE)) * limits.dead_max_bytes
         + limits.parked_max_bytes
         + limits.unknown_max_bytes
         + PROBE_MAX_BYTES

@@ -64,7 +64,7 @@ def _uri(link: LinkConfig) -> str:
         "certfile": link.certificate_file,
         "keyfile": link.key_file or link.certificate_file,
         "verify": "verify_peer",
-        "server_name_indication": link.host,
+        "server_name_indication": link.tls_name or link.host,
         "auth_mechanism": "external",
         "heartbeat": 10,
     }

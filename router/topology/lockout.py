@@ -50,24 +50,6 @@ def lock_out(
     return closed
 
 
-def mute(api: Management, user: str) -> None:
-    """Take the user's right to publish in all vhosts, and close its connections, which may have cached it. It can still
-    read. Raises ManagementError: run it again."""
-    for right in api.get("users", user, "permissions"):
-        patterns = {"configure": right["configure"], "write": "^$", "read": right["read"]}
-        api.put("permissions", str(right["vhost"]), user, body=patterns)
-    old: set[str] = set()
-    for _ in range(QUIET_READINGS):  # connections that were just being opened show up a little later
-        old |= connections_of(api, user)
-        time.sleep(POLL_SECONDS)
-    deadline = time.monotonic() + CLOSED_WITHIN_SECONDS
-    while left := old & connections_of(api, user):
-        old -= close(api, left)
-        if time.monotonic() > deadline:
-            raise ManagementError(f"{len(left)} connections of {user} are still open")
-        time.sleep(POLL_SECONDS)
-
-
 def connections_of(api: Management, user: str, vhost: str = "") -> set[str]:
     """The names of a user's connections, to this vhost or (`vhost` "") to any."""
     found = api.get("connections", "username", user)

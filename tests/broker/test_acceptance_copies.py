@@ -9,66 +9,38 @@ from typing import Any
 import pytest
 
 from router.names import sender_of
+from router.topology.desired import DELIVERY_LIMIT
 from tests.support.amqp import ACCESS_REFUSED, Closed, Properties
-from tests.support.hub import A2, CLIENTS, A, B, Hub, S
+from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import encoded, message
-from tests.support.party import MARK, Party, is_marked
+from tests.support.needs import RABBITMQ_4
+from tests.support.party import MARK, is_marked
 
 pytest_plugins = ("tests.support.acceptance",)
 
 
-def neighbour(hub: Hub, party: Party, *, same_shard: bool) -> Party:
-    """Another client whose messages pass the same shard, or another one."""
-    others = [client.id for client in CLIENTS if client.id not in (party.id, A2, "fr.health.fence")]
-    found = [other for other in others if (hub.shard(other) == hub.shard(party.id)) is same_shard]
-    assert found, f"every client is {'elsewhere' if same_shard else 'here'}: {[hub.shard(c.id) for c in CLIENTS]}"
-    return hub.party(found[0])
-
-
-def copies(hub: Hub) -> float:
-    return hub.metric("hubex_misrouted_copies_total")
-
-
-@pytest.mark.parametrize("same_shard", [False, True])
-@pytest.mark.parametrize("own", [True, False], ids=["own-keys", "anothers-key"])
-def test_29_a_message_with_cc_is_refused_with_one_report(hub: Hub, own: bool, same_shard: bool) -> None:
+def test_29_a_message_with_cc_is_refused_with_one_report(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
-    other = neighbour(hub, a, same_shard=same_shard)
     body = a.message(b)
-    before = copies(hub)
-    a.publish(body, headers={"CC": [a.key("ack") if own else other.key("message")]})
-    try:
-        assert a.amqp.confirm()
-    except Closed as refused:
-        # RabbitMQ 4 asks for the right to every key: then nothing was routed at all.
-        assert not own and refused.code == ACCESS_REFUSED
-    else:
-        a.reported(200, body["distributionID"], "CC")
-        if not own and not same_shard:
-            hub.wait_metric("hubex_misrouted_copies_total", before + 1)
-    hub.quiet(a, b, other)
+    a.send(body, headers={"CC": [a.key("ack")]})
+    a.reported(200, body["distributionID"], "CC")
+    hub.quiet(a, b)
 
 
-@pytest.mark.parametrize("same_shard", [False, True])
-def test_29_a_message_with_bcc_arrives_once(hub: Hub, same_shard: bool) -> None:
+def test_29_a_message_with_bcc_arrives_once(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
-    other = neighbour(hub, a, same_shard=same_shard)
-    body = a.message(b, identifier=f"{A}_{'here' if same_shard else 'elsewhere'}")
-    before = copies(hub)
-    sent = a.publish(body, headers={"BCC": [other.key("message")], "x-mine": "kept"})
-    try:
-        assert a.amqp.confirm()
-    except Closed as refused:
-        assert refused.code == ACCESS_REFUSED
-    else:
-        arrived = b.receives(sent)
-        assert arrived.headers["x-mine"] == "kept"
-        assert not {"CC", "BCC"} & arrived.headers.keys()
-        if not same_shard:
-            hub.wait_metric("hubex_misrouted_copies_total", before + 1)
-            hub.wait_event("discarded", reason="misrouted_copy", body_bytes=len(sent))
-            a.reported(200, body["distributionID"], "BCC")
-    hub.quiet(a, b, other)
+    assert "BCC" not in b.receives(a.send(a.message(b), headers={"BCC": [a.key("ack")]})).headers
+    hub.quiet(a, b)
+
+
+@pytest.mark.needs(RABBITMQ_4)
+@pytest.mark.parametrize("header", ["CC", "BCC"])
+def test_29_the_broker_refuses_a_copy_with_the_key_of_another_client(hub: Hub, header: str) -> None:
+    a, b = hub.party(A), hub.party(A2)
+    with pytest.raises(Closed) as refused:
+        a.send(a.message(b), headers={header: [b.key("message")]})
+    assert refused.value.code == ACCESS_REFUSED
+    hub.quiet(a, b)
 
 
 FORGED: dict[str, Any] = {
@@ -115,7 +87,7 @@ def forged_left(headers: dict[str, Any]) -> dict[str, Any]:
 def test_29_forged_headers_never_reach_the_recipient(hub: Hub) -> None:
     a, b, s = hub.party(A), hub.party(A2), hub.party(S)
     before = time.time()
-    sent = a.send(a.message(b), headers=FORGED | {"x-mine": "kept"}, user_id=A)
+    sent = a.send(a.message(b), headers=FORGED | {"tracestate": "kept"}, user_id=A)
     arrived = b.receives(sent)
     headers = arrived.headers
     assert forged_left(headers) == {}
@@ -123,7 +95,7 @@ def test_29_forged_headers_never_reach_the_recipient(hub: Hub) -> None:
     assert not [name for name in headers if name.startswith(NEVER[:3])]
     assert headers["x-hub-client"] == A and "x-hub-key" not in headers
     assert before - 5 <= headers["x-hub-first-seen"] / 1000 <= time.time() + 5
-    assert headers["x-mine"] == "kept"
+    assert headers["tracestate"] == "kept"
     hub.quiet(a, b, s)
 
 
@@ -142,28 +114,23 @@ def test_29_forged_headers_mislead_no_dead_letter(hub: Hub) -> None:
     body = a.message(b)
     a.send(body, headers=FORGED)
     b.take("message", settle="reject")
-    error = a.reported(500, body["distributionID"], "rejected", b.inbox("message"), marked=hub.marks_dead_letters)
+    error = a.reported(500, body["distributionID"], "rejected", b.inbox("message"))
     assert "dispatch.00" not in error["errorCause"]
     hub.quiet(a, b, s)
 
 
-def test_29_forged_headers_on_a_copy_in_another_shard(hub: Hub) -> None:
-    a, b = hub.party(B), hub.party(A2)  # whoever sends three copies may publish no more
-    other = neighbour(hub, a, same_shard=False)
-    before = copies(hub)
-    # The copy claims to be the other one's own message, back from a retry queue.
-    forged = FORGED | {"x-hub-client": other.id, "BCC": [other.key("message")]}
-    sent = a.publish(a.message(b), headers=forged)
-    try:
-        assert a.amqp.confirm()
-    except Closed as refused:
-        assert refused.code == ACCESS_REFUSED
-    else:
-        arrived = b.receives(sent)
-        assert arrived.headers["x-hub-client"] == a.id
-        hub.wait_metric("hubex_misrouted_copies_total", before + 1)
-        a.report(200, "BCC")
-    hub.quiet(a, b, other)
+def test_a_recipient_that_crashes_on_a_message_makes_no_poison(hub: Hub) -> None:
+    """The dead letter comes with the count of its inbox, above the hub's own limit."""
+    a, b = hub.party(A), hub.party(A2)
+    body = a.message(b)
+    a.send(body)
+    for _ in range(DELIVERY_LIMIT + 1):
+        with b.another_connection() as crashing:
+            crashing.consume(b.inbox("message"))
+            assert crashing.next() is not None
+    a.reported(500, body["distributionID"], "delivery_limit", b.inbox("message"))
+    assert hub.admin.depth("hub.parked") == 0
+    hub.quiet(a, b)
 
 
 def test_29_the_same_id_again_is_forwarded_with_the_mark(hub: Hub) -> None:
@@ -204,7 +171,7 @@ def test_30_a_key_of_nobody_is_parked_as_unknown(hub: Hub, key: str) -> None:
     body = message("fr.health.gone", A, identifier=f"fr.health.gone_{KEYS_OF_NOBODY.index(key) * 'x'}")
     payload = encoded(body)
     given = Properties(
-        content_type="application/json", delivery_mode=2, message_id="m-30", headers=FORGED | {"x-mine": "kept"}
+        content_type="application/json", delivery_mode=2, message_id="m-30", headers=FORGED | {"tracestate": "kept"}
     )
     hub.admin.publish("hubsante", key, payload, given)
     assert hub.admin.confirm()
@@ -212,7 +179,7 @@ def test_30_a_key_of_nobody_is_parked_as_unknown(hub: Hub, key: str) -> None:
     assert parked is not None and parked.body == payload
     headers, properties = parked.headers, parked.properties
     assert (properties.content_type, properties.message_id, properties.delivery_mode) == ("application/json", "m-30", 2)
-    assert headers["x-mine"] == "kept"
+    assert headers["tracestate"] == "kept"
     assert headers["x-hub-reason"] == "unknown_key"
     assert headers["x-hub-client"] == sender_of(key)[0]
     assert headers["x-hub-reference"] == body["distributionID"]

@@ -112,7 +112,7 @@ def test_09_a_message_that_its_recipient_rejects_is_a_500(hub: Hub, kind: str) -
     sent = a.message(b, kind)
     a.send(sent)
     b.take(inbox, settle="reject")
-    a.reported(500, sent["distributionID"], "rejected", b.inbox(inbox), marked=hub.marks_dead_letters)
+    a.reported(500, sent["distributionID"], "rejected", b.inbox(inbox))
     hub.quiet(a, b)
 
 

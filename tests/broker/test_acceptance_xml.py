@@ -181,7 +181,7 @@ def test_09_a_rejected_message_in_xml_comes_back_as_500(hub: Hub) -> None:
     body = a.message(b)
     a.send(body)
     b.take("message", settle="reject")
-    a.reported(500, body["distributionID"], "rejected", marked=hub.marks_dead_letters)
+    a.reported(500, body["distributionID"], "rejected")
     hub.quiet(a, b)
 
 

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
-from router.names import DEAD_QUEUES
 from tests.support.hub import Hub
 
 
@@ -20,8 +19,7 @@ def running_hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory)
         assert hub.stop() == 0, hub.tail()
         assert hub.waiting() == {}, hub.tail()
         assert hub.clear() == {}
-        again = hub.events("received", redelivered=True)
-        assert [line for line in again if not (line["queue"] in DEAD_QUEUES and hub.marks_dead_letters)] == []
+        assert hub.events("received", redelivered=True) == []
         # Whoever is not on the hub has no inbox to be told in.
         notices = [line for line in hub.events("notice") if line["action"] != "report_undeliverable"]
         assert [line for line in notices if line.get("level", "info") != "info"] == []

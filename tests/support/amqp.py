@@ -21,6 +21,28 @@ _HEADER = struct.Struct(">BHI")
 
 Properties = commands.Basic.Properties
 ACCESS_REFUSED, NOT_FOUND, RESOURCE_LOCKED = 403, 404, 405
+EVERY_TYPE = {
+    "t": b"\x01",
+    "b": b"\xff",
+    "B": b"\xff",
+    "s": b"\x80\x00",
+    "u": b"\xff\xff",
+    "U": b"\x80\x00",
+    "I": b"\x80\x00\x00\x00",
+    "i": b"\xff\xff\xff\xff",
+    "l": b"\x80" + bytes(7),
+    "L": b"\x80" + bytes(7),
+    "f": struct.pack(">f", 1.5),
+    "d": struct.pack(">d", 1.5),
+    "D": b"\x02\x00\x00\x01\x00",
+    "T": struct.pack(">Q", 1_700_000_000),
+    "V": b"",
+    "S": b"\x00\x00\x00\x03abc",
+    "x": b"\x00\x00\x00\x03a\x00c",
+    "A": b"\x00\x00\x00\x04" + b"t\x01" + b"b\x02",
+    "F": b"\x00\x00\x00\x04" + b"\x01kt\x01",
+}
+"""An encoded value for each field type of AMQP 0-9-1, by the letter of its type."""
 
 
 class Closed(Exception):

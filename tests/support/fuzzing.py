@@ -16,7 +16,7 @@ from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Wait
 from router.core.delivery import Delivery
 from router.core.envelope import fast_read
 from router.core.outputs import Output
-from tests.support.hostile import BROKER_HEADERS, Hostile
+from tests.support.hostile import Hostile
 from tests.support.repeated import judged_by
 from tests.unit.router.core.making import pack, rules
 
@@ -63,7 +63,7 @@ def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
     made: Output | None = None
     match decision:
         case Forward():
-            made = outputs.forward(one, decision, now)
+            made = outputs.forward(one, decision, RULES, now)
         case Refuse():
             made = outputs.refusal(one, decision, RULES, now)
             assert (made is None) == (decision.client is None)
@@ -104,27 +104,15 @@ def _publishable(output: Output, rnd: Random) -> None:
 
 def _nothing_forged(one: Delivery, output: Output) -> None:
     written = parse(output.properties(7))
-    headers = set(written.trusted or ())
+    headers = set(written.headers.reserved)
     assert (names.HEADER_POSSIBLE_DUPLICATE in headers) is one.possible_duplicate
     headers.discard(names.HEADER_POSSIBLE_DUPLICATE)
     assert headers <= HUBS_OWN, headers - HUBS_OWN
-    never = set(names_of(written.kept)) & {name.encode() for name in (*BROKER_HEADERS, "CC", "BCC")}
-    assert not never, never
-    assert not written.flags & 0x0010, "user_id"
+    assert written.headers.texts.keys() <= set(RULES.forwarded_headers)
+    assert not int.from_bytes(output.first[:2], "big") & 0x4A7C, "encoding, priority, reply_to, timestamp … cluster_id"
     assert written.persistent
     if not one.believed:
         assert written.text(names.HEADER_CLIENT) == names.sender_of(one.routing_key)[0]
-
-
-def names_of(table: bytes) -> list[bytes]:
-    """Of its entries, in a walk of the test's own: within a name or a value the same bytes are the client's affair."""
-    found, at = [], 0
-    while at < len(table):
-        value = at + 1 + table[at]
-        found.append(table[at + 1 : value])
-        kind, at = chr(table[value]), value + 1
-        at += VALUE_BYTES[kind] if kind in VALUE_BYTES else 4 + int.from_bytes(table[at : at + 4])
-    return found
 
 
 def _is_a_report(body: bytes) -> None:

@@ -301,17 +301,6 @@ class Hub:
         return wait_until(f"log line {event} {fields}", lambda: self.events(event, **fields))[0]
 
     @property
-    def marks_dead_letters(self) -> bool:
-        """Whether the broker gives a dead letter as redelivered the first time too: 4.0 does, and nothing in it tells
-        the first time from the second; 3.10 does not (measured). Its report is marked then, as it may be a copy."""
-        return self._broker_major >= 4
-
-    @property
-    def refuses_copies(self) -> bool:
-        """Whether the broker holds CC to a client's rights, and closes the channel for it: 4.0 does."""
-        return self._broker_major >= 4
-
-    @property
     def ends_before_its_alert(self) -> bool:
         """Whether the end of a refused TLS 1.2 connection may overtake the alert that says why: 4.0's does."""
         return self._broker_major >= 4

@@ -22,6 +22,12 @@ groups:
         annotations:
           summary: 'A message on {{ $labels.vhost }} was given up after it had ended workers, and is parked'
           runbook_url: '{{ $externalLabels.runbooks }}#hubpoison'
+      - alert: HubUnreadableMessages
+        expr: queue:messages_ready:max{queue="hub.unreadable"} > 0
+        labels: {severity: critical, team: hub}
+        annotations:
+          summary: 'The broker could not deliver {{ $value }} messages of {{ $labels.vhost }}; their senders do not know'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubunreadablemessages'
       - alert: HubUnknownKey
         expr: sum by (vhost) (increase(hubex_messages_parked_total{reason="unknown_key"}[15m])) > 0
         labels: {severity: warning, team: partners}
@@ -41,12 +47,6 @@ groups:
         annotations:
           summary: '{{ $value | humanize }} messages expired or were rejected in {{ $labels.queue }} of {{ $labels.vhost }}'
           runbook_url: '{{ $externalLabels.runbooks }}#hubdeadletters'
-      - alert: HubMisroutedCopies
-        expr: sum by (vhost) (increase(hubex_misrouted_copies_total[15m])) > 0
-        labels: {severity: warning, team: partners}
-        annotations:
-          summary: 'A client on {{ $labels.vhost }} publishes with BCC: {{ $value | humanize }} copies were dropped'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubmisroutedcopies'
       - alert: HubReportsUndeliverable
         expr: sum by (vhost) (increase(hubex_unreported_total[15m])) > 0
         labels: {severity: warning, team: hub}

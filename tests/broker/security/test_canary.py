@@ -152,8 +152,7 @@ def test_nothing_of_a_message_is_written_when_it_is_forwarded_refused_or_parked(
     refused(xml[:-30], 300, content_type="application/xml")
     refused(everywhere, 101, content_type=f"text/{canary()}")
     refused(encoded(case), 100, delivery_mode=1)
-    if not hub.refuses_copies:
-        refused(encoded(case), 200, headers={"CC": [canary()]})
+    refused(encoded(case), 200, headers={"CC": [a.key("ack")]})
     refused(encoded(case | {"distributionID": f"{A2}_1"}), 300)
     refused(encoded(valid(a.message("fr.nobody"), hub.pack)), 501)
     hub.admin.publish(

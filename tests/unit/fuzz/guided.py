@@ -22,7 +22,7 @@ with atheris.instrument_imports(include=["router", "validators"]):
     from tests.support.fuzzing import CHANNEL, FRAME_BYTES, RULES, delivered, holds, judged
     from tests.support.hostile import hostile
     from tests.support.waiting import no_stall
-    from tests.unit.router.core.making import SAMU, SAMU2, SHARDS, XML
+    from tests.unit.router.core.making import SAMU, SAMU2, XML
 
 FRAMES, MESSAGE = 0, 1
 SEEDS = 300
@@ -46,7 +46,7 @@ def message(data: bytes) -> None:
     """Two bytes of length, so many of properties, then the body."""
     end = 2 + int.from_bytes(data[:2], "big")
     one = Delivery(
-        "dispatch.00", Role.SHARD, SHARDS[SAMU.id], 1, False, names.ENTRANCE, SAMU.publish_keys[0],
+        "dispatch.00", Role.SHARD, 1, False, names.ENTRANCE, SAMU.publish_keys[0],
         data[2:end], data[end:], 100.0,
     )  # fmt: skip
     decision, made = judged(one, time.time())

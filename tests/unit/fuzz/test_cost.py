@@ -47,7 +47,7 @@ def decided(bomb: Bomb, sender: Client) -> tuple[Decision, float]:
     if isinstance(decision, Refuse):
         outputs.refusal(given, decision, RULES, now)
     elif isinstance(decision, Forward):
-        outputs.forward(given, decision, now)
+        outputs.forward(given, decision, RULES, now)
     return decision, time.process_time() - begun
 
 

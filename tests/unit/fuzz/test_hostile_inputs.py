@@ -15,13 +15,12 @@ from tests.support.fuzzing import (
     delivered,
     holds,
     judged,
-    names_of,
     read_back,
 )
-from tests.support.hostile import header, hostile
+from tests.support.hostile import hostile
 from tests.support.scale import Scale
 from tests.support.waiting import no_stall
-from tests.unit.router.core.making import CLIENTS, SHARDS, pack
+from tests.unit.router.core.making import CLIENTS, pack
 
 PARTS = 10
 """So that a million takes no test as long as pytest waits before it tells where it hangs (5 minutes; telling that of a
@@ -41,18 +40,12 @@ def through(seed: int) -> str:
     with no_stall():
         event = read_back(data, rnd)
         one = Delivery(
-            "dispatch.00", role, SHARDS[sender.id], 1, event.redelivered, event.exchange, event.routing_key,
+            "dispatch.00", role, 1, event.redelivered, event.exchange, event.routing_key,
             event.raw_properties, event.body, 100.0,
         )  # fmt: skip
         decision, made = judged(one, now)
     holds(one, decision, made, rnd)
     return type(decision).__name__
-
-
-def test_a_broker_header_within_a_name_is_none() -> None:
-    """A million found one: a name of 255 bytes, made by a spoilt length, that holds whole entries."""
-    entries = header("x-last-death-queue", b"V")
-    assert names_of(header("a" + entries.decode("latin-1"), b"V") + entries) == [b"a" + entries, b"x-last-death-queue"]
 
 
 @pytest.mark.parametrize("part", range(PARTS))

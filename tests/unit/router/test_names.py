@@ -69,4 +69,4 @@ def test_retry_queues_are_named_after_their_delay() -> None:
 def test_every_hub_header_has_the_prefix_that_is_stripped_at_the_entrance() -> None:
     headers = [value for key, value in vars(names).items() if key.startswith("HEADER_")]
     assert len(headers) == len(set(headers)) >= 10
-    assert all(header.startswith(names.HUB_HEADER_PREFIX) for header in headers)
+    assert all(re.match(names.RESERVED_HEADERS, header) for header in headers)

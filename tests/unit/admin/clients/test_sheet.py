@@ -33,7 +33,7 @@ def test_the_sample_is_forwarded(client: Client, name: str, tmp_path: Path) -> N
     assert sample is not None
     by = rules(pack, directory=Directory(CLIENTS, "v"), shards=1)
     key = client.id if client.naming is Naming.FLAT else f"{client.id}.out.{sample.kind}"
-    decision = decide(delivery(sample.body, key, shard=0, content_type=f"application/{client.wire_format}"), by, NOW)
+    decision = decide(delivery(sample.body, key, content_type=f"application/{client.wire_format}"), by, NOW)
     assert isinstance(decision, Forward), decision
     assert decision.queue == f"{SAMU.id}.in.{sample.kind}" and decision.client == client
 

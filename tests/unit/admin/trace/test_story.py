@@ -144,7 +144,7 @@ def test_retries_parking_and_replay() -> None:
     ("last", "state"),
     [
         (Refused(at=at(1), status_code=300, reason="INVALID_MESSAGE", **common("a_1")), "refused 300 INVALID_MESSAGE"),
-        (Discarded(at=at(1), reason="misrouted_copy", **common("a_1")), "discarded (misrouted_copy)"),
+        (Discarded(at=at(1), reason="dead_report", **common("a_1")), "discarded (dead_report)"),
         (Expired(at=at(1), reason="parked_expired", distribution_id="a_1"), "expired while it was parked"),
     ],
 )

@@ -89,11 +89,11 @@ MESSAGES: Final = (
     level("HubMessageParked", f"{READY}{{{PARKED}}}", 0, 1),
     Case("HubParkedGrows", {f"{READY}{{{PARKED}}}": "2x40 2+2x30 62x60"}, 39, 60, 125),
     once("HubPoison", f'hubex_messages_parked_total{{{VHOST},reason="poison"}}'),
+    level("HubUnreadableMessages", f'{READY}{{{VHOST},queue="hub.unreadable"}}', 0, 1),
     once("HubUnknownKey", f'hubex_messages_parked_total{{{VHOST},reason="unknown_key"}}'),
     Case("HubRetryLadder", {f'hubex_messages_retried_total{{{VHOST},rung="hub.retry.1s"}}': "0x10 1+1x10 11x30"},
          10, 20, 35),
     once("HubDeadLetters", f"hubex_dead_letters_total{{{VHOST},{INBOX_ONLY}}}"),
-    once("HubMisroutedCopies", f"hubex_misrouted_copies_total{{{VHOST}}}"),
     once("HubReportsUndeliverable", f"hubex_unreported_total{{{VHOST}}}"),
     Case(
         "HubRefusals",

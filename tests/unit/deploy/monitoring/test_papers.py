@@ -32,7 +32,7 @@ ASKED = {
     "inbox backlog without consumer": "HubInboxWithoutConsumer",
     "the head of an inbox older than 5 minutes": "HubInboxHeadOld",
     "`messages_dlx` > 0": "BrokerDeadLettersStuck",
-    "misrouted copies": "HubMisroutedCopies",
+    "unreadable messages": "HubUnreadableMessages",
     "events dropped": "HubEventsDropped",
     "a client that was connected all week is gone": "HubClientGone",
     "error ratio of one sender": "HubSenderRefused",

@@ -23,7 +23,6 @@ LINES: dict[str, events.Event] = {
     "HubPoison": events.Notice(at=COMMON["at"], action="internal_error"),
     "HubRetryLadder": events.Retried(**COMMON, reason="nacked"),
     "HubDeadLetters": events.Refused(**COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE),
-    "HubMisroutedCopies": events.Notice(at=COMMON["at"], action="client_muted"),
     "HubReportsUndeliverable": events.Notice(at=COMMON["at"], action="report_undeliverable"),
     "HubRefusals": events.Refused(**COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name),
     "HubSenderRefused": events.Refused(**COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name),

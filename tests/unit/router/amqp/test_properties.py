@@ -1,4 +1,4 @@
-"""Properties: sliced and put together again as pamqp reads them; what the law names never travels on."""
+"""Properties: sliced and put together again as pamqp reads them; only a client's short texts travel on."""
 
 import struct
 from datetime import UTC, datetime
@@ -10,11 +10,10 @@ from hypothesis import strategies as st
 from pamqp.commands import Basic
 from pamqp.header import ContentHeader
 
-from router.amqp.headers import CACHED, CACHED_BYTES, MAX_HEADER_BYTES, entry, sorted_once
+from router.amqp.headers import CACHED, CACHED_BYTES, MAX_HEADER_BYTES, MAX_TEXT_BYTES, Table, entry, sorted_once
 from router.amqp.properties import (
     Properties,
-    _sliced_once,
-    fitting,
+    _read_once,
     numbered,
     own,
     pack_number,
@@ -23,6 +22,7 @@ from router.amqp.properties import (
     retyped,
 )
 from router.errors import MalformedProperties
+from tests.support.amqp import EVERY_TYPE
 
 NUMBER = 2**33 + 5
 FIELDS = (
@@ -57,7 +57,8 @@ def decoded(raw: bytes) -> dict[str, object]:
 
 
 def forwarded(raw: bytes, hub_headers: bytes = b"", expiration_ms: int | None = None) -> bytes:
-    first, last = numbered(parse(raw), hub_headers, expiration_ms)
+    """Publish these properties again, as for a retry."""
+    first, last = numbered(parse(raw), parse(raw).all_client_headers() + hub_headers, expiration_ms)
     return first + pack_number(NUMBER) + last
 
 
@@ -127,7 +128,7 @@ properties = st.builds(
     message_type=st.none() | short,
     user_id=st.none() | short,
     app_id=st.none() | short,
-    cluster_id=st.just(""),  # pamqp lets it be nothing else; `test_every_property_keeps_its_place` has one
+    cluster_id=st.just(""),  # pamqp lets it be nothing else; `test_of_all_properties_three_are_kept` has one
 )
 
 
@@ -140,32 +141,23 @@ def is_stripped(name: str) -> bool:
 
 
 @given(properties)
-def test_what_is_forwarded_is_what_came_but_for_what_the_law_names(sent: Basic.Properties) -> None:
+def test_only_the_content_type_the_ids_and_text_headers_are_published_again(sent: Basic.Properties) -> None:
     raw = encoded(sent)
-    expected = decoded(raw)
-    kept = {name: value for name, value in (expected.pop("headers", None) or {}).items() if not is_stripped(name)}
-    for name in ("user_id", "expiration", "priority"):
-        expected.pop(name, None)
-    assert decoded(forwarded(raw)) == {
-        **expected,
-        "delivery_mode": 2,
-        "headers": {**kept, "x-hub-publish": NUMBER},
+    came = decoded(raw)
+    texts = {
+        name: value
+        for name, value in (came.get("headers") or {}).items()
+        if name.isascii() and not is_stripped(name) and isinstance(value, str) and value.isprintable()
     }
+    kept = {name: came[name] for name in ("correlation_id", "message_id") if came.get(name, "\0").isprintable()}
+    kept |= {"content_type": came["content_type"]} if "content_type" in came else {}
+    assert decoded(forwarded(raw)) == {**kept, "delivery_mode": 2, "headers": {**texts, "x-hub-publish": NUMBER}}
 
 
 @given(properties, st.none() | st.integers(1, 86_400_000))
 def test_the_expiration_is_the_hubs_alone(sent: Basic.Properties, expiration_ms: int | None) -> None:
     out = decoded(forwarded(encoded(sent), expiration_ms=expiration_ms))
     assert out.get("expiration") == (None if expiration_ms is None else str(expiration_ms))
-
-
-@given(st.lists(st.tuples(names, values), max_size=6))
-def test_kept_headers_travel_byte_for_byte_in_their_order(sent: list[tuple[str, object]]) -> None:
-    entries = [(name, encoded(Basic.Properties(headers={name: value}))[6:]) for name, value in sent]  # type: ignore
-    raw = table(*(written for _, written in entries))
-    kept = b"".join(written for name, written in entries if not is_stripped(name))
-    assert parse(raw).kept == kept
-    assert kept in forwarded(raw)
 
 
 @given(properties)
@@ -178,11 +170,10 @@ def test_forwarding_twice_changes_nothing_more(sent: Basic.Properties) -> None:
 @pytest.mark.parametrize("name", STRIPPED)
 def test_a_header_of_the_hub_or_the_broker_never_travels_on(name: str) -> None:
     for value in ("forged", True, 7, ["a", "b"], {"deep": ["x"]}, None):
-        raw = encoded(Basic.Properties(headers={"before": 1, name: value, "behind": 2}))
+        raw = encoded(Basic.Properties(headers={"before": "1", name: value, "behind": "2"}))
         found = parse(raw)
-        assert decoded(forwarded(raw))["headers"] == {"before": 1, "behind": 2, "x-hub-publish": NUMBER}
+        assert decoded(forwarded(raw))["headers"] == {"before": "1", "behind": "2", "x-hub-publish": NUMBER}
         assert found.value(name) == value
-        assert found.has_cc is (name == "CC")
 
 
 def test_of_two_headers_the_first_counts() -> None:
@@ -194,14 +185,13 @@ def test_of_two_headers_the_first_counts() -> None:
 def test_a_header_that_only_looks_alike_travels_on(name: str) -> None:
     raw = encoded(Basic.Properties(headers={name: "mine"}))
     assert decoded(forwarded(raw))["headers"] == {name: "mine", "x-hub-publish": NUMBER}
-    assert not parse(raw).has_cc
 
 
 def test_hub_headers_are_written_behind_the_clients() -> None:
-    raw = encoded(Basic.Properties(headers={"a": 1, "x-hub-key": "forged", "x-hub-possible-duplicate": True}))
+    raw = encoded(Basic.Properties(headers={"a": "1", "x-hub-key": "forged", "x-hub-possible-duplicate": True}))
     written = entry("x-hub-key", "fr.x.out.message") + entry("x-hub-first-seen", 1_700_000_000_123)
     assert decoded(forwarded(raw, written))["headers"] == {
-        "a": 1,
+        "a": "1",
         "x-hub-key": "fr.x.out.message",
         "x-hub-first-seen": 1_700_000_000_123,
         "x-hub-publish": NUMBER,
@@ -219,26 +209,36 @@ def test_only_delivery_mode_2_is_persistent_and_all_becomes_so(mode: int | None,
 
 def test_no_properties_at_all_are_properties() -> None:
     found = parse(b"\x00\x00")
-    assert (found.content_type, found.persistent, found.has_cc, found.kept) == (None, False, False, b"")
+    assert (found.content_type, found.persistent, found.headers) == (None, False, ({}, {}))
     assert decoded(forwarded(b"\x00\x00")) == {"delivery_mode": 2, "headers": {"x-hub-publish": NUMBER}}
 
 
-def test_every_property_keeps_its_place() -> None:
+def test_of_all_properties_three_are_kept() -> None:
     """Written by hand: pamqp writes no empty text, no cluster id, no delivery mode 0."""
 
     def text(value: bytes) -> bytes:
         return bytes((len(value),)) + value
 
-    before = text(b"application/json") + text(b"")
-    middle = text(b"corr") + text(b"")
-    behind = text(b"") + struct.pack(">Q", 2**64 - 1) + text(b"type")
-    ends = text(b"app") + text(b"cluster")
-    raw = b"\xff\xfc" + before + bytes(4) + b"\x02" + b"\x09" + middle + text(b"60000") + behind + text(b"guest") + ends
+    kind, correlation, identifier = text(b"application/json"), text(b"corr"), text("é".encode())
+    raw = b"".join(
+        (
+            *(b"\xff\xfc", kind, text(b"gzip"), bytes(4), b"\x02\x09", correlation, text(b"amq.rabbitmq.reply-to")),
+            *(text(b"60000"), identifier, b"\xff" * 8, text(b"type"), text(b"guest"), text(b"app"), text(b"cluster")),
+        )
+    )
     number = header(b"x-hub-publish", b"l" + pack_number(NUMBER))
-    headers = struct.pack(">I", len(number)) + number
-    before, middle = before + headers, b"\x02" + middle
-    assert forwarded(raw) == b"\xf6\xec" + before + middle + behind + ends
-    assert forwarded(raw, expiration_ms=7) == b"\xf7\xec" + before + middle + text(b"7") + behind + ends
+    before = kind + struct.pack(">I", len(number)) + number + b"\x02" + correlation
+    assert forwarded(raw) == b"\xb4\x80" + before + identifier
+    assert forwarded(raw, expiration_ms=7) == b"\xb5\x80" + before + text(b"7") + identifier
+    assert (parse(raw).priority, parse(raw).timestamp_seconds, parse(raw).expiration) == (9, 2**64 - 1, b"60000")
+
+
+@pytest.mark.parametrize("value", (b"\xe9", b"a\x00b", b"a\nb", b"\xed\xa0\x80", b"x" * (MAX_TEXT_BYTES + 1)))
+def test_what_is_no_short_text_is_not_published_again(value: bytes) -> None:
+    raws = [table(header(b"a", b"S" + struct.pack(">I", len(value)) + value))]
+    raws += [flags + bytes((len(value),)) + value for flags in (b"\x04\x00", b"\x00\x80") if len(value) < 256]
+    for raw in raws:
+        assert decoded(forwarded(raw)) == {"delivery_mode": 2, "headers": {"x-hub-publish": NUMBER}}
 
 
 @given(st.text(min_size=1, max_size=60))
@@ -249,12 +249,11 @@ def test_the_content_type_is_read(text: str) -> None:
     assert found.content_type.encode("latin-1") == text.encode("utf-8")
 
 
-def test_a_content_type_that_is_no_text_is_replaced_and_the_encoding_stays() -> None:
-    raw = b"\xc0\x00\x06json/\xe9\x05utf-8"
-    clients, left_out = fitting(parse(raw))
-    first, last = numbered(retyped(clients, "application/xml"), b"", None)
-    found = parse(first + pack_number(1) + last)
-    assert left_out == 1 and found.head == b"\x0fapplication/xml\x05utf-8"
+def test_another_content_type_changes_no_shared_properties() -> None:
+    raw = encoded(Basic.Properties(content_type="text/xml", message_id="m"))
+    first, last = numbered(retyped(parse(raw), "application/xml"), b"", None)
+    read = decoded(first + pack_number(1) + last)
+    assert (read["content_type"], read["message_id"], parse(raw).content_type) == ("application/xml", "m", "text/xml")
 
 
 def test_properties_of_the_hubs_own_messages_are_json_and_persistent() -> None:
@@ -321,34 +320,12 @@ def test_a_return_without_a_publish_number_is_malformed(value: object) -> None:
 
 # ---- all types of a field table ------------------------------------------------------------------
 
-EVERY_TYPE = {
-    "t": b"\x01",
-    "b": b"\xff",
-    "B": b"\xff",
-    "s": b"\x80\x00",
-    "u": b"\xff\xff",
-    "U": b"\x80\x00",
-    "I": b"\x80\x00\x00\x00",
-    "i": b"\xff\xff\xff\xff",
-    "l": b"\x80" + bytes(7),
-    "L": b"\x80" + bytes(7),
-    "f": struct.pack(">f", 1.5),
-    "d": struct.pack(">d", 1.5),
-    "D": b"\x02\x00\x00\x01\x00",
-    "T": struct.pack(">Q", 1_700_000_000),
-    "V": b"",
-    "S": b"\x00\x00\x00\x03abc",
-    "x": b"\x00\x00\x00\x03a\x00c",
-    "A": b"\x00\x00\x00\x04" + b"t\x01" + b"b\x02",
-    "F": b"\x00\x00\x00\x04" + b"\x01kt\x01",
-}
-
 
 @pytest.mark.parametrize("kind", EVERY_TYPE)
 def test_every_type_of_a_header_value_is_passed_over(kind: str) -> None:
     value = kind.encode() + EVERY_TYPE[kind]
     raw = table(header(b"a", value), header(b"x-hub-key", value), header(b"z", value))
-    assert parse(raw).kept == header(b"a", value) + header(b"z", value)
+    assert parse(raw).all_client_headers() == (header(b"a", value) + header(b"z", value) if kind == "S" else b"")
     for missing in range(1, len(value) + 1):  # a value cut short is never read past the end of its table
         with pytest.raises(MalformedProperties):
             parse(table(header(b"a", value[:-missing])))
@@ -358,13 +335,6 @@ def test_every_type_of_a_header_value_is_passed_over(kind: str) -> None:
 def test_a_type_that_does_not_exist_is_malformed(kind: str) -> None:
     with pytest.raises(MalformedProperties):
         parse(table(header(b"a", kind.encode("latin-1") + bytes(16))))
-
-
-def test_arrays_of_arrays_and_tables_in_arrays_travel_on() -> None:
-    nested = {"a": [[1, [2, ["drei"]], []], {"b": [{"c": [None]}]}], "empty": {}, "none": []}
-    raw = encoded(Basic.Properties(headers={**nested, "CC": [["x"], "y"]}))
-    assert parse(raw).has_cc
-    assert decoded(forwarded(raw))["headers"] == {**nested, "x-hub-publish": NUMBER}
 
 
 def deep(kind: bytes, levels: int) -> bytes:
@@ -380,7 +350,7 @@ def deep(kind: bytes, levels: int) -> bytes:
 @pytest.mark.parametrize("kind", (b"F", b"A"))
 def test_deep_nesting_is_never_followed(kind: bytes) -> None:
     within = deep(kind, (MAX_HEADER_BYTES - 100) // 6)
-    assert parse(table(header(b"deep", within))).kept == header(b"deep", within)
+    assert parse(table(header(b"deep", within))).headers == ({}, {})
     hostile = deep(kind, 10_000)
     for name in (b"deep", b"x-hub-key"):
         with pytest.raises(MalformedProperties):
@@ -394,8 +364,8 @@ def test_client_headers_are_bounded_so_that_the_hubs_own_still_fit_in_a_frame() 
     connection for, again and again."""
     room = MAX_HEADER_BYTES - len(header(b"big", b"S\x00\x00\x00\x00"))
     at_most = header(b"big", b"S" + struct.pack(">I", room) + b"h" * room)
-    assert parse(table(at_most)).kept == at_most
-    assert parse(table(at_most, entry("x-hub-history", "h" * 512), header(b"x-death", deep(b"A", 50)))).kept == at_most
+    assert parse(table(at_most))
+    assert parse(table(at_most, entry("x-hub-history", "h" * 512), header(b"x-death", deep(b"A", 50))))
     with pytest.raises(MalformedProperties):
         parse(table(at_most, header(b"", b"V")))
 
@@ -417,12 +387,16 @@ def survive(raw: bytes) -> Properties | None:
         found = parse(raw)
     except MalformedProperties:
         return None
-    for name in found.trusted or ():
+    for name in found.headers.reserved:
         found.value(name), found.number(name), found.text(name)
-    first, last = numbered(found, entry("x-hub-key", "k"), 7)
+    first, last = numbered(found, found.all_client_headers() + entry("x-hub-key", "k"), 7)
     again = parse(first + pack_number(NUMBER) + last)
-    assert (again.kept, again.content_type, again.persistent) == (found.kept, found.content_type, True)
-    assert (again.head, again.tail, again.has_cc) == (found.head, found.tail, False)
+    assert (again.headers.texts, again.content_type, again.persistent) == (
+        found.headers.texts,
+        found.content_type,
+        True,
+    )
+    assert (again.message_id, again.correlation_id) == (found.message_id, found.correlation_id)
     assert publish_number(first + pack_number(NUMBER) + last) == NUMBER
     return found
 
@@ -444,8 +418,7 @@ def test_random_header_values_are_malformed_or_readable(entries: list[tuple[str,
 
 @given(st.sampled_from(sorted(EVERY_TYPE)), st.binary(max_size=40))
 def test_a_trusted_value_that_cannot_be_read_counts_as_none_given(kind: str, value: bytes) -> None:
-    found = Properties()
-    found.trusted = {"x-hub-key": kind.encode() + value}
+    found = Properties(headers=Table({}, {"x-hub-key": kind.encode() + value}))
     assert type(found.number("x-hub-key")) is int
     assert type(found.text("x-hub-key")) is str
 
@@ -479,17 +452,17 @@ def test_the_same_table_in_two_messages_is_told_apart_by_its_message() -> None:
     second = parse(encoded(Basic.Properties(content_type="b", headers={"x-hub-key": "k", "n": 1}, delivery_mode=2)))
     assert (first.content_type, second.content_type) == ("a", "b")
     assert (first.persistent, second.persistent) == (False, True)
-    assert first.kept == second.kept
+    assert first.headers is second.headers
 
 
 def test_what_is_read_once_is_kept_within_its_bound() -> None:
     def kept() -> tuple[int, int]:
-        return _sliced_once.cache_info().currsize, sorted_once.cache_info().currsize
+        return _read_once.cache_info().currsize, sorted_once.cache_info().currsize
 
     for at in range(3 * CACHED):
-        assert parse(table(entry("n", at))).kept == entry("n", at)
+        assert parse(table(entry("n", str(at)))).all_client_headers() == entry("n", str(at))
     assert kept() == (CACHED, CACHED)
-    _sliced_once.cache_clear()
+    _read_once.cache_clear()
     sorted_once.cache_clear()
     parse(table(entry("long", "x" * CACHED_BYTES)))
     assert kept() == (0, 0)

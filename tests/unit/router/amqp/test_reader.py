@@ -207,7 +207,7 @@ def test_a_frame_without_its_end_octet_is_refused() -> None:
 def test_a_frame_larger_than_the_bound_is_refused_from_its_header_alone() -> None:
     for channel in (CONSUMING, COLD, 0):
         with pytest.raises(FrameError):
-            fed(pack(">BHI", 1, channel, FRAME_MAX_BYTES + SLACK_BYTES + 1) + b"x")
+            fed(pack(">BHI", 1, channel, FRAME_MAX_BYTES + SLACK_BYTES + BODY_MAX_BYTES + 1) + b"x")
         with pytest.raises(FrameError):
             fed(pack(">BHI", 3, channel, 2**32 - 1) + b"x")
 

@@ -94,7 +94,7 @@ def test_the_publish_number_joins_the_halves_and_comes_back_from_a_return(number
     first, last = numbered(parse(wire.raw(values)), entry("x-hub-key", "k"), None)
     (_, head, _), *_ = unmarshalled(written(1, first + pack_number(number) + last, b""))
     assert isinstance(head, ContentHeader)
-    assert head.properties.headers == {"own": "x", "x-hub-key": "k", "x-hub-publish": number}
+    assert head.properties.headers == {"x-hub-key": "k", "x-hub-publish": number}
     assert head.properties.message_id == "m"
     data, _ = wire.returned(b"", values=head.properties)
     events: list[object] = []

@@ -151,7 +151,6 @@ def delivery(
     *,
     role: Role = Role.SHARD,
     queue: str | None = None,
-    shard: int | None = None,
     tag: int = 1,
     redelivered: bool = False,
     exchange: str = names.ENTRANCE,
@@ -160,12 +159,10 @@ def delivery(
     **values: Any,
 ) -> Delivery:
     """A delivery: by default a client's, in the shard that its key belongs to."""
-    if shard is None:
-        shard = shard_of(names.sender_of(key)[0].encode(errors="replace").decode(), NUMBER_OF_SHARDS)
+    shard = shard_of(names.sender_of(key)[0].encode(errors="replace").decode(), NUMBER_OF_SHARDS)
     return Delivery(
         queue or names.shard_queue(shard),
         role,
-        shard,
         tag,
         redelivered,
         exchange,
@@ -187,4 +184,4 @@ def from_hub(payload: bytes, key: str = SAMU.publish_keys[0], **values: Any) -> 
     headers = {**published_by(key), **values.pop("headers", {})}
     shard = shard_of(names.sender_of(key)[0], NUMBER_OF_SHARDS)
     queue = names.shard_queue(shard)
-    return delivery(payload, queue, shard=shard, exchange=names.SHARD_EXCHANGE, headers=headers, **values)
+    return delivery(payload, queue, exchange=names.SHARD_EXCHANGE, headers=headers, **values)

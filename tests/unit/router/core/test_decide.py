@@ -188,8 +188,7 @@ def test_a_partner_hub_speaks_for_no_other_client_whatever_the_directory_lets_it
 )
 def test_the_message_of_a_client_that_the_directory_does_not_know_yet_waits(key: str, client_id: str) -> None:
     for payload in (body(), b"not json"):
-        for given in (delivery(payload, key), delivery(payload, key, shard=0)):
-            assert decide(given, RULES, NOW) == Wait(client_id)
+        assert decide(delivery(payload, key), RULES, NOW) == Wait(client_id)
         if key:
             assert decide(from_hub(payload, key), RULES, NOW) == Wait(client_id)
 

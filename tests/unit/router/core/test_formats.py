@@ -63,9 +63,9 @@ def test_a_recipient_gets_its_own_format_whatever_the_sender_wrote(
     wanted = recipient.wire_format
     assert decision.converted_to is (None if wanted is written_in else wanted)
     assert decision.body == (text if wanted is Format.JSON else xml(text))
-    output = outputs.forward(given, decision, NOW)
+    output = outputs.forward(given, decision, RULES, NOW)
     read = decoded(output.first, output.last)
-    assert (output.body, read.content_type, read.content_encoding) == (decision.body, f"application/{wanted}", "utf-8")
+    assert (output.body, read.content_type, read.content_encoding) == (decision.body, f"application/{wanted}", None)
     assert read.headers.get(names.HEADER_CONVERSION) == (None if wanted is written_in else wanted.value)
     if wanted is written_in:
         assert decision.body is payload
@@ -75,7 +75,7 @@ def test_a_converted_message_without_a_type_gets_one() -> None:
     given = delivery(xml(body(SDIS, SAMU)), SDIS.publish_keys[0], content_type=None)
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Forward)
-    output = outputs.forward(given, decision, NOW)
+    output = outputs.forward(given, decision, RULES, NOW)
     assert decoded(output.first, output.last).content_type == "application/json"
 
 
@@ -108,7 +108,7 @@ def test_a_partner_hubs_xml_by_another_name_is_xml(content_type: str | None) -> 
         given = delivery(xml(body(SDIS, recipient)), SDIS.publish_keys[0], content_type=content_type)
         decision = decide(given, RULES, NOW)
         assert isinstance(decision, Forward)
-        output = outputs.forward(given, decision, NOW)
+        output = outputs.forward(given, decision, RULES, NOW)
         wanted = "application/xml" if recipient is XML else "application/json"
         assert decoded(output.first, output.last).content_type == wanted
     refused = decided(xml(body(SAMU, XML)), SAMU, content_type)

@@ -220,27 +220,6 @@ def test_publishes_are_written_on_their_channel_and_numbered_from_one() -> None:
 
 def test_method_frames_are_kept_within_their_bound() -> None:
     made = UnconfirmedOutputs(1)
-    assert publish_to(made, "a")[0].target is publish_to(made, "a")[0].target
     for at in range(3 * TARGETS_KEPT):
         assert publish_to(made, f"q{at}")[1].routing_key == f"q{at}"
-        assert len(made._targets) <= TARGETS_KEPT
-
-
-def test_a_nack_is_believed_of_a_queue_that_confirmed_on_the_channel() -> None:
-    made = UnconfirmedOutputs(1)
-    first, _ = publish_to(made, "x")
-    assert made.may_be_spurious(first)
-    first.target.confirmed = True
-    assert not made.may_be_spurious(publish_to(made, "x")[0])
-    assert UnconfirmedOutputs(1).may_be_spurious(publish_to(UnconfirmedOutputs(1), "x")[0])
-
-
-def test_a_nack_that_overtakes_the_confirms_of_a_queue_that_became_full_is_believed() -> None:
-    """New channels would send again what the queue is about to confirm."""
-    made = UnconfirmedOutputs(1)
-    for moment, queue in enumerate("xyxy", 1):
-        publish_to(made, queue, float(moment))
-    (nacked,) = made.take(3, multiple=False)
-    assert not made.may_be_spurious(nacked)
-    (first,) = made.take(2, multiple=False)
-    assert made.may_be_spurious(first), "a later publish to the same queue proves nothing"
+        assert len(made._methods) <= TARGETS_KEPT

@@ -427,19 +427,17 @@ def _writable(value: Any) -> bool:
 moments = st.floats(1.7e9, 1.8e9)
 
 
-@given(st.sampled_from(Role), exchanges, keys, raws, payloads, st.booleans(), st.integers(0, 4), moments)
+@given(st.sampled_from(Role), exchanges, keys, raws, payloads, st.booleans(), moments)
 def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
-    role: Role, exchange: str, key: str, raw: bytes, payload: bytes, redelivered: bool, shard: int, now: float
+    role: Role, exchange: str, key: str, raw: bytes, payload: bytes, redelivered: bool, now: float
 ) -> None:
-    given = delivery(
-        payload, key, role=role, queue=QUEUES[role], shard=shard, exchange=exchange, raw=raw, redelivered=redelivered
-    )
+    given = delivery(payload, key, role=role, queue=QUEUES[role], exchange=exchange, raw=raw, redelivered=redelivered)
     decision = decide(given, RULES, now)
     made: list[outputs.Output | None] = [outputs.retry(given, "reason", now)]
     made.append(outputs.parking(given, park(given, RULES, "reason"), RULES, now))
     if isinstance(decision, Forward):
         assert given.body is payload
-        made.append(outputs.forward(given, decision, now))
+        made.append(outputs.forward(given, decision, RULES, now))
     elif isinstance(decision, Refuse):
         assert decision.cause.count(" / ") >= 1 and decision.reference
         made.append(outputs.refusal(given, decision, RULES, now))

@@ -5,8 +5,6 @@ from itertools import product
 import pytest
 
 from router.core.outcomes import (
-    BELIEVED_SECONDS,
-    NACKS_KEPT,
     SCOPES,
     TABLE,
     CircuitBreaker,
@@ -14,10 +12,8 @@ from router.core.outcomes import (
     Outcome,
     OutputKind,
     Scope,
-    SpuriousNacks,
     Step,
 )
-from router.names import RETRY_QUEUES
 
 OF_THE_INPUT = (OutputKind.RETRY, OutputKind.PARK)
 ON_OTHER_CONNECTIONS = (OutputKind.HALF_OPEN_PROBE, OutputKind.RELAY)
@@ -82,7 +78,7 @@ def test_every_failure_of_the_broker_has_its_row() -> None:
 
 def test_an_alarm_is_no_reason_to_reconnect_and_a_channel_is_none_to_cut_the_others() -> None:
     assert SCOPES[Failure.BLOCKED] is Scope.NOTHING
-    for failure in (Failure.CONSUMER_CANCELLED, Failure.CHANNEL_CLOSED, Failure.NACK_DOUBTED):
+    for failure in (Failure.CONSUMER_CANCELLED, Failure.CHANNEL_CLOSED, Failure.UNDELIVERABLE):
         assert SCOPES[failure] is Scope.PIPELINE
 
 
@@ -112,31 +108,3 @@ def test_one_half_open_probe_at_a_time_over_all_inboxes() -> None:
     assert breaker.may_probe() and not breaker.may_probe()
     breaker.probed("a", answered=True)
     assert breaker.may_probe()
-
-
-# ---- spurious nacks -------------------------------------------------------------------------------
-
-
-def test_a_first_nack_is_doubted_and_the_next_are_believed_for_a_while() -> None:
-    nacks = SpuriousNacks()
-    assert nacks.doubt("dispatch.00", "hub.inbox", "a", 100.0)
-    assert not nacks.doubt("dispatch.00", "hub.inbox", "a", 100.0 + BELIEVED_SECONDS - 0.1)
-    assert nacks.doubt("dispatch.00", "hub.inbox", "a", 100.0 + BELIEVED_SECONDS)
-
-
-def test_each_queue_and_each_source_is_doubted_by_itself() -> None:
-    nacks = SpuriousNacks()
-    for expected in (True, False):
-        for source, exchange, key in product("st", ("hub.inbox", "hub.retry.1s"), "ab"):
-            assert nacks.doubt(source, exchange, key, 0.0) is expected
-
-
-def test_a_message_that_takes_all_retry_delays_is_doubted_twice() -> None:
-    assert sum(delay.ttl_ms for delay in RETRY_QUEUES) / 1000 > BELIEVED_SECONDS
-
-
-def test_what_is_kept_of_nacks_is_bounded() -> None:
-    nacks = SpuriousNacks()
-    for number in range(3 * NACKS_KEPT):
-        assert nacks.doubt("s", "hub.inbox", f"{number}", 0.0)
-    assert len(nacks._doubted_at) <= NACKS_KEPT

@@ -1,6 +1,5 @@
 """What is published for a decision: where to, with which properties; and a retry is the input, not an output."""
 
-from datetime import UTC, datetime
 from typing import Any
 
 import hypothesis
@@ -10,16 +9,15 @@ from hypothesis import strategies as st
 
 from router import names
 from router.amqp.headers import MAX_HEADER_BYTES, entry
-from router.amqp.properties import HUB_SHARE_BYTES, RECIPIENT_FRAME_BYTES, fitting
+from router.amqp.properties import RECIPIENT_FRAME_BYTES
 from router.core import outputs
 from router.core.decide import decide, park
-from router.core.decisions import Facts, Forward, OtherVhost, Refuse
+from router.core.decisions import Facts, Forward, OtherVhost, Refuse, Relay
 from router.core.delivery import KEPT_MAX_MS, Delivery, Role
 from router.core.directory import Client, Directory, Format
 from router.core.error_codes import Code
 from router.core.outcomes import OutputKind
 from router.core.outputs import MAX_HISTORY_CHARACTERS, Output
-from tests.support.messages import ODD_TIMES
 from tests.unit.router.core.making import (
     DAY_SECONDS,
     FLAT,
@@ -38,7 +36,6 @@ from tests.unit.router.core.making import (
     when,
 )
 
-SHORT = ("correlation_id", "reply_to", "message_id", "message_type", "app_id", "content_encoding")
 """Properties that may have 255 bytes each."""
 RULES = rules(EasyPack())
 KEY = SAMU.publish_keys[0]
@@ -59,14 +56,7 @@ FORGED = {
     "x-delivery-count": 9,
     "own": "kept",
 }
-CLIENTS_OWN: dict[str, Any] = {
-    "content_type": "application/json; charset=utf-8",
-    "correlation_id": "c",
-    "reply_to": "r",
-    "message_id": "m",
-    "message_type": "t",
-    "app_id": "a",
-}
+CLIENTS_OWN = {"message_id": "m", "correlation_id": "c"}
 
 
 def headers(output: Output) -> dict[str, Any]:
@@ -76,21 +66,31 @@ def headers(output: Output) -> dict[str, Any]:
 def forwarded(given: Delivery) -> Output:
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Forward)
-    return outputs.forward(given, decision, NOW)
+    return outputs.forward(given, decision, RULES, NOW)
 
 
 # ---- forward -------------------------------------------------------------------------------------
 
 
-def test_a_forward_goes_to_the_inbox_byte_for_byte_with_the_clients_properties() -> None:
+def test_a_forward_goes_to_the_inbox_byte_for_byte_with_the_clients_ids() -> None:
     payload = orjson.dumps(envelope(), option=orjson.OPT_INDENT_2)
-    output = forwarded(delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN))
+    output = forwarded(delivery(payload, headers=FORGED, user_id="u", expiration="5", reply_to="r", **CLIENTS_OWN))
     assert (output.kind, output.exchange, output.queue) == (OutputKind.FORWARD, names.INBOX_EXCHANGE, SDIS.inboxes[0])
     assert output.body is payload
     read = decoded(output.first, output.last)
     assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
-    assert (read.delivery_mode, read.user_id, read.expiration) == (2, None, "3600000")
-    assert read.headers == {"own": "kept", "x-hub-client": SAMU.id, "x-hub-first-seen": NOW_MS, "x-hub-publish": 1}
+    assert (read.delivery_mode, read.user_id, read.reply_to, read.expiration) == (2, None, None, "3600000")
+    assert read.headers == {"x-hub-client": SAMU.id, "x-hub-first-seen": NOW_MS, "x-hub-publish": 1}
+
+
+def test_a_forward_has_the_listed_text_headers_and_no_others() -> None:
+    sent = {"traceparent": "p", "tracestate": 7, "x-request-id": "é", "__TypeId__": "fr.Case", "elapsed": 40_000}
+    given = delivery(body(), headers=sent, content_type="application/JSON; charset=utf-8")
+    listing = rules(EasyPack(), forwarded_headers=(*names.TRACE_HEADERS, "x-request-id", "elapsed"))
+    for in_use, wanted in ((RULES, {"traceparent": "p"}), (listing, {"traceparent": "p", "x-request-id": "é"})):
+        output = outputs.forward(given, decide(given, in_use, NOW), in_use, NOW)
+        assert {name: value for name, value in headers(output).items() if not name.startswith("x-hub-")} == wanted
+        assert decoded(output.first, output.last).content_type == "application/json"
 
 
 def test_a_forward_bears_the_mark_when_its_delivery_does() -> None:
@@ -381,12 +381,11 @@ def test_a_history_is_bounded_and_keeps_the_newest() -> None:
 
 def test_the_largest_output_fits_in_a_frame_with_the_largest_client_headers() -> None:
     """A content header is one frame: 128 KiB where nothing else is negotiated, 8 KiB at least beside the client's."""
-    room = 16 * 1024 - 9
     long = {name: "x" * 250 for name in ("message_id", "app_id", "reply_to", "correlation_id")}
-    raw = raw_properties(headers={"own": "o" * room}, **long)
+    raw = raw_properties(headers={f"own{number:02d}": "o" * 501 for number in range(32)}, **long)
     key = b"\xff".decode("utf-8", "surrogateescape") * 255
     given = delivery(orjson.dumps({"distributionID": "\U0001f691" * 300}), key, raw=raw)
-    assert given.properties is not None and given.properties.kept
+    assert given.properties is not None and len(given.properties.all_client_headers()) == MAX_HEADER_BYTES
     for output in (*parked(given, "retry_queue_full"), outputs.retry(given, "publish_nacked", NOW)):
         assert output is not None
         assert len(output.first) + 8 + len(output.last) < 16 * 1024 + 8 * 1024
@@ -398,72 +397,19 @@ def test_an_entry_of_each_type_is_what_a_recipient_reads() -> None:
     assert entry("a", "é") == b"\x01aS\x00\x00\x00\x02\xc3\xa9"
 
 
-@hypothesis.given(
-    st.dictionaries(st.text("abc.é", min_size=1, max_size=60), st.integers(0, 5000), max_size=12),
-    st.dictionaries(st.sampled_from(SHORT), st.integers(0, 250), max_size=len(SHORT)),
-    st.booleans(),
-)
-def test_a_forward_fits_in_the_smallest_frame_and_leaves_out_no_more_than_it_must(
-    headers: dict[str, int], short: dict[str, int], redelivered: bool
-) -> None:
-    """With the longest id that a client may have, and what the broker adds to a redelivery."""
+@hypothesis.given(st.lists(st.integers(0, 600), max_size=12))
+def test_forwards_and_relays_fit_in_the_smallest_frame(lengths: list[int]) -> None:
+    """With the longest names and ids, and what the broker adds to a redelivery."""
     longest = Client("fr.health." + "x" * 233)
-    values = {name: "x" * length for name, length in short.items()}
-    table = {name: "y" * length for name, length in headers.items()}
-    if sum(len(name.encode()) + 6 + length for name, length in headers.items()) > MAX_HEADER_BYTES:
-        return
-    given_ = delivery(body(), raw=raw_properties(headers=table, **values), redelivered=redelivered)
-    given_.possible_duplicate = True
-    decision = Forward("q", 10**12, b"{}", Format.JSON, (), longest, longest.id, Facts())
-    output = outputs.forward(given_, decision, NOW)
-    frame_bytes = 8 + 12 + len(output.first) + 8 + len(output.last)
-    assert frame_bytes + 2 * len(entry("x-delivery-count", 1)) <= RECIPIENT_FRAME_BYTES
-    left = decoded(output.first, output.last).headers or {}
-    missing = [length + len(name.encode()) for name, length in headers.items() if name not in left]
-    assert given_.properties is not None and fitting(given_.properties)[1] == len(missing)
-    if missing:
-        assert frame_bytes + min(missing) + 6 > RECIPIENT_FRAME_BYTES - HUB_SHARE_BYTES
-        assert all(length + len(name.encode()) <= min(missing) for name, length in headers.items() if name in left)
-
-
-@pytest.mark.parametrize("message_id", [None, "", "an id"])
-@pytest.mark.parametrize("seconds", [1_766_048_400, *(int.from_bytes(odd, "big") for odd in ODD_TIMES.values())])
-def test_a_time_that_no_calendar_has_goes_no_further(seconds: int, message_id: str | None) -> None:
-    """aio-pika ends its connection with it, each time anew."""
-    some = datetime.fromtimestamp(77, UTC)
-    raw = raw_properties(timestamp=some, message_id=message_id, message_type="t", app_id="a", headers={"own": "x"})
-    assert raw.count((77).to_bytes(8, "big")) == 1
-    sent = delivery(body(), raw=raw.replace((77).to_bytes(8, "big"), seconds.to_bytes(8, "big")))
-    decision = decide(sent, RULES, NOW)
-    assert isinstance(decision, Forward)
-    output = outputs.forward(sent, decision, NOW)
-    read = decoded(output.first, output.last)
-    assert (read.message_type, read.app_id, read.message_id or None) == ("t", "a", message_id or None)
-    known = datetime.fromtimestamp(seconds, UTC) if seconds < 2**32 else None
-    assert read.timestamp == known and headers(output)["own"] == "x"
-
-
-@pytest.mark.parametrize(
-    ("given", "written"),
-    [
-        ({"app_id": "R~gulation"}, ("app_id",)),
-        ({"reply_to": "~", "message_type": "~"}, ("reply_to", "message_type")),
-        ({"headers": {"r~gion": "x", "own": "x"}}, ("r~gion",)),
-        ({"headers": {"sent": datetime.fromtimestamp(77, UTC), "own": "x"}}, ("sent",)),
-        ({"headers": {"deep": [{"sent": datetime.fromtimestamp(77, UTC)}], "own": "x"}}, ("deep",)),
-    ],
-)
-def test_what_ends_a_recipients_connection_goes_no_further(given: dict[str, Any], written: tuple[str, ...]) -> None:
-    """Latin-1 where AMQP has UTF-8, and a time in microseconds: pamqp, by which the output is read here, raises."""
-    microseconds = (1_766_048_400_000_000).to_bytes(8, "big")
-    raw = raw_properties(**{"correlation_id": "été", "message_id": "m", **given})
-    assert delivery(body(), raw=raw).properties is not None
-    odd = raw.replace(b"~", b"\xe9").replace((77).to_bytes(8, "big"), microseconds)
-    sent = delivery(body(), raw=odd)
-    assert sent.properties is not None and fitting(sent.properties)[1] == len(written)
-    output = forwarded(sent)
-    read = decoded(output.first, output.last)
-    assert (read.correlation_id, read.message_id) == ("été", "m")
-    left = read.headers or {}
-    assert [name for name in written if getattr(read, name, None) or name in left] == []
-    assert "own" in left or "headers" not in given
+    table = {f"header-{number}": "y" * length for number, length in enumerate(lengths)}
+    in_use = rules(EasyPack(), vhost="v" * 255, forwarded_headers=tuple(table))
+    given = delivery(body(), headers=table, message_id="m" * 255, correlation_id="c" * 255, redelivered=True)
+    forward = Forward("q", 10**12, b"{}", "application/json", Format.JSON, (), longest, longest.id, Facts())
+    relay = Relay("w", "q", 10**12, (b"{}",), Format.JSON, "v3 > v1", ("é" * 99,) * 99, longest, longest.id, Facts())
+    for output in (outputs.forward(given, forward, in_use, NOW), *outputs.relay(given, relay, in_use, NOW)):
+        frame_bytes = 8 + 12 + len(output.properties(1))
+        assert frame_bytes + 2 * len(entry("x-delivery-count", 1)) <= RECIPIENT_FRAME_BYTES
+        assert (
+            headers(output).items()
+            >= {name: table[name] for name in list(table)[:2] if len(table[name]) <= 512}.items()
+        )

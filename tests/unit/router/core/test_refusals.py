@@ -7,12 +7,12 @@ from typing import Any
 
 import orjson
 import pytest
+from msgspec.structs import replace
 
 from router import names
-from router.core.assignment import shard_of
 from router.core.decide import decide, park, unroutable
-from router.core.decisions import Discard, Forward, Refuse
-from router.core.directory import Client, Format
+from router.core.decisions import Decision, Forward, Refuse
+from router.core.directory import Client, Format, Ordering
 from router.core.error_codes import Code, cause
 from router.core.message_ids import redacted
 from tests.support.decisions import KEY, REFERENCE, RULES, decided, forwarded, refused
@@ -26,12 +26,10 @@ from tests.unit.router.core.making import (
     SAMU,
     SAMU2,
     SDIS,
-    SHARDS,
     EasyPack,
     body,
     delivery,
     envelope,
-    from_hub,
     pack,
     reference,
     rules,
@@ -310,34 +308,27 @@ def test_29_a_message_with_cc_is_refused_200_before_anything_else() -> None:
             assert (decision.code, decision.cause) == (Code.SENDER_INCONSISTENCY, cause("copies"))
 
 
-def test_29_a_copy_in_a_shard_that_is_not_its_keys_is_discarded() -> None:
-    """CC or BCC: the routing key stays the original one."""
-    for headers in ({}, {"CC": ["x"]}):
-        for payload in (body(), b"not json"):
-            decision = decided(payload, shard=SHARDS[SAMU.id] + 1, headers=headers)
-            assert isinstance(decision, Discard)
-            assert (decision.reason, decision.client_id) == ("misrouted_copy", SAMU.id)
+@pytest.mark.parametrize("priority, is_refused", ((None, False), (4, False), (5, True), (255, True)))
+def test_a_priority_that_overtakes_is_refused_in_strict_order_only(priority: int | None, is_refused: bool) -> None:
+    strict = rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS))
+    decision = decide(delivery(body(), priority=priority), strict, NOW)
+    assert isinstance(decision, Refuse if is_refused else Forward)
+    assert not is_refused or (decision.code, "priority" in decision.cause) == (Code.INVALID_MESSAGE, True)
+    assert forwarded(body(), priority=priority)
 
 
-@pytest.mark.parametrize("shards", (1, 4, 16, 100))
-def test_29_of_all_shards_one_takes_a_clients_messages(shards: int) -> None:
-    """Whatever the number, and in whichever naming it published: the id alone tells."""
-    in_use = rules(EasyPack(), shards=shards)
-    for client in CLIENTS:
-        payload = body(client, SDIS if client.is_health else SAMU)
-        for key in (client.id, f"{client.id}.out.message"):
-            decisions = [decide(delivery(payload, key, shard=shard), in_use, NOW) for shard in range(shards)]
-            (taken,) = [shard for shard, decision in enumerate(decisions) if isinstance(decision, Forward)]
-            assert taken == shard_of(client.id, shards)
-            others = {decision.reason for decision in decisions if isinstance(decision, Discard)}
-            assert others == ({names.REASON_MISROUTED_COPY} if shards > 1 else set())
+@pytest.mark.parametrize("recipient", (SDIS.id, "fr.police.cic50"), ids=("a client", "behind a partner hub"))
+def test_a_body_above_the_limit_of_its_reader_is_refused_501(recipient: str) -> None:
+    payload = body(SAMU, recipient)
+    reader = SDIS if recipient == SDIS.id else Client("fr.police.hub", format=Format.JSON, speaks_for=("fr.police",))
 
+    def decided_by(limit_bytes: int) -> Decision:
+        return decide(delivery(payload), rules(EasyPack(), (SAMU, replace(reader, max_message_bytes=limit_bytes))), NOW)
 
-def test_what_the_hub_gives_back_is_never_a_misrouted_copy() -> None:
-    """Retry queues and replay write to the shard themselves."""
-    given = from_hub(body())
-    given.shard += 1
-    assert isinstance(decide(given, RULES, NOW), Forward)
+    assert isinstance(decided_by(len(payload)), Forward)
+    decision = decided_by(len(payload) - 1)
+    assert isinstance(decision, Refuse) and decision.code is Code.UNROUTABLE_MESSAGE
+    assert f"{reader.id} accepts at most {len(payload) - 1} bytes" in decision.cause
 
 
 def test_a_body_above_the_limit_is_refused_300() -> None:

@@ -23,7 +23,7 @@ from router.core.version import (
     is_due,
     merged,
     next_version,
-    with_marks,
+    with_blocked,
 )
 from tests.unit.router.topology.support import AT, A, B, version
 
@@ -153,10 +153,9 @@ def test_every_difference_has_its_name() -> None:
     assert content_of(None) == Content()
 
 
-def test_marks_are_set_and_taken_back() -> None:
-    blocked = with_marks((A, B), A.id, blocked=True)
+def test_a_client_is_blocked_and_let_in_again() -> None:
+    blocked = with_blocked((A, B), A.id, True)
     assert blocked == (replace(A, blocked=True), B)
-    assert with_marks(blocked, A.id, muted=True) == (replace(A, muted=True), B)
-    assert with_marks(blocked, A.id) == (A, B)
+    assert with_blocked(blocked, A.id, False) == (A, B)
     with pytest.raises(NotPossible, match="not in the directory"):
-        with_marks((A,), B.id, blocked=True)
+        with_blocked((A,), B.id, True)

@@ -46,7 +46,7 @@ class Counted:
 
 
 def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> Forward:
-    return Forward(queue, None, b"", None, (), client, client.id, facts)
+    return Forward(queue, None, b"", "", None, (), client, client.id, facts)
 
 
 def test_a_forwarded_message_counts_for_its_sender_its_use_case_and_its_inbox() -> None:
@@ -65,7 +65,7 @@ ENDS: dict[str, Decision] = {
     "dead_letter": Refuse(Code.DEAD_LETTER_QUEUED, "", "", A, A.id, FACTS),
     "retried": Retry("publish_nacked", A.id, FACTS),
     "parked": Park("poison", "", A, A.id, FACTS),
-    "discarded": Discard(names.REASON_MISROUTED_COPY, A.id, Facts()),
+    "discarded": Discard(names.REASON_NOTHING_NEW, A.id, Facts()),
     "expired": Discard(names.REASON_PARKED_EXPIRED, A.id, Facts()),
 }
 

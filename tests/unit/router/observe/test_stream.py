@@ -151,7 +151,7 @@ SETTLED: list[MessageEvent] = [
     Refused(at=AT, vhost="v", status_code=300, reason="INVALID_MESSAGE", duration_ns=1_500_000),
     Retried(at=AT, vhost="v", reason="publish_nacked", duration_ns=1_500_000),
     Parked(at=AT, vhost="v", status_code=500, reason="poison", duration_ns=1_500_000),
-    Discarded(at=AT, vhost="v", reason="misrouted_copy"),
+    Discarded(at=AT, vhost="v", reason="dead_report"),
     Expired(at=AT, vhost="v", reason="parked_expired"),
 ]
 

@@ -105,17 +105,6 @@ def publishes(data: bytes) -> list[Publish]:
     return found
 
 
-def acks(data: bytes) -> list[tuple[int, int, bool]]:
-    """Channel, tag and `multiple` of each acknowledgement in what was written."""
-    found = []
-    while data:
-        length, channel, method = frame.unmarshal(data)
-        data = data[length:]
-        assert isinstance(method, Basic.Ack)
-        found.append((channel, method.delivery_tag, method.multiple))
-    return found
-
-
 class Wire:
     """A connection that only writes, to a function."""
 
@@ -161,9 +150,8 @@ class Stage:
         self.behind: list[RelayingPipeline] = []
         """Those that want to know what others told of vehicles."""
         self.broken: list[Failure] = []
-        self.doubting = False
-        self.doubted: list[tuple[str, str]] = []
-        """Exchange and key of what was nacked."""
+        self.requeued: list[tuple[int, int]] = []
+        """Channel and tag of each rejected delivery."""
         self.blocks: list[bool] = []
         self.pauses: list[bool] = []
         self.failures: list[str] = []
@@ -176,7 +164,6 @@ class Stage:
         self.shared = Shared(
             rules_in_use or rules(EasyPack()),
             self.breaker,
-            self,  # type: ignore[arg-type]  # for `doubt`
             observer or self,
             pending_max_bytes,
             lambda: self.now + decision_seconds * len(self.received_from),
@@ -200,7 +187,16 @@ class Stage:
 
     def write_acks(self, data: bytes) -> None:
         self.writes.append(("ack", len(data)))
-        self.acked += acks(data)
+        while data:
+            length, channel, method = frame.unmarshal(data)
+            data = data[length:]
+            if isinstance(method, Basic.Reject):
+                covered = [tag for number, tag, multiple in self.acked if number == channel and multiple]
+                assert method.requeue and method.delivery_tag > max(covered, default=0), "it is acknowledged: lost"
+                self.requeued.append((channel, method.delivery_tag))
+            else:
+                assert isinstance(method, Basic.Ack)
+                self.acked.append((channel, method.delivery_tag, method.multiple))
 
     def call_soon(self, _: Callable[[], None]) -> None:
         self.again += 1
@@ -223,10 +219,6 @@ class Stage:
                 self.blocks.append(blocked)
             case ReadInputs(reading):
                 self.pauses.append(not reading)
-
-    def doubt(self, source: str, exchange: str, key: str, now: float) -> bool:
-        self.doubted.append((exchange, key))
-        return self.doubting
 
     # ---- what the session does -------------------------------------------------------------------
 
@@ -301,7 +293,7 @@ class Stage:
         self, shard: int = SHARD, role: Role = Role.SHARD, queue: str = "", prefetch: int = 256, alone: bool = False
     ) -> RelayingPipeline:
         """An open pipeline on a fresh channel of each connection."""
-        made = RelayingPipeline(Source(queue or shard_queue(shard), role, shard), self.shared, prefetch, alone=alone)
+        made = RelayingPipeline(Source(queue or shard_queue(shard), role), self.shared, prefetch, alone=alone)
         self.pipelines.append(made)
         key = made.source.queue
         self.flow.pipelines[key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"] = made

@@ -11,7 +11,7 @@ from router.core import decide as decide_module
 from router.core import outputs
 from router.core.delivery import Role
 from router.core.error_codes import cause
-from router.core.ledger import Target, UnconfirmedOutputs
+from router.core.ledger import UnconfirmedOutputs
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from tests.unit.router.core.making import SAMU, SDIS, SHARDS, XML, EasyPack, body, error, rules, when
@@ -371,14 +371,14 @@ def test_an_exception_while_an_output_is_made_leaves_the_numbers_in_step(
 ) -> None:
     """A number that is taken and not written would shift every later confirm to the wrong message."""
     pipeline = stage.pipelines[0]
-    usual = UnconfirmedOutputs._new_target
+    usual = UnconfirmedOutputs._new_method
 
-    def failing(channel: UnconfirmedOutputs, output: Output) -> Target:
+    def failing(channel: UnconfirmedOutputs, output: Output) -> bytes:
         if output.queue == XML.inboxes[0]:
             raise ZeroDivisionError
         return usual(channel, output)
 
-    monkeypatch.setattr(UnconfirmedOutputs, "_new_target", failing)
+    monkeypatch.setattr(UnconfirmedOutputs, "_new_method", failing)
     monkeypatch.setattr(decide_module, "_refused_recipient", lambda *_: None)
     stage.deliver(pipeline, message("a"), message("b", recipient=XML), message("c"))
     assert identifiers(stage.published) == ["a", "b", "c"]

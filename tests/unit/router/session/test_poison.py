@@ -3,8 +3,10 @@
 import pytest
 
 from router import names
+from router.core.delivery import Role
+from router.session.relaying import RelayingPipeline
 from router.session.shared import State
-from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body
+from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body, error, published_by
 from tests.unit.router.session.stage import Stage, identifiers, message
 
 
@@ -61,3 +63,49 @@ def test_parked_poison_needs_no_isolation(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
     assert stage.isolated == [] and stage.kinds == ["park"]
     assert stage.published[0].headers["x-hub-reason"] == names.REASON_POISON
+
+
+# ---- dead letters: only the hub's own deliveries count ---------------------------------------------
+
+
+def dead_letter(stage: Stage, pipeline: RelayingPipeline, count: int, name: str = "a") -> None:
+    headers = published_by() | {"x-delivery-count": count}
+    stage.deliver(pipeline, message(name), exchange=names.DEAD_INBOX, redelivered=count > 0, headers=headers)
+
+
+@pytest.mark.parametrize("inherited", (1, 3, 8, 21))
+def test_the_count_of_the_inbox_makes_neither_poison_nor_a_duplicate(inherited: int) -> None:
+    stage = Stage()
+    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
+    dead_letter(stage, pipeline, inherited)
+    assert (stage.requeued, stage.published, stage.shared.pending_bytes) == ([(1, 1)], [], 0)
+    dead_letter(stage, pipeline, 1)
+    stage.confirm_all()
+    assert stage.kinds == ["report"] and not stage.last.possible_duplicate
+    assert stage.acked_tags() == [2] and stage.isolated == [] and not pipeline.requeued
+
+
+@pytest.mark.parametrize("own, first", ((1, "report"), (2, "report"), (4, "report"), (16, "park")))
+def test_the_hubs_own_deliveries_of_a_dead_letter_mark_its_report_and_make_poison(own: int, first: str) -> None:
+    stage = Stage()
+    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
+    dead_letter(stage, pipeline, own)
+    dead_letter(stage, pipeline, own + 1)
+    stage.confirm_all()
+    assert stage.kinds[0] == first and stage.last.kind == "report" and stage.last.possible_duplicate
+
+
+def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
+    """The later one's acknowledgement is cumulative, and would settle it."""
+    stage = Stage()
+    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
+    report = message("b", distributionKind="Error", content=[error()])  # settled at once: it needs no report
+    sent = {"exchange": names.DEAD_INBOX, "headers": published_by()}
+    stage.consumed([stage.content(pipeline, redelivered=True, **sent), stage.content(pipeline, report, **sent)])
+    assert (stage.requeued, stage.acked) == ([(1, 1)], [(1, 2, True)])
+
+
+@pytest.mark.parametrize("priority, is_marked", ((None, False), (4, False), (5, True)))
+def test_a_message_that_may_have_overtaken_is_marked(stage: Stage, priority: int | None, is_marked: bool) -> None:
+    stage.deliver(stage.pipelines[0], priority=priority)
+    assert stage.kinds == ["forward"] and stage.last.possible_duplicate is is_marked

@@ -106,7 +106,7 @@ def test_the_mark_of_a_partner_hub_goes_along_and_nobody_elses(speaks_for: tuple
 def test_headers_and_properties_of_a_client_stay_in_its_perimeter(there: Side, recipient: Client) -> None:
     stage = Stage(rules_between(HERE, there))
     body = whole(SAMPLES["RS-EDA"], SAMU.id, recipient.id, f"{SAMU.id}_1")
-    stage.deliver(stage.pipeline(), body, headers={"patient": "CANARY"}, message_id="CANARY")
+    stage.deliver(stage.pipeline(), body, headers={"tracestate": "CANARY"}, message_id="CANARY")
     assert stage.relayed[0].properties(1).count(b"CANARY") == (0 if there is THERE else 2)
 
 

@@ -5,7 +5,6 @@ import pytest
 from router import names
 from router.core import decide as decide_module
 from router.core.delivery import Role
-from router.core.outcomes import Failure, Outcome, OutputKind
 from router.core.strict import AGAIN_SECONDS
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS
 from tests.unit.router.session.stage import SHARD, Stage, identifiers, message
@@ -16,24 +15,13 @@ INBOX = SDIS.inboxes[0]
 # ---- retry queues and parking ------------------------------------------------------------------------
 
 
-def test_a_nack_that_may_be_spurious_leaves_the_input_to_the_broker(stage: Stage) -> None:
-    stage.doubting = True
-    stage.deliver(stage.pipelines[0], message("a"), message("b"))
-    stage.confirm(1, stored=False)
-    assert stage.doubted == [(names.INBOX_EXCHANGE, INBOX)]
-    assert stage.outcomes[-1][:2] == (OutputKind.FORWARD, Outcome.LOST)
-    stage.confirm(2)
-    assert stage.kinds == ["forward", "forward"] and stage.acked == []
-    assert stage.broken == [Failure.NACK_DOUBTED]
-
-
 def test_a_nacked_message_is_retried_as_it_came_and_acknowledged_once_the_retry_queue_has_it(stage: Stage) -> None:
     payload = message("a")
-    stage.consumed([stage.content(stage.pipelines[0], payload, headers={"own": 1}, correlation_id="c")])
+    stage.consumed([stage.content(stage.pipelines[0], payload, headers={"own": "1"}, correlation_id="c")])
     stage.confirm(1, stored=False)
     retried = stage.last
     assert (retried.kind, retried.exchange, retried.key) == ("retry", "hub.retry.1s", f"dispatch.{SHARD:02d}")
-    assert retried.body == payload and retried.headers["own"] == 1 and retried.properties.correlation_id == "c"
+    assert retried.body == payload and retried.headers["own"] == "1" and retried.properties.correlation_id == "c"
     assert (retried.headers["x-hub-attempt"], retried.headers["x-hub-client"]) == (1, SAMU.id)
     assert retried.headers["x-hub-history"].endswith(" publish_nacked;")
     assert stage.acked == []

@@ -30,7 +30,7 @@ NEW = Client("fr.health.new")
 """Known by some versions of the directory."""
 OPEN, STORED, RETURNED, NACKED, VOID = "open", "stored", "returned", "nacked", "void"
 ENDED = "parked until it expired"
-KINDS = ("good", "good", "good", "nowhere", "expired", "rubbish", "poison", "unknown", "copy", "late in a retry queue")
+KINDS = ("good", "good", "good", "nowhere", "expired", "rubbish", "poison", "unknown", "late in a retry queue")
 
 
 class Input:
@@ -103,14 +103,12 @@ class Books(RuleBasedStateMachine):
             values = {"redelivered": True, "headers": {"x-delivery-count": 8}}
         elif found.kind == "unknown":
             payload, key = body(NEW, SDIS, distributionID=f"{NEW.id}_{found.name}"), NEW.publish_keys[0]
-        elif found.kind == "copy":
-            payload, key = body(SAMU2, SDIS, distributionID=f"{SAMU2.id}_{found.name}"), SAMU2.publish_keys[0]
         elif found.kind == ENDED:
             values["headers"] = published_by(KEY)
             return self.stage.content(found.pipeline, payload, names.PARKED, exchange=names.DEAD_PARKED, **values)
         if found.kind == "late in a retry queue":
             return self.stage.from_hub(found.pipeline, payload, headers={"x-hub-attempt": 3}, redelivered=again)
-        if found.kind != "copy" and found.pipeline is self.stage.pipelines[1]:
+        if found.pipeline is self.stage.pipelines[1]:
             # The other shard's clients are others: given back by the hub, they may be anybody's.
             values["headers"] = {**values.get("headers", {}), **published_by(key)}
             queue = found.pipeline.source.queue
@@ -261,6 +259,13 @@ class Books(RuleBasedStateMachine):
         for output in self.stage.probes[self.seen_trials :]:
             self.inputs[self.name_of(output)].trials.append((output, OPEN))
         self.seen_publishes, self.seen_trials = len(self.stage.published), len(self.stage.probes)
+        requeued = [one for one in self.inputs.values() if (one.channel, one.tag) in self.stage.requeued]
+        self.stage.requeued.clear()
+        contents = []
+        for found in requeued:
+            assert not found.done and not found.publishes
+            contents.append(self.content(found))
+            found.begin(contents[-1])
         for channel, tag, multiple in self.stage.acked[self.seen_acks :]:
             said = [one for one in self.inputs.values() if one.channel == channel and not one.done]
             said = [one for one in said if one.tag == tag or (multiple and one.tag < tag)]
@@ -269,6 +274,9 @@ class Books(RuleBasedStateMachine):
                 self.check_settled(found)
                 found.done = True
         self.seen_acks = len(self.stage.acked)
+        if contents:
+            self.stage.consumed(contents)
+            self.look()
         if self.stage.broken:
             # A retry queue or a parking queue that does not take what it must: the session cuts both connections.
             self.stage.broken.clear()
@@ -298,9 +306,7 @@ class Books(RuleBasedStateMachine):
         if any(kind == "park" for kind, _ in states):
             # Kept nowhere, it goes by a report that is stored, or is retried; never by one that has no inbox.
             assert stored or "CONFIRMED" in trials, story
-        if found.kind == "copy":
-            assert {kind for kind, _ in states} <= {"report"} and trials == [], story
-        elif not stored and "CONFIRMED" not in trials:
+        if not stored and "CONFIRMED" not in trials:
             # Only a report with no inbox to go to is let go: the last word was a report, and it was returned.
             assert [*states, *(("report", state.lower()) for state in trials)][-1] in (
                 ("report", "returned and closed"),
@@ -393,7 +399,7 @@ class StrictBooks(Books):
                 for one in self.stage.published
                 if one.channel == pipeline.outputs.channel and one.kind != "retry"
                 for found in [self.input_of(one.body if one.kind != "report" else one.about.encode())]
-                if found.channel == pipeline.consume_number and found.kind not in ("unknown", "copy", ENDED)
+                if found.channel == pipeline.consume_number and found.kind not in ("unknown", ENDED)
             ]
             assert tags == sorted(tags)
 

@@ -168,14 +168,6 @@ def test_who_becomes_known_while_its_line_is_parked_has_the_rest_delivered(stage
     assert stage.acked_tags()[-1] == 3
 
 
-def test_a_copy_in_another_shard_is_known_as_one_when_its_client_is(stage: Stage) -> None:
-    stage.deliver(stage.pipelines[0], *sent("a"), key=IN_OUT.publish_keys[0])
-    more = rules(EasyPack(), clients=(*CLIENTS, IN_OUT))
-    stage.replace_rules(more)
-    stage.confirm_all()
-    assert "forward" not in stage.kinds and stage.acked == [(1, 1, True)]
-
-
 @NAMINGS
 def test_their_dead_letters_are_reported_to_the_inbox_that_they_turn_out_to_have(stage: Stage, client: Client) -> None:
     """Another worker knew them already, and forwarded the message."""

@@ -10,9 +10,9 @@ from yarl import URL
 
 from router import names
 from router.broker.queue_consumers import nobody_tells
-from router.core.assignment import Assignment, QueueConsumers, shard_number
+from router.core.assignment import Assignment, QueueConsumers
 from router.core.delivery import Role
-from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Outcome, Scope
+from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Scope
 from router.errors import BrokerError
 from router.session import vhost
 from router.session.channels import Channels
@@ -85,7 +85,7 @@ async def soon(done: Callable[[], bool]) -> None:
 
 
 def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Queues:
-    sources = [Source(queue, Role.SHARD, shard_number(queue) or 0) for queue in queues]
+    sources = [Source(queue, Role.SHARD) for queue in queues]
     return Queues(sources, Assignment("me", siblings, (queues,), "v"), nobody_tells, 256, cautious=False)
 
 
@@ -151,9 +151,7 @@ class Carrying(Connections):
         self.life, self.flow = life, stage.flow
         self._alarm = lambda *facts: self.asked.append(facts)
         self._consuming = SimpleNamespace(pause_reading=self.asked.append)  # type: ignore[assignment]
-        self.channels = SimpleNamespace(  # type: ignore[assignment]
-            restart=lambda pipeline, failure: self.asked.append((pipeline, failure)), resubscribe=self._resubscribe
-        )
+        self.channels = SimpleNamespace(resubscribe=self._resubscribe)  # type: ignore[assignment]
 
     async def _resubscribe(self, pipeline: Any) -> None:
         self.asked.append(pipeline)
@@ -166,7 +164,6 @@ def test_each_request_of_a_flow_is_carried_out() -> None:
         made = Carrying(stage, life)
         for request in (
             Resubscribe(QUEUE),
-            Broken(Failure.NACK_DOUBTED, queue=QUEUE),
             ReadInputs(False),
             Alarm(True),
             Alarm(False, 2.0),
@@ -176,7 +173,7 @@ def test_each_request_of_a_flow_is_carried_out() -> None:
         made._carry_out(Broken(Failure.SILENT, "why"))
         assert await life.ended == "why"
         await asyncio.sleep(0)
-        assert made.asked == [(pipeline, Failure.NACK_DOUBTED), True, (True, 0.0), (False, 2.0), pipeline]
+        assert made.asked == [True, (True, 0.0), (False, 2.0), pipeline]
 
     assert run(play) == dict.fromkeys(Failure, 0) | {Failure.BLOCKED: 1, Failure.SILENT: 1}
 
@@ -246,7 +243,7 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
 
         consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
         channels = Channels(life, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
-        pipeline = stage.flow.pipelines[QUEUE] = RelayingPipeline(Source(QUEUE, Role.SHARD, SHARD), stage.shared, 16)
+        pipeline = stage.flow.pipelines[QUEUE] = RelayingPipeline(Source(QUEUE, Role.SHARD), stage.shared, 16)
         life.spawn(channels.open(pipeline))
         await soon(lambda: order == ["asked"])
         leaving = life.spawn(channels.leave(pipeline))
@@ -258,30 +255,17 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
     run(play)
 
 
-def test_a_spurious_nack_opens_both_channels_again() -> None:
+def test_a_restart_opens_both_channels_again_and_forgets_what_was_open() -> None:
     async def play(life: Life) -> None:
         stage, consuming = Stage(), Slow(1)
         pipeline = stage.pipeline()
         channels = Channels(life, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
-        stage.doubting = True
         stage.deliver(pipeline, message("a"), message("b"))
-        stage.confirm(2, multiple=True, stored=False)
-        assert stage.broken == [Failure.NACK_DOUBTED] and pipeline.restarting and stage.kinds == ["forward"] * 2
-        assert {outcome for _, outcome, _ in stage.outcomes} == {Outcome.LOST}, "what comes meanwhile is void"
-        channels.restart(pipeline, Failure.NACK_DOUBTED)
+        channels.restart(pipeline, Failure.CHANNEL_CLOSED)
         await soon(lambda: bool(consuming.subscribed))
         assert not pipeline.restarting and len(pipeline.inputs) == len(pipeline.outputs) == 0
 
     run(play)
-
-
-def test_with_a_prefetch_of_one_no_nack_is_doubted() -> None:
-    """What it gave back would come after its own followers."""
-    stage = Stage()
-    stage.doubting = True
-    stage.deliver(stage.pipeline(alone=True))
-    stage.confirm(1, stored=False)
-    assert stage.kinds == ["forward", "retry"] and stage.broken == []
 
 
 def test_a_configured_prefetch_of_one_is_not_a_poison_for_ever() -> None:
@@ -311,7 +295,7 @@ def session(status: Callable[[bool, str], None], assignment: Assignment, read: A
     return VhostSession(
         lambda role: URL("amqp://nowhere"),
         rules(EasyPack()),
-        [Source(QUEUE, Role.SHARD, SHARD)],
+        [Source(QUEUE, Role.SHARD)],
         assignment,
         read,
         Settings("me", 256, 30.0, 1000, 1000, 1000, False),
@@ -324,6 +308,8 @@ def session(status: Callable[[bool, str], None], assignment: Assignment, read: A
 
 class Brief(Connections):
     """Connections to a broker that is always there."""
+
+    met_unreadable = False
 
     def __init__(self, _: Any, __: Any, settings: Settings, life: Life, flow: Flow, *___: Any) -> None:
         self.life, self.flow = life, flow

@@ -87,7 +87,7 @@ def test_every_wrong_key_and_value_is_listed(tmp_path: Path) -> None:
     assert faults(path) == [
         "client[0].naming: is text; allowed: in-out, flat",
         "client[0].editr: unknown key; allowed: "
-        "id, editor, naming, format, test, ordering, vhosts, groups, blocked, muted, speaks_for",
+        "id, editor, naming, format, test, ordering, vhosts, groups, blocked, max_message_bytes, speaks_for",
         "client[1].format: is text; allowed: json, xml",
         "client[1].id: is missing; allowed: text",
         "client[2].test: is text; allowed: true or false",
@@ -182,9 +182,9 @@ def test_comments_stay_with_their_client(tmp_path: Path) -> None:
         '\n[[client]]\nid = "d"\nformat = "xml"\n'
     )
     write_directory(path, (a, b, c))
-    write_directory(path, (replace(a, editor="Y", muted=True), replace(c, editor="Z"), b))
-    assert read_directory(path) == (replace(a, editor="Y", muted=True), replace(c, editor="Z"), b)
-    assert '# Rouen\n[[client]]\nid = "a"\neditor = "Y"\nmuted = true\n' in path.read_text()
+    write_directory(path, (replace(a, editor="Y", max_message_bytes=4096), replace(c, editor="Z"), b))
+    assert read_directory(path) == (replace(a, editor="Y", max_message_bytes=4096), replace(c, editor="Z"), b)
+    assert '# Rouen\n[[client]]\nid = "a"\neditor = "Y"\nmax_message_bytes = 4096\n' in path.read_text()
 
 
 def test_a_write_of_the_same_changes_no_byte(tmp_path: Path) -> None:

@@ -66,11 +66,13 @@ def test_every_queue_refuses_when_full_and_says_how_often_it_delivers(desired: D
         definition = policy_of(desired, queue.name).definition
         assert definition["overflow"] == "reject-publish"
         assert int(definition["max-length-bytes"]) > 0
-        assert definition["delivery-limit"] == (20 if _loops(queue.name) else 1_000_000)
+        assert definition["delivery-limit"] == (
+            40 if queue.name in names.DEAD_QUEUES else 20 if _loops(queue.name) else 1_000_000
+        )
 
 
 def _loops(queue: str) -> bool:
-    return bool(re.search(r"^dispatch\.[0-9]|^hub\.retry|^(?!hub\.|dispatch\.)", queue))
+    return bool(re.search(r"^dispatch\.|^hub\.retry|^(?!hub\.|dispatch\.)", queue))
 
 
 def test_what_dead_letters_does_so_at_least_once_and_the_rest_not_at_all(desired: DesiredVhost) -> None:
@@ -81,11 +83,12 @@ def test_what_dead_letters_does_so_at_least_once_and_the_rest_not_at_all(desired
         assert definition.get("dead-letter-strategy") == ("at-least-once" if target else None)
         assert "dead-letter-routing-key" not in definition
         targets[queue.name] = target
-    assert targets["dispatch.00"] == names.DEAD_SHARD
+    assert targets["dispatch.00"] == targets[names.UNKNOWN_QUEUE] == names.DEAD_SHARD
     assert {targets[inbox] for client in (A, B, ODD) for inbox in client.inboxes} == {names.DEAD_INBOX}
     assert {targets[delay.name] for delay in names.RETRY_QUEUES} == {names.SHARD_EXCHANGE}
     assert targets[names.PARKED] == names.DEAD_PARKED
-    assert {targets[q] for q in (*names.DEAD_QUEUES, names.UNKNOWN_QUEUE, names.PROBE)} == {None}
+    assert {targets[q] for q in names.DEAD_QUEUES} == {names.UNREADABLE}
+    assert {targets[q] for q in (names.UNREADABLE, names.PROBE)} == {None}
     exchanges = {exchange.name for exchange in desired.exchanges}
     assert {target for target in targets.values() if target} <= exchanges
 
