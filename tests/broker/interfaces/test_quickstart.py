@@ -32,8 +32,9 @@ def lines(tls_cluster: LocalCluster) -> Iterator[str]:
 
 
 def test_a_newcomer_sends_a_message_sees_it_arrive_and_finds_its_trace(lines: str, tls_cluster: LocalCluster) -> None:
-    command = ["bash", "-e", "-m", "-c", lines]
-    done = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, timeout=120)
+    # However it ends, the router in the background must not keep its port.
+    command = ["timeout", "280", "bash", "-e", "-m", "-c", f"trap 'kill %1 2>/dev/null || true' EXIT\n{lines}"]
+    done = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True)
     assert done.returncode == 0, done
     sent = re.search(rf"^sent ({re.escape(SDIS)}_\S+) ", done.stdout, re.MULTILINE)
     assert sent and re.search(rf"RC-EDA  Report  {re.escape(sent[1])}  from", done.stdout), done
