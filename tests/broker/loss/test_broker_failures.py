@@ -70,9 +70,7 @@ def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
     assert wait_until(lambda: broken(router, failure) >= count, PATIENCE_SECONDS), failure
 
 
-def test_what_the_broker_cancels_or_closes_begins_anew_on_its_connections(make_hub: Callable[[int], Hub]) -> None:
-    """First a consumer: its queue is deleted. Then channels: the broker takes deliveries back that are held longer than
-    `consumer_timeout`, half an hour, here a second."""
+def test_a_consumer_that_the_broker_cancels_is_made_again(make_hub: Callable[[int], Hub]) -> None:
     hub = make_hub(CLIENTS)
     api, vhost = hub.bench.api, hub.vhost
 
@@ -81,13 +79,7 @@ def test_what_the_broker_cancels_or_closes_begins_anew_on_its_connections(make_h
         there = [one for one in api.get("consumers", vhost) if one["queue"]["name"] == DEAD_SHARD]
         return len([one for one in there if one["channel_details"]]) == WORKERS
 
-    with (
-        told(hub.cluster, consumer_timeout=1000, channel_tick_interval=1000),
-        RouterUnderTest(hub.bench, hub.folder) as under_test,
-        hub.load(rate=RATE) as load,
-    ):
-        under_test.start()
-        router = under_test.running
+    with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         assert wait_until(consumed, PATIENCE_SECONDS)
         load.start()
@@ -100,6 +92,27 @@ def test_what_the_broker_cancels_or_closes_begins_anew_on_its_connections(make_h
         hub.bench.apply()
         assert wait_until(consumed, PATIENCE_SECONDS), "it is consumed again"
         assert router.gauge("hubex_possible_duplicates_total") == (0.0,), "no other queue was touched"
+        goes_on(load)
+        assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
+        verdict = load.finish(hub.idle)
+        assert router.stop() == 0
+    assert verdict.ok, verdict.faults
+    assert verdict.delivered == verdict.confirmed and verdict.reported == 0
+
+
+def test_a_channel_that_the_broker_closes_is_opened_again(make_hub: Callable[[int], Hub]) -> None:
+    """The broker takes back deliveries that are held longer than `consumer_timeout`: half an hour, here 5 s."""
+    hub = make_hub(CLIENTS)
+    with (
+        told(hub.cluster, consumer_timeout=5000, channel_tick_interval=1000),
+        RouterUnderTest(hub.bench, hub.folder) as under_test,
+        hub.load(rate=RATE) as load,
+    ):
+        under_test.start()
+        router = under_test.running
+        router.wait_ready()
+        load.start()
+        load.wait_received(200)
         closed, before = broken(router, Failure.CHANNEL_CLOSED), taken_back(hub.cluster)
         with cut(under_test):
             assert wait_until(lambda: taken_back(hub.cluster) > before, PATIENCE_SECONDS)
