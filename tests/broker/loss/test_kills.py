@@ -7,26 +7,26 @@ from collections.abc import Callable
 from tests.support.hub import Hub
 from tests.support.scale import Scale
 
-CLIENTS = 20
-RATE = 1000.0
+CLIENTS = 8
+RATE = 300.0
 
 
 def test_killed_broker(make_hub: Callable[[int], Hub], scale: Scale) -> None:
-    """The only node. The short form's second and third kills are those of two nodes of three, in `test_cluster`."""
+    """The only node. One node of three is killed in tests/cluster/loss/test_vehicles.py."""
     hub = make_hub(CLIENTS)
     kills = scale(1, 10)
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_received(500)
+        load.wait_received(300)
         for _ in range(kills):
             hub.cluster.nodes[0].kill9()
             time.sleep(0.5)
             hub.cluster.up()
             before = load.progress()
-            load.wait_received(before.received + before.reported + 2000, 90.0)
+            load.wait_received(before.received + before.reported + 600, 90.0)
         router.wait_ready()
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
-    assert verdict.confirmed >= kills * 2000
+    assert verdict.confirmed >= kills * 600

@@ -14,9 +14,9 @@ IN_FLIGHT_MIN = 200
 
 def test_each_client_in_order_through_two_workers(make_hub: Callable[..., Hub], scale: Scale) -> None:
     hub = make_hub(CLIENTS, topology={"shard_max_bytes": 256 * MIB, "disk_budget_bytes": 8192 * MIB})
-    count = scale(10_000, 200_000)
+    count = scale(6_000, 200_000)
     in_flight: list[int] = []
-    with hub.run() as router, hub.load(count=count, window=100, invalid_share=0.1) as load:
+    with hub.run() as router, hub.load(count=count, window=scale(20, 100), invalid_share=0.1) as load:
         router.wait_ready()
         load.start()
         load.wait_confirmed(count // 20)

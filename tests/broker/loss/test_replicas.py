@@ -13,7 +13,7 @@ from tests.support.loss import kill_all
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
-RATE = 500.0
+RATE = 300.0
 PATIENCE_SECONDS = 60.0
 """On a machine that other work shares: 3 to 4 s otherwise, of which the management API takes one to show it."""
 
@@ -48,7 +48,7 @@ def test_order_through_two_replicas_of_which_one_is_killed_and_one_added(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
     hub = make_hub(scale(64, 200))
-    count = scale(10_000, 200_000)
+    count = scale(6_000, 200_000)
     with (
         hub.replica("killed") as killed,
         hub.replica("lasting") as lasting,

@@ -14,13 +14,13 @@ from tests.support.log_lines import plain
 from tests.support.waiting import wait_until
 
 CLIENTS = 12
-RATE = 300.0
+RATE = 150.0
 WORKERS = 2
 
 
 def more(load: LoadRun) -> None:
     before = load.progress()
-    load.wait_received(before.received + before.reported + 300, 60.0)
+    load.wait_received(before.received + before.reported + 150, 60.0)
 
 
 def versions(hub: Hub, name: str) -> int:

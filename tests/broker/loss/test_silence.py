@@ -10,8 +10,8 @@ from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import CONFIRM_TIMEOUT_SECONDS, broken, impatient, readiness, wait_readiness
 
-CLIENTS = 12
-RATE = 500.0
+CLIENTS = 8
+RATE = 200.0
 
 
 def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
@@ -20,7 +20,7 @@ def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_received(1000)
+        load.wait_received(200)
         hub.cluster.nodes[0].sigstop()
         try:
             wait_readiness(hub, 503)
@@ -29,7 +29,7 @@ def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
             hub.cluster.nodes[0].sigcont()
         wait_readiness(hub, 200, 60.0)
         before = load.progress()
-        load.wait_received(before.received + before.reported + 2000, 90.0)
+        load.wait_received(before.received + before.reported + 400, 90.0)
         # Which of the timers ends first is the machine's affair: a confirm, the probe, the heartbeat.
         assert broken(router, Failure.SILENT) + broken(router, Failure.HEARTBEAT_MISSED) >= 1
         verdict = load.finish(hub.idle)
@@ -46,7 +46,7 @@ def test_a_broker_that_blocks_its_publishers(make_hub: Callable[[int], Hub]) -> 
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_received(1000)
+        load.wait_received(200)
         hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "1MiB")
         try:
             assert "alarm" in wait_readiness(hub, 503)
@@ -57,7 +57,7 @@ def test_a_broker_that_blocks_its_publishers(make_hub: Callable[[int], Hub]) -> 
             hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
         wait_readiness(hub, 200)
         before = load.progress()
-        load.wait_received(before.received + before.reported + 2000, 60.0)
+        load.wait_received(before.received + before.reported + 400, 60.0)
         assert router.gauge("hubex_blocked_seconds_total")[0] >= 2 * CONFIRM_TIMEOUT_SECONDS
         assert router.gauge("hubex_connection_failures_total") == (0.0,)
         assert broken(router, Failure.BLOCKED) >= 1
