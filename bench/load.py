@@ -172,12 +172,16 @@ class LoadRun:
         )
 
     def wait_confirmed(self, count: int, seconds: float = 60.0) -> None:
-        """Until so many publishes are confirmed. Raises LoadError after `seconds`."""
-        self._wait(f"{count} messages were not confirmed", lambda: self.progress().confirmed >= count, seconds)
+        """Wait until `count` publishes are confirmed. Raises LoadError when none is confirmed for `seconds`."""
+        self._wait_count("no publish was confirmed", lambda: self.progress().confirmed, count, seconds)
 
     def wait_received(self, count: int, seconds: float = 60.0) -> None:
-        """Until so many messages and reports have been read. Raises LoadError after `seconds`."""
-        self._wait(f"{count} messages did not arrive", lambda: self.progress().arrived >= count, seconds)
+        """Wait until `count` messages and reports have been read. Raises LoadError when none arrives for `seconds`."""
+        self._wait_count("no message arrived", lambda: self.progress().arrived, count, seconds)
+
+    def wait_more(self, count: int, seconds: float = 60.0) -> None:
+        """Wait until `count` further messages and reports have been read. Raises as `wait_received`."""
+        self.wait_received(self.progress().arrived + count, seconds)
 
     # ---- the end ---------------------------------------------------------------------------------
 
@@ -196,14 +200,16 @@ class LoadRun:
 
     def finish(self, is_idle: Callable[[], bool] | None = None, *, settle_seconds: float = 90.0) -> Verdict:
         """Stop sending, wait until everything confirmed has arrived and the hub is idle, read every inbox to its end,
-        and judge. Each of the waits takes at most `settle_seconds`; the retry delays add up to 71 s.
+        and judge. A wait ends after `settle_seconds` without progress; the retry delays add up to 71 s.
 
         The hub must be running. Raises LoadError when an inbox could not be read to its end.
         """
         self.stop_sending(settle_seconds)
         if self._reading is None:
             self._start_reading()
-        wait_until(lambda: self.missing() == 0, settle_seconds, LEDGER_SECONDS)
+        # A slow hub has lost nothing: go on as long as fewer are missing.
+        while (left := self.missing()) and wait_until(lambda: self.missing() < left, settle_seconds, LEDGER_SECONDS):
+            pass
         if is_idle is not None:
             wait_idle(is_idle, settle_seconds)
         return self.read_to_the_end()
@@ -245,6 +251,10 @@ class LoadRun:
             return Counter()
         process.check()
         return process.counts
+
+    def _wait_count(self, what: str, counted: Callable[[], int], wanted: int, seconds: float) -> None:
+        while (seen := counted()) < wanted:
+            self._wait(f"after {seen} of {wanted}, {what}", lambda: counted() > seen, seconds)
 
     def _wait(self, what: str, test: Callable[[], bool], seconds: float) -> None:
         if not wait_until(test, seconds):

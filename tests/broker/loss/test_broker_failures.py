@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from bench.chaos.router import RouterUnderTest
-from bench.load import LoadRun
 from bench.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
@@ -61,11 +60,6 @@ def taken_back(cluster: LocalCluster) -> int:
     return (cluster.nodes[0].folder / "log" / "node.log").read_bytes().count(b"has timed out waiting for")
 
 
-def goes_on(load: LoadRun) -> None:
-    before = load.progress()
-    load.wait_received(before.received + before.reported + 200, 60.0)
-
-
 def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
     assert wait_until(lambda: broken(router, failure) >= count, PATIENCE_SECONDS), failure
 
@@ -92,7 +86,7 @@ def test_a_consumer_that_the_broker_cancels_is_made_again(make_hub: Callable[[in
         hub.bench.apply()
         assert wait_until(consumed, PATIENCE_SECONDS), "it is consumed again"
         assert router.gauge("hubex_possible_duplicates_total") == (0.0,), "no other queue was touched"
-        goes_on(load)
+        load.wait_more(200)
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
@@ -117,7 +111,7 @@ def test_a_channel_that_the_broker_closes_is_opened_again(make_hub: Callable[[in
         with cut(under_test):
             assert wait_until(lambda: taken_back(hub.cluster) > before, PATIENCE_SECONDS)
         wait_broken(router, Failure.CHANNEL_CLOSED, closed + 1)
-        goes_on(load)
+        load.wait_more(200)
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
@@ -138,7 +132,7 @@ def test_a_heartbeat_missed_begins_the_session_anew(make_hub: Callable[[int], Hu
             wait_broken(router, Failure.HEARTBEAT_MISSED, WORKERS)
             assert not router.ready()
         router.wait_ready(PATIENCE_SECONDS)
-        goes_on(load)
+        load.wait_more(200)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults

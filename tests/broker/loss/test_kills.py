@@ -23,8 +23,7 @@ def test_killed_broker(make_hub: Callable[[int], Hub], scale: Scale) -> None:
             hub.cluster.nodes[0].kill9()
             time.sleep(0.5)
             hub.cluster.up()
-            before = load.progress()
-            load.wait_received(before.received + before.reported + 600, 90.0)
+            load.wait_more(600, 90.0)
         router.wait_ready()
         verdict = load.finish(hub.idle)
         assert router.stop() == 0

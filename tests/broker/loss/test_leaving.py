@@ -35,8 +35,7 @@ def test_what_clients_had_sent_when_they_were_removed_arrives(make_hub: Callable
         applied = apply(config, hub.bench.api, force=True, say=lambda _: None)
         send(signal.SIGCONT)
         assert applied.kept == ()
-        before = load.progress()
-        load.wait_received(before.received + before.reported + int(RATE))
+        load.wait_more(int(RATE))
         load.stop_sending(1.0)  # those who left would try for ever
         # They come back, and read what they were told of their last messages.
         write_directory(config.directory.file, hub.clients)

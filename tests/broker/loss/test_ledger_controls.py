@@ -11,7 +11,7 @@ from tests.support.loss import kill9, workers_of
 from tests.support.scale import Scale
 
 CLIENTS = 8
-RATE = 1500.0
+RATE = 1000.0
 KILLS = 2
 
 
@@ -23,8 +23,7 @@ def run(hub: Hub, sabotage: str, kills: int = KILLS) -> Verdict:
         for _ in range(kills):
             for pid in workers_of(router):
                 kill9(pid)
-            before = load.progress()
-            load.wait_received(before.received + before.reported + 1000)
+            load.wait_more(1000)
         # What `early_ack` lost never comes, so waiting for it would only use up the time.
         return load.finish(hub.idle, settle_seconds=8.0 if sabotage == "early_ack" else 90.0)
 

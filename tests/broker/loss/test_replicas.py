@@ -96,12 +96,12 @@ def test_a_new_replica_takes_its_share_from_a_router_under_load_without_a_marked
             second.wait_ready()
             wait_shared(hub)
             owners = hub.consumers()
-            load.wait_received(load.progress().received + 2000)
+            load.wait_more(2000)
             assert hub.consumers() == owners  # and there is peace
             assert 4 <= hand_overs(first) <= 16
             assert second.stop() == 0
             wait_until("the first has all again", lambda: shares(hub) == [4, 4])
-            load.wait_received(load.progress().received + 1000)
+            load.wait_more(1000)
         verdict = load.finish(hub.idle)
         assert first.stop() == 0
     assert verdict.ok, verdict.faults

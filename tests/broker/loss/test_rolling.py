@@ -6,7 +6,6 @@ from contextlib import ExitStack
 
 from bench.hub import make_clients
 from bench.journal import RecordKind, records
-from bench.load import LoadRun
 from router.settings.directory_file import write_directory
 from router.topology.file import apply
 from tests.support.hub import Hub
@@ -16,11 +15,6 @@ from tests.support.waiting import wait_until
 CLIENTS = 12
 RATE = 150.0
 WORKERS = 2
-
-
-def more(load: LoadRun) -> None:
-    before = load.progress()
-    load.wait_received(before.received + before.reported + 150, 60.0)
 
 
 def versions(hub: Hub, name: str) -> int:
@@ -36,19 +30,19 @@ def test_replicas_replaced_one_by_one_and_a_client_added(make_hub: Callable[[int
         for replica in old:
             replica.wait_ready()
         load.start()
-        more(load)
+        load.wait_more(150)
         new = []
         for replica, name in zip(old, ("third", "fourth"), strict=True):
             assert replica.stop() == 0
-            more(load)
+            load.wait_more(150)
             new.append(stack.enter_context(hub.replica(name)))
             new[-1].wait_ready()
-            more(load)
+            load.wait_more(150)
         clients = make_clients(CLIENTS + 1)
         write_directory(hub.bench.config.directory.file, clients)
         assert apply(hub.bench.config, hub.bench.api, say=lambda _: None).operations
         wait_until("both know", lambda: [versions(hub, name) for name in ("third", "fourth")] == [2 * WORKERS] * 2)
-        more(load)
+        load.wait_more(150)
         verdict = load.finish(hub.idle)
         assert [replica.stop() for replica in new] == [0, 0]
     assert verdict.ok, verdict.faults

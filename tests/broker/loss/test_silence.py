@@ -28,8 +28,7 @@ def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
         finally:
             hub.cluster.nodes[0].sigcont()
         wait_readiness(hub, 200, 60.0)
-        before = load.progress()
-        load.wait_received(before.received + before.reported + 400, 90.0)
+        load.wait_more(400, 90.0)
         # Which of the timers ends first is the machine's affair: a confirm, the probe, the heartbeat.
         assert broken(router, Failure.SILENT) + broken(router, Failure.HEARTBEAT_MISSED) >= 1
         verdict = load.finish(hub.idle)
@@ -56,8 +55,7 @@ def test_a_broker_that_blocks_its_publishers(make_hub: Callable[[int], Hub]) -> 
         finally:
             hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
         wait_readiness(hub, 200)
-        before = load.progress()
-        load.wait_received(before.received + before.reported + 400, 60.0)
+        load.wait_more(400, 60.0)
         assert router.gauge("hubex_blocked_seconds_total")[0] >= 2 * CONFIRM_TIMEOUT_SECONDS
         assert router.gauge("hubex_connection_failures_total") == (0.0,)
         assert broken(router, Failure.BLOCKED) >= 1

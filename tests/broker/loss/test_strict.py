@@ -44,12 +44,6 @@ def forwarded(hub: Hub, sender: Client) -> int:
     return sum(line["event"] == "forwarded" and line["sender"] == sender.id for line in lines)
 
 
-def more(load: LoadRun, seconds: float) -> None:
-    """What arrives in so much time at the rate."""
-    before = load.progress().received
-    load.wait_received(before + int(RATE * seconds), 60.0 + 2 * seconds)
-
-
 def owner_index(hub: Hub, sender: Client) -> int:
     """The index of the worker whose shard the sender's messages pass."""
     queue = names.shard_queue(shard_of(sender.id, hub.bench.config.topology.shards))
@@ -68,14 +62,14 @@ def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(make_hub: Cal
     ):
         router.wait_ready()
         beside.start()
-        more(beside, 1)
+        beside.wait_more(200)
         unlimited = limit(hub, recipient.inbox("message"))
         load.start()
         wait_until("messages are held before the full inbox", lambda: held(router) > 1)
         before = forwarded(hub, sender)
         kill9(workers_of(router)[owner_index(hub, sender)])
         wait_until("the next worker holds them", lambda: held(router) > 1)
-        more(beside, scale(5, 120))
+        beside.wait_more(scale(1000, 24_000))
         assert forwarded(hub, sender) - before <= ROOM, "its inbox is full"
         unlimited()
         wait_until("what was held has gone", lambda: held(router) == 0)

@@ -14,7 +14,6 @@ from bench.chaos.run import TRIES_MAX, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
 from bench.hub import make_clients
 from bench.journal import RecordKind, records
-from bench.load import LoadRun
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.settings.directory_file import write_directory
 from router.topology.file import apply
@@ -50,12 +49,6 @@ def trio() -> Iterator[LocalCluster]:
 @pytest.fixture
 def hub(trio: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     return make_hub(CLIENTS, on=trio)
-
-
-def more(load: LoadRun, count: int) -> None:
-    """So many arrive from here on."""
-    before = load.progress()
-    load.wait_received(before.received + before.reported + count, 120.0)
 
 
 @long
@@ -109,7 +102,7 @@ def test_the_hub_goes_on_while_a_cut_lasts(
     with hub.run() as router, hub.load(rate=CUT_RATE) as load:
         router.wait_ready()
         load.start()
-        more(load, CUT_CLIENTS)
+        load.wait_more(CUT_CLIENTS, 120.0)
         for other in cut_from:
             network.partition(trio.nodes[0].address, trio.nodes[other - 1].address)
         wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in out}
@@ -117,7 +110,7 @@ def test_the_hub_goes_on_while_a_cut_lasts(
             f"nodes {out} are out, and no other",
             lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
         )
-        more(load, int(CUT_RATE))
+        load.wait_more(int(CUT_RATE), 120.0)
         assert load.stop_sending(120.0), "every publish is confirmed"
         verdict = load.finish()
         assert verdict.ok, verdict.faults
@@ -135,21 +128,21 @@ def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
         for replica in replicas:
             replica.wait_ready()
         load.start()
-        more(load, 200)
+        load.wait_more(200, 120.0)
         for node in trio.nodes:
             trio.drain(node)
             node.stop()
             trio.up()
-            more(load, 200)
+            load.wait_more(200, 120.0)
         for index, start in enumerate(starts):
             assert replicas[index].stop() == 0
-            more(load, 200)
+            load.wait_more(200, 120.0)
             replicas[index] = stack.enter_context(start())
             replicas[index].wait_ready()
         clients = make_clients(CLIENTS + 1)
         write_directory(hub.bench.config.directory.file, clients)
         assert apply(hub.bench.config, hub.bench.api, say=lambda _: None).operations
-        more(load, 200)
+        load.wait_more(200, 120.0)
         verdict = load.finish(hub.idle)
         assert [replica.stop() for replica in replicas] == [0, 0]
     assert verdict.ok, verdict.faults
@@ -165,7 +158,7 @@ def test_without_a_majority(hub: Hub, trio: LocalCluster, scale: Scale) -> None:
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        more(load, 200)
+        load.wait_more(200, 120.0)
         for node in trio.nodes[:2]:
             node.kill9()
         wait_readiness(hub, 503)
@@ -173,7 +166,7 @@ def test_without_a_majority(hub: Hub, trio: LocalCluster, scale: Scale) -> None:
         assert not router.ready()
         trio.up()
         wait_readiness(hub, 200, 90.0)
-        more(load, 200)
+        load.wait_more(200, 120.0)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults

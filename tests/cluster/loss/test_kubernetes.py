@@ -11,7 +11,6 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from bench.load import LoadRun
 from deploy.local import LocalCluster
 from deploy.local.credentials import ROUTER
 from deploy.local.hubex_process import HubexProcess
@@ -84,38 +83,33 @@ def test_nobody_notices_what_is_done_to_it(three: LocalCluster, hub: Hub) -> Non
         routers = Deployment(hub, stack)
         routers.scale(REPLICAS)
         load.start()
-        more(load)
+        load.wait_more(MESSAGES, PATIENCE_SECONDS)
         routers.roll()
-        more(load)
+        load.wait_more(MESSAGES, PATIENCE_SECONDS)
         kill_all(routers.replicas.pop())
-        more(load)
+        load.wait_more(MESSAGES, PATIENCE_SECONDS)
         routers.scale(2 * REPLICAS)
-        more(load)
+        load.wait_more(MESSAGES, PATIENCE_SECONDS)
         routers.scale(REPLICAS)
-        more(load)
+        load.wait_more(MESSAGES, PATIENCE_SECONDS)
         before = shown(hub)
         for name in (ROUTER, *(node.short_name for node in three.nodes)):
             certificates.authority.renew(name)
         # As a pod of the broker is replaced: `preStop`, the end of its processes, a new start, `postStart`.
         node = three.node("2")
         three.drain(node)
-        more(load)
+        load.wait_more(MESSAGES, PATIENCE_SECONDS)
         node.stop()
         three.up()
         rebalance(node)
         # Connections last. Those that the drained node cut were made anew, by routers that nobody told.
         wait_until("the new certificate is in use", lambda: shown(hub) - before)
-        more(load)
+        load.wait_more(MESSAGES, PATIENCE_SECONDS)
         verdict = load.finish(hub.bench.is_idle_by_ctl, settle_seconds=SETTLE_SECONDS)
         routers.scale(0)
     assert verdict.ok, verdict.faults
     assert (verdict.lost, verdict.unmarked_duplicates, verdict.reported, verdict.parked) == (0, 0, 0, 0), verdict
     print(f"{verdict.confirmed} messages at {RATE:.0f}/s, {verdict.marked_duplicates} marked copies, none lost")
-
-
-def more(load: LoadRun) -> None:
-    """So many arrive from here on."""
-    load.wait_received(load.progress().received + MESSAGES, PATIENCE_SECONDS)
 
 
 def shown(hub: Hub) -> set[str]:
