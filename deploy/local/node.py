@@ -139,11 +139,15 @@ class Node(Service):
     def wait_serving(self, seconds: float = BOOT_SECONDS) -> bool:
         """Whether it serves within this time; False at once when it is down."""
         deadline = time.monotonic() + seconds
-        while time.monotonic() < deadline:
+        look_at = 0.0
+        while (now := time.monotonic()) < deadline:
             if self.serves():
                 return True
-            if not self.processes():
-                return False
+            # Only once a second: this reads all of /proc, and takes the processor from the node that starts.
+            if now >= look_at:
+                if not self.processes():
+                    return False
+                look_at = now + 1.0
             time.sleep(2 * processes.POLL_SECONDS)
         return False
 
