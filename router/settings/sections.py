@@ -298,7 +298,7 @@ class DeliveryConfig(_Section, frozen=True):
         tuple[Annotated[str, Meta(pattern=rf"^(?!{RESERVED_HEADERS})[A-Za-z0-9_.-]{{1,64}}$")], ...],
         Meta(description="Text headers of senders that reach recipients, beside `traceparent` and `tracestate`."),
     ] = ()
-    # Nothing is kept longer than a day.
+    # No message is delivered after a day (docs/delivery.md#promise).
     inbox_ttl_seconds: Annotated[int, Meta(ge=1, le=DAY_SECONDS, description="How long an inbox keeps a message.")] = (
         DAY_SECONDS
     )
