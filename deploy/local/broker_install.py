@@ -93,6 +93,9 @@ def _fill(folder: Path, install: Callable[[Path, Path], None]) -> None:
             try:
                 # In place, not by a rename: the packages' files get the folder's path written into them.
                 install(folder, scratch)
+            except InstallError:
+                shutil.rmtree(folder, ignore_errors=True)
+                raise
             finally:
                 shutil.rmtree(scratch, ignore_errors=True)
             (folder / COMPLETE).touch()

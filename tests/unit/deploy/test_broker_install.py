@@ -102,7 +102,7 @@ def test_without_the_download_the_machines_serves_and_no_command_waits_again(
         assert broker_install.main() == 0
         (line,) = capsys.readouterr().err.splitlines()
         assert f"using RabbitMQ 3.10.8, not {PINNED}" in line
-    assert registry.downloads == downloads
+    assert registry.downloads == downloads and not pinned_folder().exists()
     assert "timed out" in (tmp_path / "cache/hubex/download-failed").read_text()
 
 
