@@ -1,13 +1,12 @@
 """What docs/delivery.md#what-stays-on-disk says: a message's time ends its delivery, and does not erase it."""
 
 import uuid
-from pathlib import Path
+from collections.abc import Callable
 
 import pytest
 
-from deploy.local import LocalCluster
 from router.core.directory import Client
-from tests.support.hub import Hub, removed_afterwards
+from tests.support.hub import Hub
 from tests.support.messages import inner
 from tests.support.needs import RABBITMQ_4
 
@@ -16,19 +15,17 @@ SENDER, RECIPIENT = Client("fr.health.retention.a"), Client("fr.health.retention
 
 @pytest.mark.needs(RABBITMQ_4)
 def test_a_message_is_not_deliverable_after_its_time_and_its_body_is_still_on_disk(
-    cluster: LocalCluster, tmp_path: Path
+    make_hub: Callable[..., Hub],
 ) -> None:
     """The inbox's day is a second here. If a new broker does erase the body, the documents may promise more."""
-    sections = {"delivery": {"inbox_ttl_seconds": 1}, "workers": {"count": 1}}
-    with Hub(cluster, tmp_path, (SENDER, RECIPIENT), vhost="retention", **sections) as hub, removed_afterwards(hub):
-        hub.apply()
-        hub.start()
-        sender, name = hub.party(SENDER.id), f"Mme {uuid.uuid4()}"
-        case = sender.message(RECIPIENT.id, expires_in_seconds=30 * 24 * 3600)
-        inner(case)["createCase"]["location"]["freetext"] = name
-        sender.send(case)
-        sender.reported(500, case["distributionID"])
-        assert hub.admin.depth(RECIPIENT.inbox("message")) == 0
-        data = cluster.nodes[0].folder / "data"
-        logs = [*data.rglob("*.wal"), *data.rglob("*.segment")]
-        assert any(name.encode() in log.read_bytes() for log in logs)
+    hub = make_hub((SENDER, RECIPIENT), delivery={"inbox_ttl_seconds": 1}, workers={"count": 1})
+    hub.start()
+    sender, name = hub.party(SENDER.id), f"Mme {uuid.uuid4()}"
+    case = sender.message(RECIPIENT.id, expires_in_seconds=30 * 24 * 3600)
+    inner(case)["createCase"]["location"]["freetext"] = name
+    sender.send(case)
+    sender.reported(500, case["distributionID"])
+    assert hub.admin.depth(RECIPIENT.inbox("message")) == 0
+    data = hub.cluster.nodes[0].folder / "data"
+    logs = [*data.rglob("*.wal"), *data.rglob("*.segment")]
+    assert any(name.encode() in log.read_bytes() for log in logs)
