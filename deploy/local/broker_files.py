@@ -16,7 +16,7 @@ from router.topology.broker_version import LOCAL_CLUSTER_NAME
 
 MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
-COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex_check.erl")
+COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex_check.erl", "hubex_guard.escript")
 
 PLUGINS: Final = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel", "rabbitmq_shovel_management")
 LOGIN_BY_CERTIFICATE: Final = "rabbitmq_auth_mechanism_ssl"

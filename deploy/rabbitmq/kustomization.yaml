@@ -1,4 +1,5 @@
 # These files as a ConfigMap for deploy/kubernetes.
 configMapGenerator:
   - name: rabbitmq
-    files: [rabbitmq.conf, rabbitmq-env.conf, advanced.config, hubex_check.erl, enabled_plugins, containers.conf]
+    files: [rabbitmq.conf, rabbitmq-env.conf, advanced.config, hubex_check.erl, hubex_guard.escript,
+            enabled_plugins, containers.conf]

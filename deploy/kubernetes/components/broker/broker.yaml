@@ -101,6 +101,7 @@ spec:
           volumeMounts:
             - {name: configuration, mountPath: /etc/rabbitmq/rabbitmq.conf, subPath: rabbitmq.conf}
             - {name: configuration, mountPath: /etc/rabbitmq/rabbitmq-env.conf, subPath: rabbitmq-env.conf}
+            - {name: configuration, mountPath: /etc/rabbitmq/hubex_guard.escript, subPath: hubex_guard.escript}
             - {name: configuration, mountPath: /etc/rabbitmq/advanced.config, subPath: advanced.config}
             - {name: configuration, mountPath: /etc/rabbitmq/hubex_check.erl, subPath: hubex_check.erl}
             - {name: configuration, mountPath: /etc/rabbitmq/enabled_plugins, subPath: enabled_plugins}
