@@ -15,7 +15,7 @@ from router.settings.sections import host_and_port
 from router.status.health import Health, HealthReport, Part, PartKind, report
 
 PATIENCE_SECONDS: Final = 10.0
-"""The hub itself asks the broker before it answers."""
+"""The hub checks the balancer and Elasticsearch before it answers."""
 
 
 def register(app: typer.Typer) -> None:

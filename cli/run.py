@@ -8,18 +8,19 @@ from typing import Annotated
 import typer
 
 from cli.parts.fail import fail
-from router.broker.management import management_api, monitor_api
+from router.broker.monitor import monitor_of
 from router.observe.logs import EventLog
 from router.observe.sink import check_target
 from router.process.child import supervision_of
 from router.process.machine import UNSETTLED_MAX_BYTES, given_bytes, needed_bytes, worker_count
-from router.process.periodic_checks import Links, PeriodicChecks, ShippedLog, StuckDeadLetters
+from router.process.periodic_checks import SLOW_PERIOD_SECONDS, PeriodicChecks, ShippedLog, StuckDeadLetters
 from router.process.supervisor import Supervisor
 from router.process.supervisor_metrics import SupervisorMetrics, registry_of
 from router.settings.config import Config, find_config, load_config
 from router.settings.sections import MIB, host_and_port
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls
+from router.status.broker_reader import PERIOD_SECONDS, TIMEOUT_SECONDS, BrokerReader
 from router.status.certificates import CertificateExpiry
 from router.status.http import HealthServer
 from router.status.pages import hub_pages
@@ -77,15 +78,18 @@ def serve(settings: Config, path: Path | None) -> int:
         health = HealthServer(host, port)
     except OSError as error:
         fail(f"http: cannot listen on {host_and_port(host, port)} ({error.strerror})")
-    certificates = CertificateExpiry(settings.broker, monitor_api(settings))
-    stuck = StuckDeadLetters(management_api(settings), (vhost.name for vhost in settings.vhosts))
+    monitor = monitor_of(settings, TIMEOUT_SECONDS)
+    certificates = CertificateExpiry(settings.broker, monitor)
+    stuck = StuckDeadLetters(monitor, (vhost.name for vhost in settings.vhosts))
     shipped = ShippedLog(settings.elasticsearch)
-    links = Links(settings, management_api(settings))
     log = EventLog(target)
-    checks = PeriodicChecks(log.event, certificates.check, stuck.check, shipped.check, links.check)
+    checks = [PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, certificates.check, stuck.check, shipped.check)]
     try:
         supervisor = Supervisor(supervision_of(settings), log)
-        checks.start()
+        broker = BrokerReader(settings, monitor, supervisor.status.replica)
+        checks.append(PeriodicChecks(log.event, PERIOD_SECONDS, broker.check))
+        for each in checks:
+            each.start()
         metrics = SupervisorMetrics(
             lambda: supervisor.status,
             lambda: log.lost_lines,
@@ -93,13 +97,14 @@ def serve(settings: Config, path: Path | None) -> int:
             certificates.expiries,
             stuck.messages,
             shipped.at,
-            links.up,
+            broker.samples,
         )
         registry = registry_of(metrics, supervisor.metrics)
-        health.serve(hub_pages(settings, path, registry, lambda: supervisor.status))
+        health.serve(hub_pages(settings, path, registry, lambda: supervisor.status, broker.parts))
         code = supervisor.run()
     finally:
-        checks.stop()
+        for each in checks:
+            each.stop()
         health.stop()
         log.close()
     if supervisor.refused:

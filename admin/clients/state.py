@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from client.messages import printable
 from router.broker.management import Management
+from router.broker.monitor import Monitor
 from router.core.directory import Client
 from router.settings.config import Config
 from router.settings.sections import host_and_port
@@ -50,7 +51,7 @@ class State(Struct, frozen=True):
 
 def read_states(config: Config, api: Management, clients: Sequence[Client], now: datetime) -> list[State]:
     """The state of every client on every vhost that it is on, in their order. Raises ManagementError."""
-    links = tuple(link_states(config, api))
+    links = tuple(link_states(config, Monitor(api)))
     # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
     connections = api.get("connections")
     return [

@@ -9,7 +9,7 @@ from admin.trace.files import LocalLogs
 from admin.trace.inboxes import with_inboxes
 from admin.trace.story import Message, gathered, told
 from admin.watch.reading import IndexLogs
-from router.broker.management import management_api
+from router.broker.management import monitor_api
 from router.observe.hub_index import Query
 from router.observe.log_reader import ElasticLogs, Logs, LogsError
 from router.observe.sink import STDOUT_TARGET
@@ -25,7 +25,7 @@ def by_id(settings: Config, identifier: str, tell: Callable[[str], None], log: P
     """The messages with this id, and those about them, oldest first. `tell` gets a line for whatever limits the answer.
     Raises LogsError."""
     lines = next((found for logs in sources(settings, tell, log) if (found := gathered(logs, identifier))), [])
-    api = management_api(settings, PATIENCE_SECONDS)
+    api = monitor_api(settings, PATIENCE_SECONDS)
     return told(lines) if api is None else with_inboxes(told(lines), api, datetime.now(UTC))
 
 

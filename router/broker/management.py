@@ -12,7 +12,7 @@ import ssl
 import urllib.error
 import urllib.request
 from typing import Any, Final
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from router.settings.http_client import opener
 from router.settings.sections import Config, ConfigError
@@ -63,9 +63,9 @@ class Management:
     def __repr__(self) -> str:
         return f"Management({self.url!r}, {self.user!r})"
 
-    def get(self, *path: str) -> Any:
+    def get(self, *path: str, **query: str) -> Any:
         """The decoded answer. Each part of the path is one segment, encoded here. Raises ManagementError."""
-        return self._request("GET", path, None)
+        return self._request("GET", path, None, f"?{urlencode(query)}" if query else "")
 
     def put(self, *path: str, body: object) -> None:
         self._request("PUT", path, body)
@@ -81,10 +81,10 @@ class Management:
         with contextlib.suppress(NotFound):
             self.delete(*path)
 
-    def _request(self, method: str, path: tuple[str, ...], body: object) -> Any:
+    def _request(self, method: str, path: tuple[str, ...], body: object, query: str = "") -> Any:
         what = f"{method} {'/'.join(path)}"
         request = urllib.request.Request(
-            f"{self.url}/api/{'/'.join(quote(part, safe='') for part in path)}",
+            f"{self.url}/api/{'/'.join(quote(part, safe='') for part in path)}{query}",
             method=method,
             data=None if body is None else json.dumps(body).encode(),
         )
@@ -139,8 +139,8 @@ def management_api(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECOND
 
 
 def monitor_api(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Management | None:
-    """As the monitoring user, which sees connections and consumers; None where none is configured. Raises ConfigError
-    when its secret cannot be read."""
+    """Return the API as the monitoring user, who only reads; None where none is configured. Raises ConfigError when
+    its secret cannot be read."""
     url, ca_file, monitor = config.management.url, config.management.ca_file, config.monitor
     if not monitor.configured:
         return None

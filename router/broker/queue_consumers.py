@@ -2,30 +2,16 @@
 
 import asyncio
 import time
-from collections.abc import Callable
-from typing import Any, Final
+from collections.abc import Callable, Iterable
+from typing import Final
 
-import msgspec
-from msgspec import Struct
-
-from router.broker.management import Management, ManagementError
+from router.broker.management import ManagementError
+from router.broker.monitor import Consumer, Monitor
 from router.core.assignment import AWAY_SECONDS, QueueConsumers, worker_of
+from router.names import EVENTS, HUB_PREFIXES
 
 READ_TIMEOUT_SECONDS: Final = 2.0
 """A worker that stops may have to wait for so long."""
-
-
-class _Queue(Struct):
-    name: str
-
-
-class _Consumer(Struct):
-    queue: _Queue
-    consumer_tag: str
-    active: bool
-    channel_details: Any = None
-    """Empty for a second after subscribing, and for consumers of a deleted queue: 3.10.8 lists those for minutes as
-    active, even when there is a new queue of the same name (measured)."""
 
 
 class Consumers:
@@ -33,9 +19,15 @@ class Consumers:
     answers again."""
 
     def __init__(
-        self, api: Management, vhost: str, changed: Callable[[str], None], clock: Callable[[], float] = time.monotonic
+        self,
+        monitor: Monitor,
+        vhost: str,
+        router_user: str,
+        changed: Callable[[str], None],
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._api, self._vhost, self._changed, self._clock = api, vhost, changed, clock
+        self._monitor, self._vhost, self._router_user = monitor, vhost, router_user
+        self._changed, self._clock = changed, clock
         self._read_at = clock()
         self._away = False
 
@@ -44,11 +36,9 @@ class Consumers:
         its timeout."""
         why, seen = "", None
         try:
-            seen = seen_in(await asyncio.to_thread(self._api.get, "consumers", self._vhost))
+            seen = seen_in(await asyncio.to_thread(self._monitor.consumers, self._vhost), self._router_user)
         except ManagementError as error:
             why = str(error)
-        except msgspec.ValidationError:
-            why = "the management API does not list consumers as it should"
         self._note(why)
         return seen
 
@@ -62,16 +52,26 @@ class Consumers:
             self._changed(why)
 
 
-def seen_in(answer: Any) -> dict[str, QueueConsumers]:
-    """The hub's workers by queue, from the answer of `GET /api/consumers/<vhost>`. Raises msgspec.ValidationError."""
+def worker_behind(consumer: Consumer, router_user: str) -> str | None:
+    """Return the worker that a consumer is; None for anybody else's.
+
+    Anybody can choose a worker's tag, so the user decides. While the broker does not know the user yet, the queue does:
+    clients and listeners cannot consume from the hub's own."""
+    queue, user = consumer.queue.name, consumer.channel_details.user
+    is_hubs_queue = queue.startswith(HUB_PREFIXES) and not queue.startswith(f"{EVENTS}.")
+    return worker_of(consumer.consumer_tag) if is_hubs_queue and user in (router_user, "") else None
+
+
+def seen_in(consumers: Iterable[Consumer], router_user: str) -> dict[str, QueueConsumers]:
+    """Return the hub's workers by queue."""
     workers: dict[str, set[str]] = {}
     active: dict[str, str] = {}
-    for consumer in msgspec.convert(answer, list[_Consumer]):
-        worker, queue = worker_of(consumer.consumer_tag), consumer.queue.name
+    for consumer in consumers:
+        worker, queue = worker_behind(consumer, router_user), consumer.queue.name
         if worker is None:
             continue
         workers.setdefault(queue, set()).add(worker)
-        if consumer.active and (consumer.channel_details or queue not in active):
+        if consumer.active and (consumer.channel_details.user or queue not in active):
             active[queue] = worker
     return {queue: QueueConsumers(frozenset(there), active.get(queue)) for queue, there in workers.items()}
 

@@ -166,12 +166,24 @@ METRICS: Final = (
     ),
     Metric(
         "hubex_stuck_dead_letters", _G, ("vhost",),
-        "Dead letters that the broker cannot bring to the hub (`messages_dlx`), where `management.password` is set",
+        "Dead letters that the broker cannot bring to the hub (`messages_dlx`)",
         _SUPERVISOR,
     ),
     Metric(
         "hubex_link_up", _G, ("vhost", "client"),
-        "1 when all shovels of a link to a partner hub run, else 0, where `management.password` is set", _SUPERVISOR,
+        "1 when all shovels of a link to a partner hub run, else 0", _SUPERVISOR,
+    ),
+    Metric(
+        "hubex_queue_standstill_seconds", _G, ("vhost", "queue", "holder"),
+        "How long a dispatch queue or a queue of dead letters has settled none of its messages; absent below 30",
+        _SUPERVISOR,
+    ),
+    Metric("hubex_broker_guarded", _G, ("node",), "1 when a node of the broker runs the guard, else 0", _SUPERVISOR),
+    Metric("hubex_broker_accepts_amqp10", _G, ("node",), "1 when a node accepts AMQP 1.0, else 0", _SUPERVISOR),
+    Metric(
+        "hubex_transaction_closed_seconds", _G, ("node", "client"),
+        "When the guard last disconnected a client for its open transactions, seconds since 1970; kept for 5 minutes",
+        _SUPERVISOR,
     ),
     Metric("hubex_supervisor_log_lines_lost_total", _C, (), "Log lines the supervisor lost", _SUPERVISOR),
     Metric(

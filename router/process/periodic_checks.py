@@ -1,4 +1,4 @@
-"""What the supervisor checks once a minute, in a thread of its own, for metrics that alerts need.
+"""What the supervisor checks again and again, in threads of their own, for health and for the metrics of alerts.
 
 A check only reads. What it cannot read keeps its last value, so that an alert on it goes on.
 """
@@ -6,28 +6,27 @@ A check only reads. What it cannot read keeps its last value, so that an alert o
 import socket
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
 
-from router.broker.management import Management, ManagementError
+from router.broker.management import ManagementError
+from router.broker.monitor import Monitor
 from router.observe.crash_output import traceback_of
 from router.observe.events import Fact, Notice
 from router.observe.log_reader import ElasticLogs, LogsError
-from router.settings.config import Config
 from router.settings.sections import ElasticsearchConfig
 from router.settings.strict import SettingsError
-from router.status.links import link_states
 
-PERIOD_SECONDS: Final = 60.0
+SLOW_PERIOD_SECONDS: Final = 60.0
+"""For what changes slowly, or costs the broker much."""
 
 
 class PeriodicChecks:
-    """Runs `checks` one after the other, at once and then each minute. An error in one is logged (`notice`), and the
-    others go on."""
+    """Runs `checks` one after the other, at once and then after each pause of `period_seconds`. An error in one is
+    logged (`notice`), and the others go on."""
 
-    def __init__(self, notice: Callable[[Notice], None], *checks: Callable[[], None]) -> None:
-        self._notice, self._checks = notice, checks
+    def __init__(self, notice: Callable[[Notice], None], period_seconds: float, *checks: Callable[[], None]) -> None:
+        self._notice, self._period_seconds, self._checks = notice, period_seconds, checks
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._run, name="hubex-checks", daemon=True)
 
@@ -46,7 +45,7 @@ class PeriodicChecks:
                     check()
                 except Exception as error:  # our bug: without this all gauges would stand still, unnoticed
                     self._notice(_failed(error))
-            if self._stopped.wait(PERIOD_SECONDS):
+            if self._stopped.wait(self._period_seconds):
                 return
 
 
@@ -79,31 +78,12 @@ class ShippedLog:
             self._at = newest.timestamp()
 
 
-class Links:
-    """Whether the links to partner hubs run. `up` may be called from any thread. `api` None: it is not known."""
-
-    def __init__(self, config: Config, api: Management | None) -> None:
-        self._config, self._api = config, api
-        self._up: dict[tuple[str, str], bool] = {}
-
-    def up(self) -> Mapping[tuple[str, str], bool]:
-        """By vhost and client; empty until the API has answered once."""
-        return self._up
-
-    def check(self) -> None:
-        if self._api is None:
-            return
-        with suppress(ManagementError):
-            states = link_states(self._config, self._api)
-            self._up = {(state.link.vhost, state.link.client): not state.why for state in states}
-
-
 class StuckDeadLetters:
     """Dead letters that the broker could not bring to the hub. They stay in the queue where they died, and only the
-    management API shows them (`messages_dlx`). `messages` may be called from any thread. `api` None: there are none."""
+    management API shows them (`messages_dlx`). `messages` may be called from any thread. `monitor` None: not known."""
 
-    def __init__(self, api: Management | None, vhosts: Iterable[str]) -> None:
-        self._api, self._vhosts = api, tuple(vhosts)
+    def __init__(self, monitor: Monitor | None, vhosts: Iterable[str]) -> None:
+        self._monitor, self._vhosts = monitor, tuple(vhosts)
         self._messages: dict[str, int] = {}
 
     def messages(self) -> Mapping[str, int]:
@@ -111,14 +91,13 @@ class StuckDeadLetters:
         return self._messages
 
     def check(self) -> None:
-        if self._api is None:
+        if self._monitor is None:
             return
         for vhost in self._vhosts:
             try:
-                queues = self._api.get("queues", vhost)
+                queues = self._monitor.all_queues(vhost)
             except ManagementError:
                 continue
-            # Absent for a queue that has no such letters, or whose node is down.
-            stuck = sum(queue.get("messages_dlx") or 0 for queue in queues)
+            stuck = sum(queue.messages_dlx for queue in queues)
             # A new dictionary, because other threads read the old one.
             self._messages = self._messages | {vhost: stuck}

@@ -103,7 +103,7 @@ def family_of(metric: Described) -> CounterMetricFamily | GaugeMetricFamily:
 
 
 class SupervisorMetrics(Collector):
-    """The supervisor's own metrics, computed for each request."""
+    """The supervisor's own metrics, computed for each request. `of_broker` returns those read from the broker."""
 
     def __init__(
         self,
@@ -113,13 +113,13 @@ class SupervisorMetrics(Collector):
         expiries: Callable[[], Mapping[tuple[str, str], float]] = dict,
         stuck: Callable[[], Mapping[str, int]] = dict,
         shipped_at: Callable[[], float | None] = lambda: None,
-        links: Callable[[], Mapping[tuple[str, str], bool]] = dict,
+        of_broker: Callable[[str], Mapping[tuple[str, ...], float]] = lambda metric: {},
     ) -> None:
         self._status = status
         self._lost_lines = lost_lines
         self._version = version
         self._expiries, self._stuck, self._shipped_at = expiries, stuck, shipped_at
-        self._links = links
+        self._of_broker = of_broker
 
     def collect(self) -> Iterator[Metric]:
         """The families, in the order of the catalogue."""
@@ -127,7 +127,7 @@ class SupervisorMetrics(Collector):
         for metric in METRICS:
             if metric.home is Home.SUPERVISOR:
                 family = family_of(metric)
-                for labels, value in samples[metric.name]:
+                for labels, value in samples.get(metric.name) or self._of_broker(metric.name).items():
                     family.add_metric(labels, value)
                 yield family
 
@@ -152,7 +152,6 @@ class SupervisorMetrics(Collector):
             "hubex_clock_seconds": [((), time.time())],
             "hubex_certificate_expires_seconds": list(self._expiries().items()),
             "hubex_stuck_dead_letters": [((vhost,), messages) for vhost, messages in self._stuck().items()],
-            "hubex_link_up": [(link, float(up)) for link, up in self._links().items()],
             "hubex_supervisor_log_lines_lost_total": [((), self._lost_lines())],
             "hubex_log_shipped_seconds": [] if shipped_at is None else [((), shipped_at)],
             "hubex_build_info": [((self._version,), 1)],

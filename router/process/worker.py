@@ -21,7 +21,7 @@ from yarl import URL
 
 from router.broker.connection import cancelled, own_url
 from router.broker.directory_reader import DirectoryLink
-from router.broker.management import monitor_api
+from router.broker.monitor import monitor_of
 from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, nobody_tells
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.decisions import Rules
@@ -257,8 +257,8 @@ class Worker:
 
     def _consumers(self, vhost: str, recorder: Recorder) -> Callable[[], Awaitable[dict[str, QueueConsumers] | None]]:
         """The function by which a session reads the consumers of its queues. Raises ConfigError."""
-        api = monitor_api(self._config, READ_TIMEOUT_SECONDS)
-        if api is None:
+        monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS)
+        if monitor is None:
             return nobody_tells
 
         def told(why: str) -> None:
@@ -267,7 +267,7 @@ class Worker:
             else:
                 recorder.notice("info", "consumers_read", "the management API tells again who consumes what")
 
-        return Consumers(api, vhost, told).read
+        return Consumers(monitor, vhost, self._config.broker.user, told).read
 
     def _url(self, vhost: str, role: str) -> URL:
         broker = self._config.broker

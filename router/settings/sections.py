@@ -143,7 +143,9 @@ class ManagementConfig(_Section, frozen=True):
         bool, Meta(description="Allow http:// beyond loopback: only where nobody else can listen.")
     ] = False
     # It creates vhosts, users and rights.
-    user: Annotated[str, Meta(min_length=1, description="Administrator user.")] = "hubex-admin"
+    user: Annotated[str, Meta(min_length=1, description="Administrator, for commands; not for `hubex run`.")] = (
+        "hubex-admin"
+    )
     password: Annotated[str, Meta(description="Its password; or give `password_file`.", extra=_IS_SECRET)] = ""
     password_file: Annotated[str, Meta(description="A file that holds the password.", extra=_IS_FILE)] = ""
     # The API takes the password. AMQP, over which the clients directory is written, takes only certificates with TLS.
@@ -157,11 +159,11 @@ class ManagementConfig(_Section, frozen=True):
 
 
 class MonitorConfig(_Section, frozen=True):
-    # It can list connections and consumers, and has no other rights. `topology apply` makes it.
-    user: Annotated[str, Meta(min_length=1, description="Monitoring user, by which workers see each other.")] = (
+    # It reads the broker's state, and no message. A router needs no other password. `topology apply` makes it.
+    user: Annotated[str, Meta(min_length=1, description="Monitoring user: for health, and workers see each other.")] = (
         "hubex-monitor"
     )
-    # Without it, workers know only those of their own supervisor, and subscribe to all queues.
+    # Without it, health is DEGRADED, and workers know only those of their own supervisor and subscribe to all queues.
     password: Annotated[str, Meta(description="Its password; or give `password_file`.", extra=_IS_SECRET)] = ""
     password_file: Annotated[str, Meta(description="A file that holds the password.", extra=_IS_FILE)] = ""
 

@@ -7,7 +7,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from router.broker.management import Management, ManagementError
+from router.broker.management import ManagementError
+from router.broker.monitor import Monitor
 from router.settings.sections import BrokerConfig, ConfigError
 from router.settings.tls import PkiError, broker_tls, common_names, read_certificates
 
@@ -24,13 +25,13 @@ Owner = tuple[str, str]
 class CertificateExpiry:
     """Keeps the last value of what cannot be read, so that an alert on it goes on. Empty without TLS.
 
-    `expiries` may be called from any thread. `api` needs a user that sees all connections; None: clients are left out.
+    `expiries` may be called from any thread. `monitor` None: clients are left out.
     """
 
     def __init__(
-        self, broker: BrokerConfig, api: Management | None = None, clock: Callable[[], float] = time.monotonic
+        self, broker: BrokerConfig, monitor: Monitor | None = None, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self._broker, self._api = broker, api
+        self._broker, self._monitor = broker, monitor
         self._clock = clock
         self._seen: dict[tuple[str, str], tuple[float, float]] = {}
 
@@ -42,34 +43,34 @@ class CertificateExpiry:
         """Read the certificates again. Behind a balancer each handshake may reach another node of the broker."""
         if not self._broker.has_tls:
             return
-        found = certificates_in_use(self._broker, self._api)
+        found = certificates_in_use(self._broker, self._monitor)
         now = self._clock()
         kept = {owner: seen for owner, seen in self._seen.items() if now - seen[1] < FORGET_SECONDS}
         # A new dictionary, because other threads read the old one.
         self._seen = kept | {owner: (expires, now) for owner, expires in found.items()}
 
 
-def certificates_in_use(broker: BrokerConfig, api: Management | None) -> dict[Owner, float]:
+def certificates_in_use(broker: BrokerConfig, monitor: Monitor | None) -> dict[Owner, float]:
     """Owner -> when its certificate expires, seconds since 1970, as far as they can be read."""
     # The router's own last: its file may be newer than the certificate of its connections.
-    return {**_connected(api), **_shown(broker), **_own(broker)}
+    return {**_connected(monitor), **_shown(broker), **_own(broker)}
 
 
-def _connected(api: Management | None) -> dict[Owner, float]:
+def _connected(monitor: Monitor | None) -> dict[Owner, float]:
     """The certificate of each user that expires last: older connections may still have the one before."""
     found: dict[Owner, float] = {}
     try:
-        connections = api.get("connections") if api else ()
+        connections = monitor.connections() if monitor else []
     except ManagementError:
         return {}
     for connection in connections:
         # "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z"
-        _, _, until = str(connection.get("peer_cert_validity", "")).partition(" - ")
+        _, _, until = connection.peer_cert_validity.partition(" - ")
         try:
             expires = datetime.fromisoformat(until).timestamp()
         except ValueError:
             continue
-        owner = ("client", str(connection["user"]))
+        owner = ("client", connection.user)
         found[owner] = max(expires, found.get(owner, 0.0))
     return found
 

@@ -1,19 +1,16 @@
-"""The parts of a health report around the hub: broker nodes, policies, links, balancer, log shipping, files and packs.
+"""The parts of a health report around the hub: balancer, log shipping, files and packs.
 
 A check waits for `PATIENCE_SECONDS` at most, and changes nothing. What cannot be checked is reported as not known.
 """
 
 import os
-import re
 import socket
 import ssl
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
-from router.broker.management import Management, ManagementError
-from router.names import all_inboxes, shard_queue
 from router.observe.log_reader import ElasticLogs, LogsError
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config, load_config
@@ -23,10 +20,6 @@ from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.settings.tls import HUNG_UP, TlsFiles, handshake_failure
 from router.status.health import PATIENCE_SECONDS, Health, Part, PartKind
-from router.status.links import LinkState, link_states
-from router.topology.broker_state import Queue, read_policies
-from router.topology.desired import INBOX_PATTERN, hub_policies, hub_queues
-from router.topology.policies import overruled
 from validators.manifest import MANIFEST, ManifestError, read_manifest
 
 LATE_SECONDS: Final = 60.0
@@ -38,101 +31,13 @@ GONE: Final = (*HUNG_UP, ConnectionError)
 
 
 def dependency_parts(
-    config: Config,
-    config_file: Path | None,
-    api: Management | None,
-    tls: TlsFiles | None,
-    lost_lines: int,
-    written_at: float,
+    config: Config, config_file: Path | None, tls: TlsFiles | None, lost_lines: int, written_at: float
 ) -> Iterable[Part]:
-    """All of them. `config_file` is where `config` was read, None when all of it came from the environment; `tls` are
-    the router's certificate files; `api` None: no management password is set."""
-    yield from broker_parts(api)
-    yield from policy_parts(config, api)
-    yield from link_parts(config, api)
+    """Yield all of them. `config_file` is where `config` was read, None when all of it came from the environment; `tls`
+    are the router's certificate files."""
     yield balancer_part(config.broker.host, config.broker.port, tls)
     yield log_part(config, lost_lines, written_at, socket.gethostname())
     yield from file_parts(config, config_file)
-
-
-# ---- the broker ------------------------------------------------------------------------------------
-
-
-def broker_parts(api: Management | None) -> list[Part]:
-    """One for each node of the cluster."""
-    if api is None:
-        return [Part(PartKind.NODE, "all", Health.DEGRADED, "not known: management.password is not set")]
-    try:
-        nodes: list[dict[str, Any]] = api.get("nodes")
-    except ManagementError as error:
-        return [Part(PartKind.NODE, "all", Health.DEGRADED, f"not known: {error}")]
-    return [_node(node) for node in nodes]
-
-
-def _node(node: dict[str, Any]) -> Part:
-    name = str(node["name"])
-    if not node.get("running"):
-        return Part(PartKind.NODE, name, Health.DOWN, "it does not run")
-    wrong = [
-        text
-        for text, holds in (
-            ("memory alarm: publishers are blocked", node.get("mem_alarm")),
-            ("disk alarm: publishers are blocked", node.get("disk_free_alarm")),
-            (f"apart from {', '.join(node.get('partitions') or ())}", node.get("partitions")),
-        )
-        if holds
-    ]
-    return Part(PartKind.NODE, name, Health.DEGRADED if wrong else Health.UP, "; ".join(wrong))
-
-
-def policy_parts(config: Config, api: Management | None) -> Iterable[Part]:
-    """One for each vhost: no policy may lose or refuse messages that the hub was given. None without `api`, because
-    `broker_parts` reports that."""
-    if api is None:
-        return
-    for vhost in config.vhosts:
-        try:
-            wrong = tuple(_policy_faults(config, api, vhost.name))
-        except ManagementError as error:
-            wrong = (f"not known: {error}",)
-        yield Part(PartKind.POLICIES, vhost.name, Health.DEGRADED if wrong else Health.UP, "; ".join(wrong))
-
-
-def _policy_faults(config: Config, api: Management, vhost: str) -> Iterable[str]:
-    ours, there = tuple(hub_policies(config)), read_policies(api, vhost)
-    for policy in ours:
-        if policy not in there:
-            yield f"policy {policy.name} is not as this hub's configuration wants it: `hubex topology apply`"
-    operators = read_policies(api, vhost, "operator-policies")
-    for fault in overruled(vhost, ours, there, operators, _queues(config, api, vhost)):
-        yield f"{fault.path.partition('] ')[2]} {fault.problem}"
-
-
-def _queues(config: Config, api: Management, vhost: str) -> Iterable[Queue]:
-    """The queues of the vhost, and those that a policy may have deleted. Clients are found by their rights on the
-    broker, because the supervisor does not read the clients directory."""
-    yield from hub_queues(map(shard_queue, range(config.topology.shards)))
-    there = {queue["name"] for queue in api.get("queues", vhost) if re.search(INBOX_PATTERN, queue["name"])}
-    for rights in api.get("vhosts", vhost, "permissions"):
-        if rights["user"] not in config.own_users:
-            inboxes = all_inboxes(rights["user"])
-            there.update(inbox for inbox in inboxes if re.search(rights["read"], inbox))
-    yield from map(Queue, sorted(there))
-
-
-def link_parts(config: Config, api: Management | None) -> Iterable[Part]:
-    """One for each link to a partner hub; none without `api`, as above."""
-    if api is None:
-        return
-    try:
-        states = tuple(link_states(config, api))
-    except ManagementError as error:
-        states = tuple(LinkState(link, f"not known: {error}") for link in config.links)
-    for state in states:
-        link, health = state.link, Health.DEGRADED if state.why else Health.UP
-        yield Part(
-            PartKind.LINK, f"{link.client} ({link.vhost})", health, state.why or host_and_port(link.host, link.port)
-        )
 
 
 # ---- the balancer ----------------------------------------------------------------------------------

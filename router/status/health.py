@@ -73,6 +73,7 @@ class PartKind(StrEnum):
     HUB = "hub"
     REPLICA = "replica"
     NODE = "broker node"
+    QUEUES = "queues"
     POLICIES = "policies"
     LINK = "link"
     BALANCER = "balancer"

@@ -1,11 +1,11 @@
 """The links to partner hubs: whether their shovels move messages (docs/mesh.md)."""
 
-from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from collections.abc import Iterable
+from typing import Final
 
 from msgspec import Struct
 
-from router.broker.management import Management, NotFound
+from router.broker.monitor import Monitor
 from router.names import KINDS
 from router.settings.config import Config
 from router.settings.sections import LinkConfig
@@ -22,20 +22,12 @@ class LinkState(Struct, frozen=True):
     why: str
 
 
-def link_states(config: Config, api: Management) -> Iterable[LinkState]:
+def link_states(config: Config, monitor: Monitor) -> Iterable[LinkState]:
     """The state of each configured link, in their order. Raises ManagementError."""
-    shovels = {vhost: _shovels(api, vhost) for vhost in {link.vhost for link in config.links}}
+    shovels = {vhost: monitor.shovels(vhost) for vhost in {link.vhost for link in config.links}}
     for link in config.links:
-        found = [str(each.get("state")) for each in shovels[link.vhost] if _belongs(str(each["name"]), link.client)]
+        found = [each.state for each in shovels[link.vhost] if _belongs(each.name, link.client)]
         yield LinkState(link, _why(found))
-
-
-def _shovels(api: Management, vhost: str) -> list[Mapping[str, Any]]:
-    try:
-        found: list[Mapping[str, Any]] = api.get("shovels", vhost)
-    except NotFound:  # the broker has not the plugins
-        return []
-    return found
 
 
 def _belongs(name: str, client: str) -> bool:

@@ -1,18 +1,19 @@
 """The figures of the overview page: what became of messages, and the broker's connections and queues.
 
-They are read again after 2 s at the earliest, however many pages are open. Messages are counted in the whole hub where
-`hubex watch` answers, else by this machine's workers.
+They are read again after 2 s at the earliest, however many pages are open; the broker's less often when it is slow to
+give them. Messages are counted in the whole hub where `hubex watch` answers, else by this machine's workers.
 """
 
 import threading
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, Final
+from typing import Final
 
 from msgspec import Struct
 from prometheus_client import CollectorRegistry
 
-from router.broker.management import Management, ManagementError
+from router.broker.management import ManagementError
+from router.broker.monitor import Connection, Monitor, QueueDepth
 from router.names import CASES, DIRECTORY, HUB_PREFIXES, PROBE
 from router.observe.hub_index import Totals, ask
 from router.observe.log_reader import LogsError
@@ -22,6 +23,8 @@ from router.status.health import HealthReport
 KEPT_SECONDS: Final = 2.0
 PATIENCE_SECONDS: Final = 1.0
 """For `hubex watch`."""
+REST_FACTOR: Final = 10
+"""The broker is asked again after so many times as long as its last answer took: an open page must not load it."""
 MOST_QUEUES: Final = 12
 """The longest ones: what a page can show."""
 _COUNTED: Final = {
@@ -71,20 +74,24 @@ class Figures(Struct, frozen=True):
     """The address of the test interface's page for operators; "" where there is none."""
 
 
+_OfBroker = tuple[tuple[ConnectedClient, ...], tuple[WaitingQueue, ...], str]
+
+
 class Overview:
-    """Called by the HTTP threads. `api` None: no management password is set."""
+    """Called by the HTTP threads. `monitor` None: no monitoring user is configured."""
 
     def __init__(
-        self, config: Config, api: Management | None, registry: CollectorRegistry, health: Callable[[], HealthReport]
+        self, config: Config, monitor: Monitor | None, registry: CollectorRegistry, health: Callable[[], HealthReport]
     ) -> None:
         self._watch = config.watch
         self._operations = f"{config.ihm.address}/exploitation" if config.ihm.vhosts else ""
         self._vhosts = tuple(vhost.name for vhost in config.vhosts)
         self._own_users = (config.broker.user, config.management.user, config.watch.user)
-        self._api, self._registry, self._health = api, registry, health
+        self._monitor, self._registry, self._health = monitor, registry, health
         self._lock = threading.Lock()
         self._kept: Figures | None = None
-        self._asked_at = float("-inf")
+        self._asked_at = self._broker_due_at = float("-inf")
+        self._broker: _OfBroker = (), (), ""
 
     def figures(self) -> Figures:
         """As they were at most two seconds ago."""
@@ -100,23 +107,25 @@ class Overview:
             counters, latency, since = totals.counters, totals.latency, totals.since
         except LogsError:
             (counters, latency), since = counted(self._registry), None
-        return Figures(time.time(), self._health(), counters, latency, *self._of_broker(), since, self._operations)
+        if (began := time.monotonic()) >= self._broker_due_at:
+            self._broker = self._of_broker()
+            self._broker_due_at = began + REST_FACTOR * (time.monotonic() - began)
+        return Figures(time.time(), self._health(), counters, latency, *self._broker, since, self._operations)
 
-    def _of_broker(self) -> tuple[tuple[ConnectedClient, ...], tuple[WaitingQueue, ...], str]:
-        if self._api is None:
-            return (), (), "management.password"
+    def _of_broker(self) -> _OfBroker:
+        if self._monitor is None:
+            return (), (), "monitor.password"
         try:
-            connections = self._api.get("connections")
-            queues = [queue for vhost in self._vhosts for queue in self._api.get("queues", vhost)]
+            connections = self._monitor.connections()
+            queues = [queue for vhost in self._vhosts for queue in self._monitor.all_queues(vhost)]
         except ManagementError as error:
             return (), (), str(error)
         return self._clients(connections), waiting(queues), ""
 
-    def _clients(self, connections: Iterable[dict[str, Any]]) -> tuple[ConnectedClient, ...]:
+    def _clients(self, connections: Iterable[Connection]) -> tuple[ConnectedClient, ...]:
         found: dict[tuple[str, str], int] = {}
         for connection in connections:
-            # Both are missing while a connection opens or closes.
-            user, vhost = connection.get("user"), connection.get("vhost")
+            user, vhost = connection.user, connection.vhost
             if vhost in self._vhosts and user and user not in self._own_users:
                 found[user, vhost] = found.get((user, vhost), 0) + 1
         return tuple(ConnectedClient(*key, count) for key, count in sorted(found.items()))
@@ -139,19 +148,12 @@ def counted(registry: CollectorRegistry) -> tuple[dict[str, dict[str, float]], d
     return counters, dict(sorted(latency.items(), key=lambda bucket: float(bucket[0])))
 
 
-def waiting(queues: Iterable[dict[str, Any]]) -> tuple[WaitingQueue, ...]:
+def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
     """The longest queues in which anything waits, longest first."""
     found = [
-        WaitingQueue(
-            queue["name"],
-            queue["vhost"],
-            queue["messages"],
-            queue.get("consumers", 0),
-            queue["name"].startswith(HUB_PREFIXES),
-        )
+        WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers, queue.name.startswith(HUB_PREFIXES))
         for queue in queues
-        # `messages` is absent for a queue whose node is down. Probes expire after a second, and the messages of the
-        # directory's stream wait for nobody.
-        if queue.get("messages") and queue["name"] not in (PROBE, DIRECTORY, CASES)
+        # Probes expire after a second, and the messages of a stream wait for nobody.
+        if queue.messages and queue.name not in (PROBE, DIRECTORY, CASES)
     ]
     return tuple(sorted(found, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])

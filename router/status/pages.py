@@ -9,9 +9,9 @@ from typing import Final
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
-from router.broker.management import management_api
+from router.broker.monitor import monitor_of
 from router.settings.config import Config
-from router.status.health import PATIENCE_SECONDS, STALE_SECONDS, Health, HubStatus
+from router.status.health import STALE_SECONDS, Health, HubStatus, Part
 from router.status.http import Answer, Page, json_answer
 from router.status.overview import Overview
 from router.status.probe import Probe
@@ -67,12 +67,15 @@ class Pages:
 
 
 def hub_pages(
-    config: Config, config_file: Path | None, registry: CollectorRegistry, status: Callable[[], HubStatus]
+    config: Config,
+    config_file: Path | None,
+    registry: CollectorRegistry,
+    status: Callable[[], HubStatus],
+    broker: Callable[[], list[Part]],
 ) -> Pages:
     """All pages. The files of the overview are read now, so that an upgrade does not mix old and new ones."""
-    api = management_api(config, PATIENCE_SECONDS)
-    probe = Probe(config, config_file, api, registry, status)
-    overview = Overview(config, api, registry, probe.report)
+    probe = Probe(config, config_file, broker, registry, status)
+    overview = Overview(config, monitor_of(config), registry, probe.report)
 
     def health(accept: str) -> Answer:
         found = probe.report()

@@ -9,11 +9,9 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry
 
-from router.broker.management import Management
 from router.settings.config import Config
 from router.settings.tls import broker_tls
 from router.status.health import HealthReport, HubStatus, Part, hub_parts, report
-from router.status.replicas import Replicas
 
 KEPT_SECONDS: Final = 3.0
 LATELY_SECONDS: Final = 300.0
@@ -22,21 +20,20 @@ _WRITTEN_AT: Final = "hubex_log_written_seconds"
 
 
 class Probe:
-    """Called by the HTTP threads. `api` None: no management password is set. Raises ConfigError when the router's
-    certificate cannot be used."""
+    """Called by the HTTP threads. `broker` returns the parts of the last reading of the broker. Raises ConfigError when
+    the router's certificate cannot be used."""
 
     def __init__(
         self,
         config: Config,
         config_file: Path | None,
-        api: Management | None,
+        broker: Callable[[], list[Part]],
         registry: CollectorRegistry,
         status: Callable[[], HubStatus],
     ) -> None:
         self._config, self._config_file = config, config_file
-        self._api, self._registry, self._status = api, registry, status
+        self._broker, self._registry, self._status = broker, registry, status
         self._tls = broker_tls(config.broker)
-        self._replicas = Replicas(api, [vhost.name for vhost in config.vhosts])
         self._lock = threading.Lock()
         self._dependencies: tuple[Part, ...] = ()
         self._asked_at = float("-inf")
@@ -53,10 +50,10 @@ class Probe:
                 figures = self._figures()
                 lost = self._lost_lately(now, sum(figures.get(name, 0.0) for name in _LOST))
                 written_at = figures.get(_WRITTEN_AT, 0.0)
-                parts = dependency_parts(self._config, self._config_file, self._api, self._tls, lost, written_at)
-                self._dependencies = (*self._replicas.parts(self._status().replica, now), *parts)
+                parts = dependency_parts(self._config, self._config_file, self._tls, lost, written_at)
+                self._dependencies = tuple(parts)
                 self._asked_at = time.monotonic()
-            return report([*hub_parts(self._status(), time.monotonic()), *self._dependencies])
+            return report([*hub_parts(self._status(), time.monotonic()), *self._broker(), *self._dependencies])
 
     def _figures(self) -> dict[str, float]:
         """The metrics of the log."""

@@ -8,11 +8,8 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
-import msgspec
 from msgspec import Struct
 
-from router.broker.management import Management, ManagementError
-from router.broker.queue_consumers import seen_in
 from router.process.heartbeat import machine_of
 from router.status.health import Health, Part, PartKind
 
@@ -29,23 +26,13 @@ class _Machine(Struct):
 
 
 class Replicas:
-    """Called with the lock of `Probe` held. `api` None: no management password is set."""
+    """Remembers the machines of earlier readings."""
 
-    def __init__(self, api: Management | None, vhosts: Iterable[str]) -> None:
-        self._api, self._vhosts = api, tuple(vhosts)
+    def __init__(self) -> None:
         self._machines: dict[str, _Machine] = {}
 
-    def parts(self, own: str, now: float) -> list[Part]:
-        """A part for each machine with other replicas than `own`, by name."""
-        if self._api is None:
-            return [_unknown("management.password is not set")]
-        try:
-            seen = [seen_in(self._api.get("consumers", vhost)) for vhost in self._vhosts]
-        except ManagementError as error:
-            return [_unknown(str(error))]
-        except msgspec.ValidationError:
-            return [_unknown("the management API does not list consumers as it should")]
-        workers = {worker for of_vhost in seen for queue in of_vhost.values() for worker in queue.workers}
+    def parts(self, workers: Iterable[str], own: str, now: float) -> list[Part]:
+        """Return a part for each machine with other replicas than `own`, by name. `workers` are all that consume."""
         others = [worker for worker in workers if worker.rpartition("-")[0] != own]
         there = Counter(map(machine_of, others))
         self._remember(there, now)
@@ -68,7 +55,3 @@ def _part(name: str, workers: int, machine: _Machine, now: float) -> Part:
         return Part(PartKind.REPLICA, name, Health.DOWN, why)
     health = Health.UP if workers == machine.most else Health.DEGRADED
     return Part(PartKind.REPLICA, name, health, f"{workers} of {machine.most} workers read")
-
-
-def _unknown(why: str) -> Part:
-    return Part(PartKind.REPLICA, "elsewhere", Health.DEGRADED, f"not known: {why}")

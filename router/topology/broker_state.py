@@ -182,9 +182,14 @@ def read_vhost(api: Management, name: str) -> ActualVhost:
 
 def read_policies(api: Management, vhost: str, which: str = "policies") -> tuple[Policy, ...]:
     """The policies of a vhost, or its `which` "operator-policies". Raises ManagementError."""
+    return policies_in(api.get(which, vhost))
+
+
+def policies_in(answers: Iterable[Mapping[str, Any]]) -> tuple[Policy, ...]:
+    """Return the policies of a list that the management API gave."""
     return tuple(
         Policy(answer["name"], answer["pattern"], answer["apply-to"], answer["priority"], answer["definition"])
-        for answer in api.get(which, vhost)
+        for answer in answers
     )
 
 

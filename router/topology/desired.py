@@ -37,7 +37,8 @@ CASES_MAX_BYTES: Final = 16 * MIB
 """What some twenty thousand messages told of vehicles."""
 
 MONITORING: Final = "monitoring"
-"""The tag of the monitoring user, which needs no rights in any vhost to list consumers."""
+"""The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may enter, so it gets
+rights there that allow nothing."""
 NOTHING: Final = "^$"
 LISTENER: Final = r"^hub\.events\."
 """Queues that listeners of the event stream declare."""
@@ -95,6 +96,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),
             Rights(config.watch.user, LISTENER, LISTENER, LISTENER_READ),
+            *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
             *(client_rights(client, *renamed[client.id]) for client in let_in),
         ),
         topic_rights=tuple(client_topic_rights(client, *renamed[client.id]) for client in let_in),

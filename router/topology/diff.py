@@ -132,11 +132,10 @@ def _make(desired: DesiredVhost, actual: ActualVhost, broker: Actual, config: Co
     yield from (operations.CreateExchange(name, each) for each in desired.exchanges if each.name not in have_exchanges)
     yield from (operations.CreateQueue(name, each) for each in desired.queues if each.name not in have_queues)
     yield from (operations.Bind(name, each) for each in desired.bindings if each not in actual.bindings)
-    for rights in others:
-        if rights.user not in broker.users:
-            yield operations.CreateUser(rights.user, _has_password(config, rights.user))
-    if config.monitor.configured and config.monitor.user not in broker.users:
-        yield operations.CreateUser(config.monitor.user, True, MONITORING)
+    for user in (rights.user for rights in others if rights.user not in broker.users):
+        yield operations.CreateUser(
+            user, _has_password(config, user), MONITORING if user == config.monitor.user else ""
+        )
     let_in = (client.id for client in desired.clients.values() if not client.blocked)
     yield from _set_limits(let_in, broker.user_limits, config)
     # Before the rights: a user with write rights and without topic rights may use any routing key.
@@ -161,7 +160,7 @@ def _set_limits(clients: Iterable[str], limits: Mapping[str, UserLimits] | None,
 
 
 def _has_password(config: Config, user: str) -> bool:
-    for own in (config.broker, config.watch):
+    for own in (config.broker, config.monitor, config.watch):
         if user == own.user:
             return bool(own.password or own.password_file)
     return bool(config.directory.clients_password_file)

@@ -143,6 +143,12 @@ class Amqp:
         self._send(b"".join([*frames, *(frame.marshal(part, self._channel) for part in parts)]))
         return number
 
+    def begin_transactions(self) -> None:
+        """Go on with a new channel in transaction mode. The one before stays open."""
+        self._channel = next(self._numbers)
+        self._call(commands.Channel.Open(), commands.Channel.OpenOk)
+        self._call(commands.Tx.Select(), commands.Tx.SelectOk)
+
     def send_bytes(self, data: bytes) -> None:
         """Anything at all."""
         self._send(data)

@@ -24,6 +24,7 @@ from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HUBEX as HUBEX
 from deploy.local.hubex_process import ROUTER, HubexProcess
 from router.broker.management import Management
+from router.broker.monitor import Monitor
 from router.broker.queue_consumers import seen_in
 from router.core.assignment import shard_number, shard_of
 from router.core.directory import Client, Format, Naming
@@ -257,9 +258,10 @@ class Hub:
 
     def consumers(self) -> dict[str, str]:
         """Return the active worker of each shard. The management API is a second late."""
+        consumers = Monitor(self.bench.api).consumers(self.vhost)
         return {
             queue: seen.active
-            for queue, seen in seen_in(self.bench.api.get("consumers", self.vhost)).items()
+            for queue, seen in seen_in(consumers, self.bench.config.broker.user).items()
             if seen.active is not None and shard_number(queue) is not None
         }
 

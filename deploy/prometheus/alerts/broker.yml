@@ -83,6 +83,26 @@ groups:
         annotations:
           summary: 'The link to {{ $labels.client }} on {{ $labels.vhost }} is broken: its messages wait here'
           runbook_url: '{{ $externalLabels.runbooks }}#brokerlinkbroken'
+      # These three come from the guard in each node (deploy/rabbitmq/README.md), by way of the routers.
+      - alert: BrokerWithoutGuard
+        expr: min by (node) (hubex_broker_guarded) == 0
+        for: 5m
+        labels: {severity: warning, team: broker}
+        annotations:
+          summary: '{{ $labels.node }} has no guard: one client can stop the hub'
+          runbook_url: '{{ $externalLabels.runbooks }}#brokerwithoutguard'
+      - alert: BrokerAcceptsAmqp10
+        expr: max by (node) (hubex_broker_accepts_amqp10) == 1
+        labels: {severity: warning, team: broker}
+        annotations:
+          summary: '{{ $labels.node }} accepts AMQP 1.0: clients can send what the hub cannot read'
+          runbook_url: '{{ $externalLabels.runbooks }}#brokeracceptsamqp10'
+      - alert: HubTransactionTooLarge
+        expr: max by (client) (hubex_transaction_closed_seconds) > 0
+        labels: {severity: warning, team: partners}
+        annotations:
+          summary: 'The broker has disconnected {{ $labels.client }}, whose open transactions were too large'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubtransactiontoolarge'
       - alert: BrokerMessagesDropped
         expr: sum by (instance) (increase(rabbitmq_global_messages_unroutable_dropped_total[15m])) > 0
         labels: {severity: critical, team: broker}

@@ -2,21 +2,27 @@
 
 import json
 import os
+import re
 import signal
 import socket
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
+from pamqp import commands
 from playwright.sync_api import expect
 
 from bench.procstat import tree
 from deploy.local import LocalCluster
+from router.broker.management import Unauthorized, monitor_api
+from router.broker.monitor import monitor_of
 from router.core.directory import Client, Format
+from router.names import shard_queue
 from router.settings.config import load_config
-from router.status.dependencies import policy_parts
-from router.status.health import Health
+from router.status.broker_reader import BrokerReader
+from router.status.health import Health, PartKind
 from tests.support.browser import ARTEFACTS, chromium, window
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.listening import free_port
@@ -25,9 +31,14 @@ from tests.support.needs import BROWSER
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 MESSAGES = 40
 REASONS = {
-    "not known: management.password is not set": "inconnu : management.password n'est pas renseigné",
+    "not known: monitor.password is not set": "inconnu : monitor.password n'est pas renseigné",
     "memory alarm: publishers are blocked; apart from rabbit@b": (
         "alarme de mémoire : plus rien ne peut être publié ; séparé de rabbit@b"
+    ),
+    "dispatch.00 stands still: 1 waiting, none settled for 31 s, held by a foreign consumer (user u, connection c, "
+    "node n)": (
+        "dispatch.00 n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un consommateur étranger "
+        "(utilisateur u, connexion c, nœud n)"
     ),
     "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
     "a sentence that is not known": "a sentence that is not known",
@@ -39,7 +50,7 @@ REASONS = {
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="health") as running:
         running.apply()
-        running.start()
+        running.start(within=("env", "HUBEX_MANAGEMENT__PASSWORD_FILE=/nowhere/admin.password"))
         yield running
         running.remove()
 
@@ -50,14 +61,75 @@ def report(hub: Hub) -> dict[str, Any]:
 
 
 def test_up_with_every_part_by_http_and_by_command(hub: Hub) -> None:
+    """The router cannot read the administrator's password."""
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
     assert hub.get("/health")[0] == 200
     kinds = [part["kind"] for part in report(hub)["parts"]]
-    assert kinds == ["hub", "replica", "replica", "broker node", "policies", "balancer", "log", "file", "file", "pack"]
+    assert kinds == [
+        "hub",
+        "replica",
+        "replica",
+        "broker node",
+        "queues",
+        "policies",
+        "balancer",
+        "log",
+        "file",
+        "file",
+        "pack",
+    ]
     done = hub.hubex("health", "--config", str(hub.config))
     assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.splitlines()[0] == "UP" and len(done.stdout.splitlines()) == 11
+    assert done.stdout.splitlines()[0] == "UP" and len(done.stdout.splitlines()) == 12
     assert json.loads(hub.hubex("health", "--json", "--config", str(hub.config)).stdout)["health"] == "UP"
+
+
+def test_the_monitoring_user_reads_no_message_and_changes_no_queue_or_policy(hub: Hub) -> None:
+    api, inbox = monitor_api(load_config(hub.config, {})), f"{A}.in.message"
+    assert api is not None
+    with pytest.raises(Unauthorized):
+        api.post(
+            "queues", hub.vhost, inbox, "get", body={"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
+        )
+    for path in (("queues", hub.vhost, inbox, "contents"), ("policies", hub.vhost, "hub-inbox")):
+        with pytest.raises(Unauthorized):
+            api.delete(*path)
+
+
+def test_a_clients_consumers_with_the_tags_of_workers_are_no_replicas(hub: Hub) -> None:
+    config, inbox = load_config(hub.config, {}), f"{A}.in.info"
+    monitor = monitor_of(config)
+    assert monitor is not None
+    with closing(hub.another_party(A)) as poser:
+        poser.amqp.call(commands.Basic.Consume(queue=inbox, consumer_tag="hubex.ghost-00000000-0.x"))
+        wait_until("it is listed", lambda: any(each.queue.name == inbox for each in monitor.consumers(hub.vhost)))
+        reader = BrokerReader(config, monitor, "")
+        reader.check()
+        (replica,) = [part for part in reader.parts() if part.kind is PartKind.REPLICA]
+        assert "ghost" not in replica.name
+
+
+def test_a_consumer_that_never_settles_is_named_until_its_connection_is_closed(hub: Hub) -> None:
+    """As in docs/alerts.md#hubshardstandstill. The alert's own story is in the tests of the rules."""
+    queue, a, s = shard_queue(hub.shard(S)), hub.party(A), hub.party(S)
+    hub.stop()
+    hub.admin.consume(queue)
+    sent = s.send(s.message(a))
+    hub.start()
+    why = wait_until("it is named", lambda: [why for why in report(hub)["why"] if "stands still" in why], 90)
+    holder = rf"a foreign consumer \(user {hub.cluster.admin_user}, connection (.+), node {hub.cluster.nodes[0].name}\)"
+    found = re.fullmatch(
+        rf"queues health: {queue} stands still: 1 waiting, none settled for \d+ s, held by ({holder})", *why
+    )
+    assert found and report(hub)["health"] == "DEGRADED", why
+    assert hub.metric("hubex_queue_standstill_seconds", queue=queue, holder=found[1]) >= 30
+    listed = hub.cluster.ctl("-q", "list_connections", "pid", "name").splitlines()
+    (pid,) = (line.split("\t")[0] for line in listed if found[2] in line)
+    hub.cluster.ctl("close_connection", pid, "it holds a queue of the hub")
+    a.receives(sent, marked=True)
+    wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+    assert hub.metric("hubex_queue_standstill_seconds") == 0
+    hub.disconnect()
 
 
 def test_up_with_tls_too(tls_cluster: LocalCluster, tmp_path: Path) -> None:
@@ -95,9 +167,13 @@ def test_a_policy_that_has_deleted_an_inbox_is_named_still(cluster: LocalCluster
         hub.apply()
         inbox, api = f"{A}.in.message", hub.management
         policy = {"pattern": f"^{inbox}$", "apply-to": "queues", "definition": {"expires": 100}}
+        config = load_config(hub.config, {})
+        reader = BrokerReader(config, monitor_of(config), "")
+        reader.check()
         api.put("operator-policies", hub.vhost, "one", body=policy)
         wait_until("the inbox is gone", lambda: inbox not in {queue["name"] for queue in api.get("queues", hub.vhost)})
-        (part,) = policy_parts(load_config(hub.config, {}), api)
+        reader.check()
+        (part,) = [part for part in reader.parts() if part.kind is PartKind.POLICIES]
         assert part.health is Health.DEGRADED and f"operator policy one sets expires=100 for {inbox}:" in part.why
         api.delete("vhosts", hub.vhost)  # its clients are users of the other tests
 
@@ -127,12 +203,7 @@ def test_a_replica_elsewhere_is_seen_and_missed(hub: Hub, tmp_path: Path) -> Non
 
 def test_a_broker_user_that_is_refused_is_degraded_in_words(hub: Hub, tmp_path: Path) -> None:
     """The management API is only asked; messages pass without it."""
-    secret = json.dumps("wrong")
-    other = Hub(hub.cluster, tmp_path, CLIENTS, vhost="health")
-    text = other.config.read_text(encoding="utf-8")
-    begin, _, rest = text.partition("[management]")
-    kept = [line for line in rest.splitlines() if not line.startswith("password")]
-    other.config.write_text(f"{begin}[management]\npassword = {secret}\n" + "\n".join(kept), encoding="utf-8")
+    other = Hub(hub.cluster, tmp_path, CLIENTS, vhost="health", monitor={"password": "wrong", "password_file": ""})
     hub.stop()
     try:
         with other:
@@ -160,7 +231,7 @@ def test_a_configuration_spoilt_while_the_hub_runs_is_said_and_keeps_no_worker_f
         wait_until("the fault is said", lambda: any("workres" in why for why in report(hub)["why"]))
         hub.wait_ready()
         a.receives(s.send(s.message(a)))
-        assert report(hub)["health"] == "DEGRADED"
+        wait_until("it is DEGRADED, not DOWN", lambda: report(hub)["health"] == "DEGRADED")
     finally:
         hub.config.write_text(right, encoding="utf-8")
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")

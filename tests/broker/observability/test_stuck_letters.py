@@ -4,7 +4,7 @@ from pathlib import Path
 
 from deploy.local import LocalCluster
 from router import names
-from router.broker.management import management_api
+from router.broker.monitor import monitor_of
 from router.core.directory import Client
 from router.process.periodic_checks import StuckDeadLetters
 from router.settings.config import load_config
@@ -15,7 +15,7 @@ from tests.support.hub import A, Hub, removed_afterwards, wait_until
 def test_a_letter_without_a_way_is_seen_for_as_long_as_it_waits(cluster: LocalCluster, tmp_path: Path) -> None:
     with Hub(cluster, tmp_path, (Client(A),), vhost="stuck") as hub, removed_afterwards(hub):
         hub.apply()
-        stuck = StuckDeadLetters(management_api(load_config(hub.config, {})), [hub.vhost])
+        stuck = StuckDeadLetters(monitor_of(load_config(hub.config, {})), [hub.vhost])
 
         def seen() -> int | None:
             stuck.check()

@@ -22,7 +22,7 @@ class Api(Management):
     def __init__(self, depths: dict[str, int | None]) -> None:
         self.depths, self.asked = depths, 0
 
-    def get(self, *path: str) -> Any:
+    def get(self, *path: str, **query: str) -> Any:
         self.asked += 1
         kind, vhost, queue = path
         assert (kind, vhost) == ("queues", "v")

@@ -127,6 +127,12 @@ MESSAGES: Final = (
 QUEUES: Final = (
     level("HubShardWithoutConsumer", f"{CONSUMERS}{{{SHARD}}}", 1, 0),
     level("HubShardBacklog", f"{READY}{{{SHARD}}}", 3, 4000),
+    Case(
+        "HubShardStandstill",
+        # First a message in strict order, held for a minute; then a consumer that never settles.
+        {f'hubex_queue_standstill_seconds{{{VHOST},queue="dispatch.03"}}': "_x5 65 stale _x3 30+60x19 stale"},
+        5, 20, 35,
+    ),
     level("HubShardStalled", f"hubex_stalled_queues{{{VHOST}}}", 0, 1),
     # Beside it one that is read while messages wait, and one that nobody reads and nobody writes to.
     Case(
@@ -225,6 +231,13 @@ BROKER: Final = (
     # For as long as they are stuck, not for as long as they are new.
     level("BrokerDeadLettersStuck", f"hubex_stuck_dead_letters{{{VHOST}}}", 0, 4, minutes=180),
     level("BrokerLinkBroken", f'hubex_link_up{{{VHOST},client="fr.fire.hub"}}', 1, 0),
+    level("BrokerWithoutGuard", f'hubex_broker_guarded{{{HUB},node="rabbit@a"}}', 1, 0),
+    level("BrokerAcceptsAmqp10", f'hubex_broker_accepts_amqp10{{{HUB},node="rabbit@a"}}', 0, 1),
+    Case(
+        "HubTransactionTooLarge",
+        {f'hubex_transaction_closed_seconds{{{HUB},node="rabbit@a",client="a"}}': "_x10 600x4 stale"},
+        9, 12, 20,
+    ),
     once("BrokerMessagesDropped", f'rabbitmq_global_messages_unroutable_dropped_total{{{NODE},protocol="amqp091"}}'),
 )  # fmt: skip
 

@@ -3,18 +3,24 @@
 import asyncio
 from typing import Any
 
-import msgspec
 import pytest
 
 from router.broker.management import Management, Unreachable
+from router.broker.monitor import Monitor
 from router.broker.queue_consumers import Consumers, seen_in
 from router.core.assignment import AWAY_SECONDS, QueueConsumers
 
+ROUTER = "hubex-router"
 
-def consumer(queue: str, tag: str, active: bool = False, channel: Any = ()) -> dict[str, Any]:
+
+def seen(answer: Any) -> dict[str, QueueConsumers]:
+    return seen_in(Monitor(Api(answer)).consumers("v"), ROUTER)
+
+
+def consumer(queue: str, tag: str, active: bool = False, channel: Any = None) -> dict[str, Any]:
     """As RabbitMQ 3.10.8 tells it, in part."""
     return {
-        "channel_details": channel,
+        "channel_details": channel or [],
         "active": active,
         "activity_status": "single_active" if active else "waiting",
         "arguments": {"x-priority": 1},
@@ -32,25 +38,36 @@ def test_the_hubs_workers_by_queue() -> None:
         consumer("x.in.message", "ctag1.d00d", True),
         consumer("dispatch.01", "", True),
     ]
-    assert seen_in(answer) == {
+    assert seen(answer) == {
         "dispatch.00": QueueConsumers(frozenset(("a-0", "a-1")), "a-0"),
         "hub.dead.inbox": QueueConsumers(frozenset(("a-1",)), None),
     }
-    assert seen_in([]) == {}
+    assert seen([]) == {}
+
+
+def test_a_workers_tag_makes_no_worker_of_another_users_consumer() -> None:
+    answer = [
+        consumer("x.in.info", "hubex.ghost-0.x", True, {"user": "fr.health.x"}),
+        consumer("x.in.info", "hubex.ghost-1.x", True),  # it has just come: the broker does not know its user yet
+        consumer("hub.events.x", "hubex.ghost-2.x", True),
+        consumer("dispatch.00", "hubex.ghost-3.dispatch.00", True, {"user": "hubex-admin"}),
+        consumer("dispatch.00", "hubex.a-0.dispatch.00", False, {"user": ROUTER}),
+    ]
+    assert seen(answer) == {"dispatch.00": QueueConsumers(frozenset(("a-0",)), None)}
 
 
 def test_a_consumer_whose_queue_was_deleted_is_not_taken_for_the_active_one() -> None:
     gone = consumer("dispatch.00", "hubex.a-0.dispatch.00", True, [])
-    lives = consumer("dispatch.00", "hubex.a-1.dispatch.00", True, {"number": 3})
+    lives = consumer("dispatch.00", "hubex.a-1.dispatch.00", True, {"user": ROUTER})
     for answer in ([gone, lives], [lives, gone]):
-        assert seen_in(answer)["dispatch.00"].active == "a-1"
-    assert seen_in([gone])["dispatch.00"].active == "a-0"  # as one that has just come
+        assert seen(answer)["dispatch.00"].active == "a-1"
+    assert seen([gone])["dispatch.00"].active == "a-0"  # as one that has just come
 
 
 @pytest.mark.parametrize("answer", (None, {}, [{}], [{"consumer_tag": "t", "active": True}], "x"))
 def test_an_answer_that_lists_no_consumers_is_refused(answer: Any) -> None:
-    with pytest.raises(msgspec.ValidationError):
-        seen_in(answer)
+    with pytest.raises(Unreachable):
+        seen(answer)
 
 
 class Api(Management):
@@ -60,7 +77,7 @@ class Api(Management):
         super().__init__("http://nowhere", "monitor", "secret")
         self._answers = iter(answers)
 
-    def get(self, *path: str) -> Any:
+    def get(self, *path: str, **query: str) -> Any:
         assert path == ("consumers", "v")
         answer = next(self._answers)
         if isinstance(answer, Exception):
@@ -72,15 +89,15 @@ def test_a_long_silence_is_told_once_and_its_end_too() -> None:
     told: list[str] = []
     now = 100.0
     away = Unreachable("no answer in time")
-    consumers = Consumers(Api([], away, [], away, [{}], away, []), "v", told.append, lambda: now)
+    consumers = Consumers(Monitor(Api([], away, [], away, away, away, [])), "v", ROUTER, told.append, lambda: now)
     for at, tells, said in (
         (100.0, True, []),
         (101.0, False, []),
         (109.9, True, []),
         (110.9, False, []),
-        (109.9 + AWAY_SECONDS, False, ["the management API does not list consumers as it should"]),
-        (150.0, False, ["the management API does not list consumers as it should"]),
-        (151.0, True, ["the management API does not list consumers as it should", ""]),
+        (109.9 + AWAY_SECONDS, False, ["no answer in time"]),
+        (150.0, False, ["no answer in time"]),
+        (151.0, True, ["no answer in time", ""]),
     ):
         now = at
         assert (asyncio.run(consumers.read()) == {}) is tells

@@ -4,9 +4,8 @@ import socket
 import threading
 from typing import Any
 
-import pytest
-
 from router.broker.management import Management, Unreachable
+from router.broker.monitor import Monitor
 from router.observe.events import Notice
 from router.process.periodic_checks import PeriodicChecks, ShippedLog, StuckDeadLetters
 from router.settings.sections import ElasticsearchConfig
@@ -19,16 +18,17 @@ class Api(Management):
     def __init__(self) -> None:
         self.stuck: int | None = 2
 
-    def get(self, *path: str) -> Any:
+    def get(self, *path: str, **query: str) -> Any:
         if self.stuck is None:
             raise Unreachable("away")
         assert path == ("queues", "15-18")
-        return [{"name": "a", "messages_dlx": self.stuck}, {"name": "b", "messages_dlx": 1}, {"name": "down"}]
+        queues: list[dict[str, Any]] = [{"messages_dlx": self.stuck}, {"messages_dlx": 1}, {"messages_dlx": None}, {}]
+        return [{"name": "a", "vhost": "15-18"} | each for each in queues]
 
 
 def test_letters_are_added_up_and_kept_while_the_api_is_away() -> None:
     api = Api()
-    stuck = StuckDeadLetters(api, ["15-18"])
+    stuck = StuckDeadLetters(Monitor(api), ["15-18"])
     assert stuck.messages() == {}, "not asked yet is not 0"
     stuck.check()
     assert stuck.messages() == {"15-18": 3}
@@ -59,8 +59,7 @@ def test_the_newest_line_that_the_store_has_is_known_while_it_is_away() -> None:
     assert shipped.at() == 7.0
 
 
-def test_a_look_that_fails_is_told_without_values_and_taken_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("router.process.periodic_checks.PERIOD_SECONDS", 0.01)
+def test_a_look_that_fails_is_told_without_values_and_taken_again() -> None:
     told: list[Notice] = []
     failed, looked = threading.Semaphore(0), threading.Semaphore(0)
 
@@ -68,7 +67,7 @@ def test_a_look_that_fails_is_told_without_values_and_taken_again(monkeypatch: p
         failed.release()
         raise KeyError("somebody's name")
 
-    lookout = PeriodicChecks(told.append, fails, looked.release)
+    lookout = PeriodicChecks(told.append, 0.01, fails, looked.release)
     lookout.start()
     try:
         assert all(each.acquire(timeout=10) for each in (failed, looked, failed, looked))

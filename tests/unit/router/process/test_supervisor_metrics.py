@@ -18,6 +18,13 @@ from tests.support.counting import added_up
 def test_every_metric_of_the_supervisor_is_exported() -> None:
     worker = WorkerStatus(0, os.getpid(), True, True, "", time.monotonic(), {Cause.HANG: 2})
     dead = WorkerStatus(1, None, False, False, "died (exit)", None, {})
+    of_broker: dict[str, dict[tuple[str, ...], float]] = {
+        "hubex_link_up": {("15-18", "fr.fire.hub"): False},
+        "hubex_queue_standstill_seconds": {("15-18", "dispatch.00", "no consumer"): 30},
+        "hubex_broker_guarded": {("a",): True},
+        "hubex_broker_accepts_amqp10": {("a",): False},
+        "hubex_transaction_closed_seconds": {("a", "fr.health.a"): 5},
+    }
     vitals = SupervisorMetrics(
         lambda: HubStatus(0.0, Phase.RUNNING, (worker, dead)),
         lambda: 7,
@@ -25,7 +32,7 @@ def test_every_metric_of_the_supervisor_is_exported() -> None:
         lambda: {("client", "a"): 5.0},
         lambda: {"15-18": 3},
         lambda: 9.0,
-        lambda: {("15-18", "fr.fire.hub"): False},
+        lambda metric: of_broker.get(metric, {}),
     )
     registry = CollectorRegistry()
     registry.register(vitals)

@@ -11,6 +11,7 @@ import pytest
 
 from deploy.pki.authority import Authority
 from router.broker.management import Management
+from router.broker.monitor import Monitor
 from router.settings.sections import BrokerConfig
 from router.status.certificates import FORGET_SECONDS, CertificateExpiry
 from tests.unit.router.topology.fake_management import FakeManagement
@@ -116,7 +117,7 @@ def test_it_tells_when_the_certificates_of_connected_clients_end(authority: Auth
         {"user": "odd", "peer_cert_validity": "who knows"},
         {"name": "not logged in yet"},
     ]
-    watch = CertificateExpiry(_broker(authority, node.port), api)
+    watch = CertificateExpiry(_broker(authority, node.port), Monitor(api))
     watch.check()
     ends = dict(watch.expiries())
     assert ends.pop(("client", "fr.health.a")) == datetime(2027, 11, 24, 14, 2, 50, tzinfo=UTC).timestamp()
@@ -127,7 +128,7 @@ def test_it_tells_when_the_certificates_of_connected_clients_end(authority: Auth
 
 def test_an_api_that_is_away_hides_nothing_else(authority: Authority, node: Node) -> None:
     watch = CertificateExpiry(
-        _broker(authority, node.port), Management("http://127.0.0.1:1", "x", "", timeout_seconds=1)
+        _broker(authority, node.port), Monitor(Management("http://127.0.0.1:1", "x", "", timeout_seconds=1))
     )
     watch.check()
     assert set(watch.expiries()) == {ROUTER, NODE}

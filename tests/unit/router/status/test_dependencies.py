@@ -2,12 +2,10 @@
 
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any
 
 import msgspec
 import pytest
 
-from router.broker.management import Management
 from router.settings.config import Config, load_config
 from router.status import dependencies
 from router.status.dependencies import file_parts
@@ -15,42 +13,8 @@ from router.status.health import Health, Part
 from tests.support.elasticsearch import Elasticsearch
 
 
-def node(name: str, **facts: Any) -> dict[str, Any]:
-    return {"name": name, "running": True, "mem_alarm": False, "disk_free_alarm": False, "partitions": []} | facts
-
-
 def said(part: Part) -> tuple[str, Health, str]:
     return part.name, part.health, part.why
-
-
-class Api(Management):
-    """The management API's answer, without one."""
-
-    def __init__(self, nodes: list[dict[str, Any]]) -> None:
-        self._nodes = nodes
-
-    def get(self, *path: str) -> Any:
-        assert path == ("nodes",)
-        return self._nodes
-
-
-def test_each_node_with_what_is_wrong_with_it() -> None:
-    found = dependencies.broker_parts(
-        Api([node("a"), node("b", running=False), node("c", mem_alarm=True, partitions=["a"]), {"name": "d"}])
-    )
-    assert [said(part) for part in found] == [
-        ("a", Health.UP, ""),
-        ("b", Health.DOWN, "it does not run"),
-        ("c", Health.DEGRADED, "memory alarm: publishers are blocked; apart from a"),
-        ("d", Health.DOWN, "it does not run"),
-    ]
-
-
-def test_nodes_that_cannot_be_asked_are_said_to_be_unknown() -> None:
-    (without,) = dependencies.broker_parts(None)
-    (away,) = dependencies.broker_parts(Management("http://127.0.0.1:1", "u", "p", timeout_seconds=1.0))
-    assert without.health is away.health is Health.DEGRADED
-    assert "management.password" in without.why and "cannot be reached" in away.why
 
 
 @pytest.mark.parametrize("target", ["-", "hub.log"])

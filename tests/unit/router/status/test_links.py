@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from admin.clients.state import states_of
 from router.broker.management import Management, NotFound, Unreachable
-from router.process.periodic_checks import Links
-from router.status.dependencies import link_parts
-from router.status.health import Health
+from router.broker.monitor import Monitor
+from router.status.broker_reader import STALE_SECONDS, BrokerReader
+from router.status.health import Health, Part, PartKind
 from router.status.links import link_states
 from router.topology.desired import desired_vhost
 from tests.support.connections import NOW, OVER_TLS
@@ -24,11 +24,22 @@ class Api(Management):
     def __init__(self, states: dict[str, str], error: Exception | None = None) -> None:
         self.states, self.error = states, error
 
-    def get(self, *path: str) -> Any:
-        assert path == ("shovels", VHOST)
+    def get(self, *path: str, **query: str) -> Any:
+        if path != ("shovels", VHOST):
+            raise Unreachable("only shovels are known")
         if self.error is not None:
             raise self.error
         return [{"name": name, "state": state} for name, state in self.states.items()]
+
+
+def links_in(reader: BrokerReader) -> list[Part]:
+    return [part for part in reader.parts() if part.kind is PartKind.LINK]
+
+
+def link_parts(api: Api) -> list[Part]:
+    reader = BrokerReader(CONFIG, Monitor(api), "replica")
+    reader.check()
+    return links_in(reader)
 
 
 def test_a_link_is_up_when_all_its_shovels_run() -> None:
@@ -40,33 +51,42 @@ def test_a_link_is_up_when_all_its_shovels_run() -> None:
         (dict.fromkeys(NAMES, "starting"), Health.DEGRADED, "certificates"),
         ({}, Health.DEGRADED, "topology apply"),
     ):
-        (part,) = link_parts(CONFIG, Api(states))
+        (part,) = link_parts(Api(states))
         assert part.health is health and why in part.why, part
-    (part,) = link_parts(CONFIG, Api({}, NotFound("no plugin")))
+    (part,) = link_parts(Api({}, NotFound("no plugin")))
     assert part.health is Health.DEGRADED and "topology apply" in part.why
-    (part,) = link_parts(CONFIG, Api({}, Unreachable("away")))
+    (part,) = link_parts(Api({}, Unreachable("away")))
     assert part.health is Health.DEGRADED and "away" in part.why
-    assert not [*link_parts(CONFIG, None)] and not [*link_parts(replace(CONFIG, links=()), Api({}))]
 
 
-def test_the_metric_keeps_what_it_knew_while_nobody_answers() -> None:
-    api = Api(dict.fromkeys(NAMES, "running"))
-    links = Links(CONFIG, api)
-    assert links.up() == {}, "not asked yet is not down"
-    links.check()
-    assert links.up() == {(VHOST, FIRE.id): True}
+def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale_and_the_metric_keeps_its_value() -> None:
+    api, now = Api(dict.fromkeys(NAMES, "running")), 0.0
+    reader = BrokerReader(CONFIG, Monitor(api), "replica", lambda: now)
+    assert reader.samples("hubex_link_up") == {}, "not asked yet is not down"
+    assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered yet"]
+    reader.check()
     api.error = Unreachable("away")
-    links.check()
-    assert links.up() == {(VHOST, FIRE.id): True}
+    for at, why in ((STALE_SECONDS - 1, "mq.fire.example:5671"), (STALE_SECONDS, "not known: away")):
+        now = at
+        reader.check()
+        assert [part.why for part in links_in(reader)] == [why]
+        assert reader.samples("hubex_link_up") == {(VHOST, FIRE.id): 1}
     api.error, api.states = None, dict.fromkeys(NAMES, "starting")
-    links.check()
-    assert links.up() == {(VHOST, FIRE.id): False}
+    reader.check()
+    assert reader.samples("hubex_link_up") == {(VHOST, FIRE.id): 0}
+    now += STALE_SECONDS
+    assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered for 45 s"]
+
+
+def test_without_a_monitoring_user_nothing_is_known() -> None:
+    (part,) = BrokerReader(CONFIG, None, "replica").parts()
+    assert (part.health, part.why) == (Health.DEGRADED, "not known: monitor.password is not set")
 
 
 def test_a_linked_client_has_one_line() -> None:
     own = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}
     connections = [{**own, "connected_at": 1_000 * at} for at in range(1, 7)] + [OVER_TLS]
     for state, shown in (("running", ("1970-01-01 00:00:01", f"{LINK.host}:5671", "link")), ("starting", None)):
-        links = [*link_states(CONFIG, Api(dict.fromkeys(NAMES, state)))]
+        links = [*link_states(CONFIG, Monitor(Api(dict.fromkeys(NAMES, state))))]
         (row,) = (each.row() for each in states_of(VHOST, [FIRE], connections, [], NOW, links))
         assert row[2:5] == (shown or ("not connected", "-", "broken link"))

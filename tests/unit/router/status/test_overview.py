@@ -5,6 +5,7 @@ from typing import Any
 from prometheus_client import CollectorRegistry
 
 from router.broker.management import Management, Unreachable
+from router.broker.monitor import Monitor, QueueDepth
 from router.observe.metrics import Counts
 from router.settings.config import Config
 from router.status.health import HealthReport, report
@@ -20,7 +21,7 @@ class Api(Management):
     def __init__(self, connections: list[dict[str, Any]], queues: list[dict[str, Any]], away: bool = False) -> None:
         self._answers, self._away, self.asked = {"connections": connections, "queues": queues}, away, 0
 
-    def get(self, *path: str) -> Any:
+    def get(self, *path: str, **query: str) -> Any:
         self.asked += 1
         if self._away:
             raise Unreachable("nobody there")
@@ -32,7 +33,7 @@ def queue(name: str, messages: int | None, **more: Any) -> dict[str, Any]:
 
 
 def gathering(api: Management | None) -> Overview:
-    return Overview(Config(), api, CollectorRegistry(), lambda: report([]))
+    return Overview(Config(), api and Monitor(api), CollectorRegistry(), lambda: report([]))
 
 
 def test_counters_are_summed_over_vhosts_by_their_label() -> None:
@@ -59,11 +60,11 @@ def test_the_longest_queues_first_and_none_that_is_empty() -> None:
     queues = [queue("a.in.message", 0), queue("b.in.message", 5, consumers=1), queue("hub.parked", 7), queue("x", None)]
     queues.append(queue("hub.probe", 2))  # expired, and told for a minute more: seen on 3.10.8
     queues.append(queue("hub.directory", 9))  # a stream: its versions wait for nobody
-    assert waiting(queues) == (
+    assert gathering(Api([], queues)).figures().queues == (
         WaitingQueue("hub.parked", VHOST, 7, 0, True),
         WaitingQueue("b.in.message", VHOST, 5, 1, False),
     )
-    assert len(waiting(queue(f"q{number}", 1) for number in range(50))) == 12
+    assert len(waiting(QueueDepth(f"q{number}", VHOST, 1) for number in range(50))) == 12
 
 
 def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
@@ -71,7 +72,7 @@ def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
     several = gathering(api)
     assert several.figures() is several.figures() and api.asked == 2
     assert gathering(Api([], [], away=True)).figures().broker == "nobody there"
-    assert gathering(None).figures().broker == "management.password"
+    assert gathering(None).figures().broker == "monitor.password"
 
 
 def test_the_health_is_that_of_the_report() -> None:

@@ -31,7 +31,7 @@ class FakeManagement(Management):
 
     # ---- the verbs -----------------------------------------------------------------------------
 
-    def get(self, *path: str) -> Any:
+    def get(self, *path: str, **query: str) -> Any:
         match path:
             case ("vhosts",):
                 return [{"name": name} for name in self.vhosts]

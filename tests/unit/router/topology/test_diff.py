@@ -456,7 +456,7 @@ def test_a_monitoring_user_that_may_more_or_less_is_refused(config: Config, tags
     assert not repaired(config, actual).faults  # nobody logs in as it
     config = replace(config, monitor=replace(config.monitor, password="secret"))
     result = repaired(config, actual)
-    assert result.operations == ()
+    assert not any(isinstance(each, CreateUser) for each in result.operations)
     assert [fault.path for fault in result.faults] == ([] if tags == ("monitoring",) else ["monitor.user"])
 
 
@@ -464,8 +464,9 @@ def test_a_monitoring_user_is_made_where_it_has_a_secret(config: Config) -> None
     actual = applied(config, version())
     assert repaired(config, actual).operations == ()
     config = replace(config, monitor=replace(config.monitor, password="secret"))
-    (made,) = repaired(config, actual).operations
+    made, let_in = repaired(config, actual).operations
     assert made == CreateUser("hubex-monitor", True, "monitoring")
+    assert isinstance(let_in, SetRights) and let_in.rights == Rights("hubex-monitor", "^$", "^$", "^$")
     assert str(made) == "+ user hubex-monitor (with a password, monitoring)"
 
 

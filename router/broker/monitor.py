@@ -1,0 +1,183 @@
+"""Every question that a running router asks the management API. It asks as the monitoring user, who changes nothing.
+
+Each request names the columns that it uses: with 300 clients the whole list of queues has 1.5 MB. Every method blocks,
+and raises ManagementError.
+"""
+
+from typing import Any, Final, TypeVar
+
+import msgspec
+from msgspec import Struct
+
+from router.broker.management import SHORT_TIMEOUT_SECONDS, Management, NotFound, Unreachable, monitor_api
+from router.settings.sections import Config
+
+GUARD: Final = "hubex_guard"
+"""The application in whose description a node's guard publishes its facts (deploy/rabbitmq/hubex_guard.escript)."""
+HUB_QUEUES: Final = r"^(dispatch\.|hub\.(?!events\.))"
+PAGE_SIZE: Final = 500
+"""The API's largest page. A vhost has 100 dispatch queues at most, and a dozen others of the hub."""
+
+Row = TypeVar("Row", bound=Struct)
+
+
+class Guard(Struct, frozen=True):
+    """What a node's guard reports. `peers` are the nodes that it is connected to, `closed` the users that it has
+    disconnected in the last five minutes, and when (seconds since 1970)."""
+
+    accepts_amqp10: bool
+    peers: frozenset[str]
+    closed: dict[str, int]
+
+
+class Application(Struct, frozen=True):
+    name: str
+    description: str = ""
+
+
+class Node(Struct, frozen=True):
+    """A node of the cluster. `running` is False too when the node that answers cannot reach it."""
+
+    name: str
+    running: bool = False
+    mem_alarm: bool = False
+    disk_free_alarm: bool = False
+    partitions: tuple[str, ...] = ()
+    applications: tuple[Application, ...] = ()
+    """Empty until the node has reported its figures."""
+
+    def guard(self) -> Guard | None:
+        """Return the guard's facts; None when the node has no guard that this release understands."""
+        facts = next((each.description for each in self.applications if each.name == GUARD), "")
+        try:
+            return msgspec.json.decode(facts, type=Guard)
+        except msgspec.MsgspecError:
+            return None
+
+
+class Counters(Struct, frozen=True):
+    ack: int = 0
+
+
+class QueueFlow(Struct, frozen=True):
+    """One of the hub's own queues. The figures are some seconds old, and 0 while its leader reports none."""
+
+    name: str
+    messages_ready: int = 0
+    messages_unacknowledged: int = 0
+    message_stats: Counters = Counters()
+
+
+class QueueDepth(Struct, frozen=True):
+    """Any queue. `messages_dlx` are dead letters that it could not pass on yet."""
+
+    name: str
+    vhost: str
+    messages: int = 0
+    consumers: int = 0
+    messages_dlx: int = 0
+
+
+class Channel(Struct, frozen=True):
+    user: str = ""
+    connection_name: str = ""
+    node: str = ""
+
+
+class Named(Struct, frozen=True):
+    name: str
+
+
+class Consumer(Struct, frozen=True):
+    queue: Named
+    consumer_tag: str
+    active: bool
+    channel_details: Channel = Channel()
+    """Empty for a second after subscribing, and for consumers of a deleted queue: 3.10.8 lists those for minutes as
+    active, even when there is a new queue of the same name (measured)."""
+
+
+class Connection(Struct, frozen=True):
+    """All fields are empty while it opens or closes."""
+
+    user: str = ""
+    vhost: str = ""
+    peer_cert_validity: str = ""
+
+
+class ShovelState(Struct, frozen=True):
+    name: str
+    state: str = ""
+
+
+class Monitor:
+    """Safe to use from several threads."""
+
+    def __init__(self, api: Management) -> None:
+        self._api = api
+
+    def nodes(self) -> list[Node]:
+        """Return the nodes as the one that answers sees them. It waits for a silent peer until the net tick, 12 s."""
+        return self._list(Node, "nodes")
+
+    def hub_queues(self, vhost: str) -> list[QueueFlow]:
+        """Return the hub's own queues. The broker gathers no figures of the others."""
+        columns = "name,messages_ready,messages_unacknowledged,message_stats.ack"
+        only = {"page": "1", "page_size": str(PAGE_SIZE), "name": HUB_QUEUES, "use_regex": "true"}
+        page = self._api.get("queues", vhost, columns=columns, **only)
+        return _rows(QueueFlow, page.get("items") if isinstance(page, dict) else None)
+
+    def all_queues(self, vhost: str) -> list[QueueDepth]:
+        """Return every queue with its depth. This is the expensive question: ask it rarely."""
+        return self._list(QueueDepth, "queues", vhost)
+
+    def queue_names(self, vhost: str) -> list[str]:
+        return [queue.name for queue in self._list(Named, "queues", vhost, disable_stats="true")]
+
+    def consumers(self, vhost: str) -> list[Consumer]:
+        """Return all consumers of a vhost; of their channels, only the user. The API has no filter for them."""
+        columns = "queue.name,consumer_tag,active,channel_details.user"
+        return _rows(Consumer, self._api.get("consumers", vhost, columns=columns))
+
+    def consumers_of(self, vhost: str, queue: str) -> list[Consumer]:
+        """Return the consumers of one queue, with their channels."""
+        answer = self._api.get("queues", vhost, queue, columns="consumer_details")
+        return _rows(Consumer, answer.get("consumer_details", []) if isinstance(answer, dict) else None)
+
+    def connections(self) -> list[Connection]:
+        return self._list(Connection, "connections")
+
+    def policies(self, vhost: str, which: str) -> Any:
+        """Return the vhost's "policies" or "operator-policies", for `router.topology.broker_state.policies_in`."""
+        return self._api.get(which, vhost)
+
+    def shovels(self, vhost: str) -> list[ShovelState]:
+        try:
+            return self._list(ShovelState, "shovels", vhost)
+        except NotFound:  # the broker lacks the plugins
+            return []
+
+    def _list(self, row: type[Row], *path: str, **query: str) -> list[Row]:
+        return _rows(row, self._api.get(*path, columns=",".join(row.__struct_fields__), **query))
+
+
+def monitor_of(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Monitor | None:
+    """Return None where no monitoring user is configured. Raises ConfigError when its secret cannot be read."""
+    api = monitor_api(config, timeout_seconds)
+    return None if api is None else Monitor(api)
+
+
+def _rows(row: type[Row], answer: Any) -> list[Row]:
+    try:
+        return [msgspec.convert(_known(each), row) for each in msgspec.convert(answer, list[dict[str, Any]])]
+    except msgspec.ValidationError as error:
+        raise Unreachable(f"the management API gave a list that the hub cannot read: {error}") from None
+
+
+def _known(fields: dict[str, Any]) -> dict[str, Any]:
+    """Drop what the broker does not know, which it writes as null, [] or {}."""
+    return {
+        name: _known(value) if isinstance(value, dict) else value
+        for name, value in fields.items()
+        if value not in (None, [], {})
+    }

@@ -1,0 +1,160 @@
+"""Reads the broker's state in the background. Health and metrics show the last reading, and never wait for the broker.
+
+A slow or failed answer is no fault while the last good one is younger than `STALE_SECONDS`. After that health says
+"not known", and metrics keep their last value, so that an alert on them goes on.
+"""
+
+import re
+import time
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from typing import Final
+
+from msgspec import Struct
+
+from router.broker.management import ManagementError
+from router.broker.monitor import Monitor
+from router.broker.queue_consumers import seen_in
+from router.names import shard_queue
+from router.settings.config import Config
+from router.settings.sections import host_and_port
+from router.status.health import Health, Part, PartKind
+from router.status.links import link_states
+from router.status.movement import Movement, holder
+from router.status.nodes import Nodes
+from router.status.replicas import Replicas
+from router.topology.broker_state import Queue, policies_in
+from router.topology.desired import INBOX_PATTERN, hub_policies, hub_queues
+from router.topology.policies import overruled
+
+PERIOD_SECONDS: Final = 3.0
+TIMEOUT_SECONDS: Final = 15.0
+"""Of one request. Longer than the net tick, until which a node waits for a silent peer."""
+STALE_SECONDS: Final = 45.0
+INBOXES_SECONDS: Final = 60.0
+"""The names of all inboxes are read so often."""
+
+Samples = Mapping[tuple[str, ...], float]
+"""The values of one metric, by its labels."""
+
+
+class _Reading(Struct, frozen=True):
+    parts: list[Part]
+    metrics: dict[str, Samples] = {}
+
+
+class _Source(Struct):
+    """One question. `kind` and `name` are those of the part that stands in for a stale reading."""
+
+    kind: PartKind
+    name: str
+    read: Callable[[], _Reading]
+    last: _Reading = _Reading([])
+    read_at: float = float("-inf")
+    error: str = "the broker has not answered yet"
+
+
+class BrokerReader:
+    """One thread calls `check`; any may call `parts` and `samples`. `replica` is the name of this supervisor. `monitor`
+    None: no monitoring user is configured."""
+
+    def __init__(
+        self, config: Config, monitor: Monitor | None, replica: str, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._config, self._replica, self._clock = config, replica, clock
+        self._nodes, self._replicas = Nodes(), Replicas()
+        self._inboxes: dict[str, tuple[float, set[str]]] = {}
+        self._sources = [] if monitor is None else list(self._questions(monitor))
+
+    def check(self) -> None:
+        """Ask each question once."""
+        for source in self._sources:
+            try:
+                source.last, source.read_at = source.read(), self._clock()
+                source.error = f"the broker has not answered for {STALE_SECONDS:.0f} s"
+            except ManagementError as error:
+                source.error = str(error)
+
+    def parts(self) -> list[Part]:
+        """Return the parts of the health report that are about the broker."""
+        if not self._sources:
+            return [Part(PartKind.NODE, "all", Health.DEGRADED, "not known: monitor.password is not set")]
+        now, parts = self._clock(), []
+        for source in self._sources:
+            unknown = Part(source.kind, source.name, Health.DEGRADED, f"not known: {source.error}")
+            parts += source.last.parts if now - source.read_at < STALE_SECONDS else [unknown]
+        return parts
+
+    def samples(self, metric: str) -> Samples:
+        """Return the last values of a metric."""
+        return {key: value for each in self._sources for key, value in each.last.metrics.get(metric, {}).items()}
+
+    def _questions(self, monitor: Monitor) -> Iterable[_Source]:
+        yield _Source(PartKind.REPLICA, "elsewhere", partial(self._read_replicas, monitor))
+        yield _Source(PartKind.NODE, "all", partial(self._read_nodes, monitor))
+        for vhost in (each.name for each in self._config.vhosts):
+            yield _Source(PartKind.QUEUES, vhost, partial(self._read_queues, monitor, vhost, Movement()))
+            yield _Source(PartKind.POLICIES, vhost, partial(self._read_policies, monitor, vhost))
+        if self._config.links:
+            yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
+
+    def _read_replicas(self, monitor: Monitor) -> _Reading:
+        seen = [seen_in(monitor.consumers(vhost.name), self._config.broker.user) for vhost in self._config.vhosts]
+        workers = {worker for of_vhost in seen for queue in of_vhost.values() for worker in queue.workers}
+        return _Reading(self._replicas.parts(workers, self._replica, self._clock()))
+
+    def _read_nodes(self, monitor: Monitor) -> _Reading:
+        nodes = monitor.nodes()
+        guards = {node.name: node.guard() for node in nodes if node.applications}
+        guarded = [(name, guard) for name, guard in guards.items() if guard is not None]
+        closed = self._nodes.disconnected(nodes)
+        metrics: dict[str, Samples] = {
+            "hubex_broker_guarded": {(name,): guard is not None for name, guard in guards.items()},
+            "hubex_broker_accepts_amqp10": {(name,): guard.accepts_amqp10 for name, guard in guarded},
+            "hubex_transaction_closed_seconds": {(node, user): at for node, user, at in closed},
+        }
+        return _Reading(self._nodes.parts(nodes, self._clock()), metrics)
+
+    def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> _Reading:
+        queues = monitor.hub_queues(vhost)
+        faults, seconds = [], dict[tuple[str, ...], float]()
+        for still in movement.standstills(queues, self._clock()):
+            who = holder(monitor.consumers_of(vhost, still.queue), self._config.broker.user)
+            seconds[vhost, still.queue, who] = still.seconds
+            waits = f"{still.messages} waiting, none settled for {still.seconds:.0f} s"
+            faults.append(f"{still.queue} stands still: {waits}, held by {who}")
+        parts = [Part(PartKind.QUEUES, vhost, Health.DEGRADED, fault) for fault in faults]
+        return _Reading(parts or [Part(PartKind.QUEUES, vhost, Health.UP)], {"hubex_queue_standstill_seconds": seconds})
+
+    def _read_policies(self, monitor: Monitor, vhost: str) -> _Reading:
+        """No policy may lose or refuse messages that the hub was given."""
+        ours = tuple(hub_policies(self._config))
+        there, operators = (policies_in(monitor.policies(vhost, which)) for which in ("policies", "operator-policies"))
+        faults = [
+            f"policy {policy.name} is not as this hub's configuration wants it: `hubex topology apply`"
+            for policy in ours
+            if policy not in there
+        ]
+        shards = map(shard_queue, range(self._config.topology.shards))
+        queues = (*hub_queues(shards), *map(Queue, sorted(self._known_inboxes(monitor, vhost))))
+        for fault in overruled(vhost, ours, there, operators, queues):
+            faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
+        return _Reading([Part(PartKind.POLICIES, vhost, Health.DEGRADED if faults else Health.UP, "; ".join(faults))])
+
+    def _known_inboxes(self, monitor: Monitor, vhost: str) -> set[str]:
+        """Return every inbox seen since the start, because a policy may have deleted one. (`hubex topology plan` knows
+        them all, from the directory.)"""
+        read_at, inboxes = self._inboxes.get(vhost, (float("-inf"), set()))
+        if self._clock() - read_at >= INBOXES_SECONDS:
+            inboxes.update(name for name in monitor.queue_names(vhost) if re.search(INBOX_PATTERN, name))
+            self._inboxes[vhost] = self._clock(), inboxes
+        return inboxes
+
+    def _read_links(self, monitor: Monitor) -> _Reading:
+        parts, up = [], dict[tuple[str, ...], float]()
+        for state in link_states(self._config, monitor):
+            link, health = state.link, Health.DEGRADED if state.why else Health.UP
+            why = state.why or host_and_port(link.host, link.port)
+            parts.append(Part(PartKind.LINK, f"{link.client} ({link.vhost})", health, why))
+            up[link.vhost, link.client] = not state.why
+        return _Reading(parts, {"hubex_link_up": up})

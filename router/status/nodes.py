@@ -1,0 +1,84 @@
+"""What health says of each node of the broker: alarms, cut links, and what its guard reports. Pure."""
+
+from collections.abc import Iterable, Sequence
+from itertools import combinations
+from typing import Final
+
+from router.broker.monitor import Node
+from router.status.health import Health, Part, PartKind
+
+CUT_SECONDS: Final = 12.0
+"""A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link for that long."""
+UNREACHED: Final = "it is stopped, or cut off from the other nodes"
+NO_GUARD: Final = (
+    "it has no guard, so a client can stop the hub by a transaction, and perhaps by AMQP 1.0: "
+    "install the files of deploy/rabbitmq and restart it"
+)
+ACCEPTS_AMQP10: Final = "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
+
+Link = frozenset[str]
+
+
+class Nodes:
+    """Remembers since when each link has looked cut. Times are monotonic seconds."""
+
+    def __init__(self) -> None:
+        self._cut_since: dict[Link, float] = {}
+        self._earlier: set[tuple[str, str, int]] | None = None
+
+    def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
+        """Return node, user and time of each client that a guard has disconnected lately. What the first reading shows
+        is left out: it happened before this router ran, perhaps to another hub on the same broker."""
+        guards = [(node.name, guard) for node in nodes if (guard := node.guard())]
+        closed = {(name, user, at) for name, guard in guards for user, at in guard.closed.items()}
+        if self._earlier is None:
+            self._earlier = closed
+        return sorted(closed - self._earlier)
+
+    def parts(self, nodes: Sequence[Node], now: float) -> list[Part]:
+        """Return a part for each node."""
+        self._cut_since = {link: self._cut_since.get(link, now) for link in _cut_links(nodes)}
+        cut = [link for link, since in self._cut_since.items() if now - since >= CUT_SECONDS]
+        closed, parts = self.disconnected(nodes), []
+        for node in nodes:
+            ends = sorted(end for link in cut if node.name in link for end in link - {node.name})
+            faults = [f"its link to {end} is cut" for end in ends]
+            if node.running:
+                faults += _faults(node, nodes, [user for name, user, _ in closed if name == node.name])
+            if node.running or faults:
+                parts.append(
+                    Part(PartKind.NODE, node.name, Health.DEGRADED if faults else Health.UP, "; ".join(faults))
+                )
+            else:
+                parts.append(Part(PartKind.NODE, node.name, Health.DOWN, UNREACHED))
+        return parts
+
+
+def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
+    """Yield the pairs of living nodes that are not connected. A node lives if the one that answers reaches it, or if
+    another one does."""
+    peers = {node.name: guard.peers for node in nodes if node.running and (guard := node.guard())}
+    living = [node.name for node in nodes if node.running or any(node.name in each for each in peers.values())]
+    for pair in combinations(living, 2):
+        if any(one in peers and other not in peers[one] for one, other in (pair, pair[::-1])):
+            yield frozenset(pair)
+
+
+def _faults(node: Node, cluster: Sequence[Node], disconnected: Iterable[str]) -> Iterable[str]:
+    """Yield what is wrong with a running node."""
+    if len(cluster) > 1 and sum(each.running for each in cluster) == 1:
+        yield "it reaches no other node"
+    if node.mem_alarm:
+        yield "memory alarm: publishers are blocked"
+    if node.disk_free_alarm:
+        yield "disk alarm: publishers are blocked"
+    if node.partitions:
+        yield f"apart from {', '.join(node.partitions)}"
+    guard = node.guard()
+    if guard is None:
+        yield NO_GUARD if node.applications else "not known: it has reported no figures yet"
+        return
+    if guard.accepts_amqp10:
+        yield ACCEPTS_AMQP10
+    for user in disconnected:
+        yield f"it has disconnected {user}, whose open transactions were too large"

@@ -1,0 +1,73 @@
+"""The guard in each node (deploy/rabbitmq/hubex_guard.escript), and what health makes of its facts."""
+
+import json
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+from pamqp import commands
+
+from deploy.local import LocalCluster
+from router.core.directory import Client
+from router.names import ENTRANCE, in_out_key
+from router.status.nodes import ACCEPTS_AMQP10, NO_GUARD
+from tests.support.amqp import Closed, Lost, Properties
+from tests.support.hub import A, B, Hub, wait_until
+
+MEGABYTE = bytes(1_000_000)
+PERSISTENT = Properties(delivery_mode=2)
+
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    clients = (Client(A), Client(B))
+    with Hub(cluster, tmp_path_factory.mktemp("hub"), clients, vhost="guard", workers={"count": 1}) as running:
+        running.apply()
+        running.start()
+        wait_until("the hub is UP", lambda: not faults(running))
+        yield running
+        running.remove()
+
+
+def faults(hub: Hub) -> str:
+    return "\n".join(json.loads(hub.get("/health")[1])["why"])
+
+
+def test_open_transactions_count_by_client_and_committed_ones_do_not(hub: Hub) -> None:
+    with closing(hub.another_party(B)) as honest, closing(hub.another_party(A)) as hog:
+        honest.amqp.begin_transactions()
+        for _ in range(20):
+            honest.amqp.publish(ENTRANCE, in_out_key(B, "message"), MEGABYTE, PERSISTENT)
+            honest.amqp.call(commands.Tx.Commit())
+        honest.amqp.publish(ENTRANCE, in_out_key(B, "message"), MEGABYTE, PERSISTENT)
+        with pytest.raises((Closed, Lost, ConnectionError)):
+            for _ in range(90):  # no channel is large by itself
+                hog.amqp.begin_transactions()
+                for _ in range(2):
+                    hog.amqp.publish(ENTRANCE, in_out_key(A, "message"), MEGABYTE, PERSISTENT)
+        honest.amqp.call(commands.Tx.Commit())
+    wait_until("health names the client", lambda: f"it has disconnected {A}," in faults(hub))
+    assert B not in faults(hub)
+    assert hub.metric("hubex_transaction_closed_seconds", client=A) > 0
+
+
+def test_a_node_that_accepts_amqp_1_0_is_named(hub: Hub) -> None:
+    assert ACCEPTS_AMQP10 not in faults(hub)
+    hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 64).")
+    try:
+        wait_until("health says so", lambda: ACCEPTS_AMQP10 in faults(hub))
+        assert hub.metric("hubex_broker_accepts_amqp10") == 1
+    finally:
+        hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 0).")
+    wait_until("it is over", lambda: ACCEPTS_AMQP10 not in faults(hub))
+
+
+def test_a_node_without_the_guard_is_named(hub: Hub) -> None:
+    hub.wait_metric("hubex_broker_guarded", 1)
+    hub.cluster.ctl("eval", "application:stop(hubex_guard).")
+    try:
+        wait_until("health says so", lambda: NO_GUARD in faults(hub))
+        assert hub.metric("hubex_broker_guarded") == 0
+    finally:
+        hub.cluster.ctl("eval", "application:start(hubex_guard).")
+    hub.wait_metric("hubex_broker_guarded", 1)

@@ -1,0 +1,58 @@
+"""What health says of the broker's nodes, from whichever node answers."""
+
+import json
+from typing import Any
+
+import pytest
+
+from router.broker.monitor import GUARD, Application, Node
+from router.status.health import Health
+from router.status.nodes import CUT_SECONDS, NO_GUARD, UNREACHED, Nodes
+
+
+def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> Node:
+    """`peers`: a letter each."""
+    facts = {"accepts_amqp10": False, "peers": list(peers), "closed": closed or {}}
+    return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
+
+
+def said(nodes: list[Node], after_seconds: float = CUT_SECONDS) -> list[tuple[Health, str]]:
+    seen = Nodes()
+    seen.parts(nodes, 0.0)
+    return [(part.health, part.why) for part in seen.parts(nodes, after_seconds)]
+
+
+def test_each_node_with_what_is_wrong_with_it() -> None:
+    stock = Node("c", True, applications=(Application("rabbit"),))
+    assert said([node("a", "bcd"), node("b", "acd", mem_alarm=True), stock, Node("d", True), Node("e")]) == [
+        (Health.UP, ""),
+        (Health.DEGRADED, "memory alarm: publishers are blocked"),
+        (Health.DEGRADED, NO_GUARD),
+        (Health.DEGRADED, "not known: it has reported no figures yet"),
+        (Health.DOWN, UNREACHED),
+    ]
+
+
+@pytest.mark.parametrize("b", [node("b", "c"), Node("b")], ids=["c answers", "a answers"])
+def test_a_cut_link_is_named_at_both_ends(b: Node) -> None:
+    assert said([node("a", "c"), b, node("c", "ab")]) == [
+        (Health.DEGRADED, "its link to b is cut"),
+        (Health.DEGRADED, "its link to a is cut"),
+        (Health.UP, ""),
+    ]
+
+
+def test_a_node_that_has_just_stopped_is_no_cut_link() -> None:
+    assert said([node("a", "c"), Node("b"), node("c", "ab")], CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED)
+
+
+def test_a_node_that_is_cut_off_says_so() -> None:
+    assert said([node("a", ""), Node("b"), Node("c")])[0] == (Health.DEGRADED, "it reaches no other node")
+    assert said([node("a", "")]) == [(Health.UP, "")]
+
+
+def test_a_client_is_named_when_it_was_disconnected_since_the_first_reading() -> None:
+    seen = Nodes()
+    assert seen.parts([node("a", "", {"x": 5, "y": 5})], 0.0)[0].health is Health.UP
+    (part,) = seen.parts([node("a", "", {"x": 5, "y": 9})], 3.0)
+    assert part.why == "it has disconnected y, whose open transactions were too large"
