@@ -30,17 +30,18 @@ x-hubex: &hubex
     HUBEX_WATCH__HOST: administration
     # `hubex send` and `hubex recv` may be any test client here.
     HUBEX_DIRECTORY__CLIENTS_CERTIFICATES: tls/clients
-  volumes: ["site:/etc/hubex"]
+    HUBEX_PACKS__FOLDER: /packs
+  volumes: ["site:/etc/hubex", "packs:/packs"]
 
 services:
   # Passwords and certificates, once. They last a year.
   certificates:
     <<: *hubex
-    # The two volumes are root's until they are given to those who read them.
+    # The volumes are root's until they are given to those who read them.
     user: "0"
     cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
     environment: {}
-    volumes: ["./pki/pilot.sh:/pilot.sh:ro", "site:/etc/hubex", "broker-tls:/broker"]
+    volumes: ["./pki/pilot.sh:/pilot.sh:ro", "site:/etc/hubex", "broker-tls:/broker", "router:/router", "packs:/packs"]
     entrypoint:
       - sh
       - -euc
@@ -49,7 +50,8 @@ services:
         cp -r tls/ca.pem tls/crl admin.password /broker
         cp tls/servers/broker.pem /broker/server.pem
         touch clients.toml
-        chown -R 10001 .
+        cp --parents tls/ca.pem tls/hubex-router.pem monitor.password /router
+        chown -R 10001 . /router /packs
         chown -R 999 /broker
 
   broker:
@@ -71,6 +73,7 @@ services:
     volumes:
       - ./rabbitmq/rabbitmq.conf:/etc/rabbitmq/rabbitmq.conf:ro
       - ./rabbitmq/rabbitmq-env.conf:/etc/rabbitmq/rabbitmq-env.conf:ro
+      - ./rabbitmq/hubex_guard.escript:/etc/rabbitmq/hubex_guard.escript:ro
       - ./rabbitmq/advanced.config:/etc/rabbitmq/advanced.config:ro
       - ./rabbitmq/enabled_plugins:/etc/rabbitmq/enabled_plugins:ro
       - ./rabbitmq/containers.conf:/etc/rabbitmq/conf.d/20-containers.conf:ro
@@ -96,6 +99,8 @@ services:
     <<: *hubex
     depends_on:
       setup: {condition: service_completed_successfully}
+    # Not `site`: a router gets neither the administrator's secrets nor the authority's key.
+    volumes: ["router:/etc/hubex:ro", "packs:/packs:ro"]
     ports: ["127.0.0.1:9419:9419"]
     # workers.drain_seconds (20), and time to close.
     stop_grace_period: 30s
@@ -146,6 +151,8 @@ services:
 
 volumes:
   site:
+  router:
+  packs:
   broker-tls:
   broker:
   prometheus:

@@ -77,11 +77,10 @@ spec:
               - secret:
                   name: hubex-router
                   items: [{key: ca.crt, path: tls/ca.pem}, {key: tls-combined.pem, path: tls/hubex-router.pem}]
-              # The administrator's too: by it a router stops a client that copies messages by BCC, and sees dead
-              # letters that are stuck.
+              # No secret of the administrator: a router only reads the broker's state.
               - secret:
                   name: hubex-passwords
-                  items: [{key: admin, path: admin.password}, {key: monitor, path: monitor.password}]
+                  items: [{key: monitor, path: monitor.password}]
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

@@ -119,7 +119,14 @@ def test_every_key_of_the_hub_is_known_and_its_files_are_there(containers: list[
             missing = {name for name, file in files.items() if not _file(container, file).is_file()}
             # None of them writes the directory, and only the watch logs in as such.
             others = section is config.management or (section is config.watch and container.command[0] != "watch")
-            assert missing <= ({"certificate_file"} if others else set()), container.name
+            unused = {"password_file"} if section is config.management and container.command[0] == "run" else set()
+            assert missing <= ({"certificate_file"} if others else set()) | unused, container.name
+
+
+def test_a_router_has_no_secret_but_its_own(containers: list[Container]) -> None:
+    (router,) = (each for each in of(containers, "hubex") if each.name.startswith("router"))
+    files = {name for _, _, names in os.walk(router.root, followlinks=True) for name in names}
+    assert files - {"hubex.toml"} == {"ca.pem", "hubex-router.pem", "monitor.password"}
 
 
 def _file(container: Container, file: str) -> Path:

@@ -90,7 +90,6 @@ def site(hub: Hub, folder: Path) -> Path:
         "tls/ca.pem": config.broker.ca_file,
         "tls/hubex-router.pem": config.broker.certificate_file,
         "monitor.password": config.monitor.password_file,
-        "admin.password": config.management.password_file,
     }
     for name, source in files.items():
         shutil.copy(source, folder / name)
