@@ -52,6 +52,7 @@ const REASONS = [
   [/^it has disconnected (\S+), whose open transactions were too large$/, "il a déconnecté $1, dont les transactions ouvertes étaient trop volumineuses"],
   [/^(\S+) stands still: (\d+) waiting, none settled for (\d+) s, held by (.*)$/, "$1 n'avance plus : $2 en attente, aucun traité depuis $3 s, tenue par $4"],
   [/^(.*) \(user (\S+), connection (.*), node (\S+)\)$/, "$1 (utilisateur $2, connexion $3, nœud $4)"],
+  [/^(\S+) holds messages that the hub could not read: (\d+)$/, "$1 contient des messages que le hub n'a pas pu lire : $2"],
   [/^a foreign consumer$/, "un consommateur étranger"],
   [/^no consumer$/, "aucun consommateur"],
   [/^memory alarm: publishers are blocked$/, "alarme de mémoire : plus rien ne peut être publié"],

@@ -15,7 +15,7 @@ from msgspec import Struct
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.broker.queue_consumers import seen_in
-from router.names import shard_queue
+from router.names import UNREADABLE, shard_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.health import Health, Part, PartKind
@@ -123,6 +123,8 @@ class BrokerReader:
             seconds[vhost, still.queue, who] = still.seconds
             waits = f"{still.messages} waiting, none settled for {still.seconds:.0f} s"
             faults.append(f"{still.queue} stands still: {waits}, held by {who}")
+        if unreadable := sum(queue.messages_ready for queue in queues if queue.name == UNREADABLE):
+            faults.append(f"{UNREADABLE} holds messages that the hub could not read: {unreadable}")
         parts = [Part(PartKind.QUEUES, vhost, Health.DEGRADED, fault) for fault in faults]
         return _Reading(parts or [Part(PartKind.QUEUES, vhost, Health.UP)], {"hubex_queue_standstill_seconds": seconds})
 

@@ -19,10 +19,11 @@ from deploy.local import LocalCluster
 from router.broker.management import Unauthorized, monitor_api
 from router.broker.monitor import monitor_of
 from router.core.directory import Client, Format
-from router.names import shard_queue
+from router.names import UNREADABLE, shard_queue
 from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader
 from router.status.health import Health, PartKind
+from tests.support.amqp import Properties
 from tests.support.browser import ARTEFACTS, chromium, window
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.listening import free_port
@@ -130,6 +131,13 @@ def test_a_consumer_that_never_settles_is_named_until_its_connection_is_closed(h
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
     assert hub.metric("hubex_queue_standstill_seconds") == 0
     hub.disconnect()
+
+
+def test_degraded_while_unreadable_messages_are_kept(hub: Hub) -> None:
+    hub.admin.publish(UNREADABLE, "", b"", Properties(delivery_mode=2))
+    wait_until("it is said", lambda: any(f"{UNREADABLE} holds messages" in why for why in report(hub)["why"]))
+    hub.admin.call(commands.Queue.Purge(queue=UNREADABLE))
+    wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
 
 
 def test_up_with_tls_too(tls_cluster: LocalCluster, tmp_path: Path) -> None:
