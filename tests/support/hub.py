@@ -135,6 +135,7 @@ class Hub:
         self._packs = {each["name"]: load_pack(pack_folder(each["pack"], folder / "packs")) for each in vhosts}
         self.bench = BenchHub(cluster, folder, (), vhost=vhost, sections={"vhosts": vhosts, "directory": {}} | merged)
         """The same hub as the bench sees it: the loaded configuration, the management API, the target of a load."""
+        self.bench.api = self.management
         self.config = self.bench.config_file
         self.pack = self._packs[vhost]
         self.process: subprocess.Popen[bytes] | None = None
@@ -352,7 +353,13 @@ class Hub:
     def management(self) -> Management:
         cluster = self.cluster
         ca_file = cluster.management_ca_file
-        return Management(cluster.management_url, cluster.admin_user, cluster.admin_password, ca_file=ca_file)
+        return Management(
+            cluster.management_url,
+            cluster.admin_user,
+            cluster.admin_password,
+            ca_file=ca_file,
+            timeout_seconds=PATIENCE_SECONDS,
+        )
 
     def party(self, client_id: str) -> Party:
         """A client of the directory, connected when first used."""
