@@ -103,6 +103,7 @@ def make_hub(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Callabl
     def make(clients: int | Sequence[Client] = CLIENTS, on: LocalCluster | None = None, **options: Any) -> Hub:
         chosen = make_clients(clients) if isinstance(clients, int) else clients
         options.setdefault("vhost", f"test-{time.monotonic_ns()}")
+        options["workers"] = {"drain_seconds": 20} | options.get("workers", {})
         made.append(Hub(on or request.getfixturevalue("cluster"), tmp_path / f"hub{len(made)}", chosen, **options))
         made[-1].bench.apply()
         return made[-1]

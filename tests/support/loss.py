@@ -3,13 +3,14 @@
 import os
 import signal
 import time
+from collections import Counter
 
 from bench.procstat import tree
 from deploy.local.hubex_process import HubexProcess
 from router.core.outcomes import Failure
 from tests.support.hub import Hub
 from tests.support.pages import page
-from tests.support.waiting import PATIENCE_SECONDS
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 CONFIRM_TIMEOUT_SECONDS = 5
 
@@ -61,3 +62,8 @@ def kill_all(router: HubexProcess) -> None:
     for process in tree(router.pid)[1:]:
         kill9(process.pid)
     kill9(router.pid)
+
+
+def wait_shares(hub: Hub, *shares: int) -> None:
+    """Wait until the workers own these numbers of shards, the fewest first."""
+    wait_until(f"shares of {shares}", lambda: tuple(sorted(Counter(hub.consumers().values()).values())) == shares)

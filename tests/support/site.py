@@ -11,6 +11,7 @@ from router.core.version import Version
 from router.settings.config import Config, load_config
 from router.topology.writer import Writer
 from tests.support.shell import Shell
+from tests.support.waiting import PATIENCE_SECONDS
 
 MIB = 1 << 20
 SMALL = {"shards": 4, "shard_max_bytes": 32 * MIB, "rung_max_bytes": 16 * MIB, "parked_max_bytes": 32 * MIB}
@@ -34,7 +35,7 @@ class Site(Shell):
 
     @property
     def api(self) -> Management:
-        return management_of(self.config)
+        return management_of(self.config, PATIENCE_SECONDS)
 
     def __call__(self, *arguments: str) -> tuple[int, list[str], str]:
         return super().__call__(*arguments, "--config", str(self.file))

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from tests.support.hub import MIB, Hub
 from tests.support.log_lines import plain
+from tests.support.loss import wait_shares
 from tests.support.scale import Scale
 
 CLIENTS = 50
@@ -18,6 +19,7 @@ def test_each_client_in_order_through_two_workers(make_hub: Callable[..., Hub], 
     in_flight: list[int] = []
     with hub.run() as router, hub.load(count=count, window=scale(20, 100), invalid_share=0.1) as load:
         router.wait_ready()
+        wait_shares(hub, 4, 4)
         load.start()
         load.wait_confirmed(count // 20)
         while (progress := load.progress()).published < count:
