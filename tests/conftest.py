@@ -33,9 +33,16 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGINT, lambda *_: None)
     # A terminated run still ends its broker.
     signal.signal(signal.SIGTERM, lambda *_: pytest.exit("terminated", 143))
-    # A deadline for each example would only measure how busy the machine is.
-    examples = 2000 if config.option.nightly else 100
-    hypothesis.settings.register_profile("hubex", deadline=None, max_examples=examples, print_blob=True)
+    # Only the nightly run tries new examples: a find must not refuse an unrelated change. Deadlines would only measure
+    # how busy the machine is.
+    hypothesis.settings.register_profile(
+        "hubex",
+        max_examples=2000 if config.option.nightly else 25 if _is_quick_run(config) else 100,
+        derandomize=not config.option.nightly,
+        deadline=None,
+        suppress_health_check=[hypothesis.HealthCheck.too_slow],
+        print_blob=True,
+    )
     hypothesis.settings.load_profile("hubex")
 
 
@@ -56,9 +63,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if "skipped" in terminalreporter.stats and not terminalreporter.hasopt("s"):
         terminalreporter.write_line("Some tests need a tool or reference files that are not here: -rs lists them.")
-    option = config.option
-    if not (option.file_or_dir or option.nightly or option.since or option.full):
+    if _is_quick_run(config):
         terminalreporter.write_line("These were the quick tests. `./hubex test --full` also tests loss and the pages.")
+
+
+def _is_quick_run(config: pytest.Config) -> bool:
+    option = config.option
+    return not (option.file_or_dir or option.nightly or option.since or option.full)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -12,7 +12,7 @@ UNIT = ROOT / "tests" / "unit"
 def is_quick(item: pytest.Item) -> bool:
     """Return whether plain `./hubex test` runs it. That run installs no tool but the broker."""
     if UNIT in item.path.parents:
-        return is_for_landing(item) and not item.get_closest_marker("needs")
+        return is_for_landing(item) and not (item.get_closest_marker("slow") or item.get_closest_marker("needs"))
     return bool(item.get_closest_marker("quick"))
 
 

@@ -12,6 +12,8 @@ import typer
 from cli.bench import _broker
 from deploy.local.layout import Layout
 
+pytestmark = pytest.mark.slow
+
 HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
 
 

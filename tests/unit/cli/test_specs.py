@@ -6,8 +6,12 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from router.settings.pack_folders import shipped_packs
 from tests.support.shell import Shell
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_model_is_a_tree_with_its_labels(shell: Shell) -> None:

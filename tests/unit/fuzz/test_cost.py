@@ -21,6 +21,8 @@ from validators.model import Array, Node, Object, Text
 from validators.patterns import matcher
 from validators.reading import MAX_VALUES, is_crowded_json, is_crowded_xml
 
+pytestmark = pytest.mark.slow
+
 MAX_BYTES = 1024 * 1024
 PACKS = Path(schemas.__path__[0])
 RULES = rules(max_message_bytes=MAX_BYTES)

@@ -25,6 +25,8 @@ from validators import Fault
 from validators.manifest import UseCase
 from validators.reading import parse
 
+pytestmark = pytest.mark.slow
+
 Scale = Callable[[int, int], int]
 
 CASES = [(name, case) for name in PACKS for case in pack(name).manifest.use_cases]

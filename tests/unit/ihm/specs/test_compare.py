@@ -10,6 +10,8 @@ from tests.unit.ihm.specs.facts import facts
 from tests.unit.ihm.specs.proof import bodies, faults
 from tests.unit.validators.support import PACK_FOLDER, REFERENCE, dumped, own_message, pack
 
+pytestmark = pytest.mark.slow
+
 RULES = {
     "removed": {"unknown", "required"},
     "added": {"unknown", "required"},

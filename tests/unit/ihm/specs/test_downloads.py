@@ -20,6 +20,8 @@ from router.core.error_codes import Code
 from router.settings.config import Config
 from tests.unit.validators.support import PACK_FOLDER, REFERENCE, pack
 
+pytestmark = pytest.mark.slow
+
 NAMES = ["v1", "v2", "v3"]
 
 

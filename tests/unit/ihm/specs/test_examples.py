@@ -7,6 +7,8 @@ from ihm.specs.examples import example
 from ihm.specs.fields import Models
 from tests.unit.validators.support import PACK_FOLDER, pack
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
 def test_each_example_is_valid_and_has_every_field(name: str) -> None:

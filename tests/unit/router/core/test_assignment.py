@@ -217,6 +217,7 @@ class Play:
 
 
 @given(st.integers(1, 5), st.lists(st.booleans(), min_size=1, max_size=4), st.randoms(use_true_random=False))
+@pytest.mark.slow
 def test_any_change_of_membership_ends_in_the_ranks_with_few_hand_overs(
     workers: int, changes: list[bool], chance: Random
 ) -> None:

@@ -18,6 +18,8 @@ from validators.xml.explaining import explain
 from validators.xml.parsing import parse
 from validators.xml.reading import Irregular
 
+pytestmark = pytest.mark.slow
+
 
 def some_xml(pack: Pack, rnd: Random) -> bytes | None:
     """A whole message or a bare use case, valid; None when XML cannot carry what was drawn."""

@@ -22,7 +22,10 @@ from tests.unit.validators.xml.support import some_message, xml_faults
 from validators import Fault, Unwritable, parse_date_time
 
 FOLDER = REFERENCE / "xsd" / "v3"
-pytestmark = pytest.mark.skipif(not FOLDER.is_dir(), reason=f"the published XML schemas are not here ({FOLDER})")
+pytestmark = [
+    pytest.mark.skipif(not FOLDER.is_dir(), reason=f"the published XML schemas are not here ({FOLDER})"),
+    pytest.mark.slow,
+]
 EDXL = "{urn:oasis:names:tc:emergency:EDXL:DE:2.0}"
 TIMES = [
     *DATES,
