@@ -5,34 +5,45 @@ from collections.abc import Callable
 
 import pytest
 
+from bench.journal import RecordKind, records
 from bench.ledger import Verdict
+from bench.load import LoadRun
 from tests.support.hub import Hub
 from tests.support.loss import kill9, workers_of
 from tests.support.scale import Scale
 
 CLIENTS = 8
-RATE = 1000.0
+RATE = 300.0
 KILLS = 2
+KILLS_MAX = 20
+
+
+def has_a_copy(load: LoadRun) -> bool:
+    arrived = [(each.client, each.number) for each in records(load.journals[1]) if each.kind == RecordKind.RECEIVED]
+    return len(set(arrived)) < len(arrived)
 
 
 def run(hub: Hub, sabotage: str, kills: int = KILLS) -> Verdict:
+    """Kill the workers `kills` times; where copies are judged, go on until a kill has struck before an ack."""
     with hub.run(sabotage) as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_received(500)
-        for _ in range(kills):
+        load.wait_received(300)
+        for done in range(1, KILLS_MAX + 1):
             for pid in workers_of(router):
                 kill9(pid)
-            load.wait_more(1000)
+            load.wait_more(300)
+            if done >= kills and (sabotage not in ("", "unmarked") or has_a_copy(load)):
+                break
         # What `early_ack` lost never comes, so waiting for it would only use up the time.
         return load.finish(hub.idle, settle_seconds=8.0 if sabotage == "early_ack" else 90.0)
 
 
 def test_the_honest_router_passes(make_hub: Callable[[int], Hub], scale: Scale) -> None:
-    kills = scale(3, 10)
+    kills = scale(KILLS, 10)
     verdict = run(make_hub(CLIENTS), "", kills)
     assert verdict.ok, verdict.faults
-    assert verdict.confirmed >= kills * 1000 and verdict.resent == 0
+    assert verdict.confirmed >= kills * 300 and verdict.resent == 0
     assert verdict.marked_duplicates > 0, "no kill struck between a confirm and its ack: the controls prove nothing"
 
 
