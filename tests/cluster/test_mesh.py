@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from tests.support.hub import Hub
-from tests.support.mesh import FIRE, HEALTH, SAMU, SDIS, VHOST, Mesh, linked_hubs
+from tests.support.mesh import FIRE, HEALTH, PARTNER_MAX_BYTES, SAMU, SDIS, VHOST, Mesh, linked_hubs
+from tests.support.messages import encoded
 from tests.support.needs import RABBITMQ
 from tests.support.party import error_of
 from tests.support.waiting import wait_until
@@ -78,6 +79,15 @@ def test_only_a_partner_hub_is_believed_that_it_may_be_a_copy(mesh: Mesh) -> Non
 
 
 @pytest.mark.covers("router/topology", "router/core", "router/status")
+def test_a_message_above_the_partners_size_limit_goes_back_and_the_next_one_passes(mesh: Mesh) -> None:
+    samu, sdis = mesh.health.party(SAMU), mesh.fire.party(SDIS)
+    large = samu.message(sdis)
+    samu.send(encoded(large) + b" " * PARTNER_MAX_BYTES)
+    small = samu.send(samu.message(sdis))
+    samu.reported(501, large["distributionID"], FIRE, str(PARTNER_MAX_BYTES))
+    sdis.receives(small)
+
+
 def test_a_certificate_that_the_partner_refuses_is_told_in_words(mesh: Mesh) -> None:
     """That of another hub, and one that was revoked."""
     wait_until("the link runs", lambda: link(mesh)["health"] == "UP")

@@ -12,6 +12,7 @@ from tests.support.hub import FENCE, Hub
 SDIS, SAMU = "fr.fire.nexsis.sdis-50", "fr.health.hub.samu050"
 FIRE, HEALTH = "fr.fire.hub", "fr.health.hub"
 VHOST = "mesh"
+PARTNER_MAX_BYTES = 256 * 1024
 
 
 class Mesh(NamedTuple):
@@ -43,7 +44,13 @@ def linked_hubs(
 
         def hub(name: str, clients: Sequence[Client], partner: str, **more: Any) -> Hub:
             speaks_for = (".".join(partner.split(".")[:2]),)
-            there = Client(partner, format=Format.JSON, speaks_for=speaks_for, ordering=ordering)
+            there = Client(
+                partner,
+                format=Format.JSON,
+                speaks_for=speaks_for,
+                ordering=ordering,
+                max_message_bytes=PARTNER_MAX_BYTES,
+            )
             place = folder / name
             place.mkdir()
             made = Hub(broker(f"mesh-{name}"), place, (*clients, there), vhost=VHOST, **sections, **more)

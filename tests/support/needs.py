@@ -124,6 +124,14 @@ def in_node(folder: Path, package: str) -> Path:
     return folder / "node_modules"
 
 
+def in_java(folder: Path) -> Path:
+    """Install RabbitMQ's Java client in a folder; return the folder of its jars."""
+    for jar in ("com.rabbitmq:amqp-client:5.25.0", "org.slf4j:slf4j-api:2.0.17"):
+        command = ["mvn", "--batch-mode", "--quiet", "dependency:copy", f"-Dartifact={jar}"]
+        installed([*command, f"-DoutputDirectory={folder / 'lib'}"], jar)
+    return folder / "lib"
+
+
 def need_namespaces() -> None:
     """Root's, where the kernel and the container let root make them."""
     need(NETWORK_TOOLS)

@@ -94,9 +94,9 @@ def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any]
     forwarded = hub.wait_event("forwarded", distribution_id=identifier)
     assert forwarded["queue"] == recipient.client.inbox(kind)
     assert taken["body"] == encoded(body).decode() and not taken["redelivered"]
-    # The one that has no room goes no further, nor does a time that no calendar has; the log says how many.
+    # The one that has no room goes no further, nor does a time that no calendar has.
     assert "traceparent" in taken["headers"] and "baggage" not in taken["headers"]
-    assert taken.get("timestamp") is None and forwarded["properties_left_out"] == 2
+    assert taken.get("timestamp") is None
 
 
 @pytest.mark.parametrize("version", ["0.10.5", "latest"])

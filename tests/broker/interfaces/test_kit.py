@@ -20,14 +20,13 @@ from deploy.local.ports import free_base_port
 from router.core.directory import Client
 from router.settings.config import load_config
 from tests.support.hub import FENCE, A, Hub, started
-from tests.support.needs import in_node, installed
+from tests.support.needs import in_java, in_node, installed
 from tests.support.pages import Guest, page
 from tests.support.waiting import wait_until
 from tests.unit.validators.support import pack
 
 NEW, FIRE = "fr.health.kit", "fr.fire.kit"
 SECONDS: Final = 60
-JARS: Final = ("com.rabbitmq:amqp-client:5.25.0", "org.slf4j:slf4j-api:2.0.17")
 
 
 @pytest.fixture(scope="module")
@@ -104,9 +103,7 @@ def test_the_client_in_java_runs_as_it_stands_and_opens_both_stores(folder: Path
         listed = ["keytool", "-list", "-keystore", store, "-storepass", "changeit"]
         done = subprocess.run(listed, cwd=folder, env=os.environ | {"LANG": "C"}, capture_output=True, text=True)
         assert done.returncode == 0 and kind in done.stdout, done
-    for jar in JARS:
-        command = ["mvn", "--batch-mode", "--quiet", "dependency:copy", f"-Dartifact={jar}"]
-        installed([*command, f"-DoutputDirectory={folder / 'lib'}"], jar)
+    in_java(folder)
     run(folder, "java", "-cp", "lib/*", "Client.java")
 
 

@@ -1,19 +1,22 @@
-"""One of twenty clients in strict order has a full inbox before it, and its worker is killed."""
+"""Strict order on a real broker: before a full inbox, through a kill, and against AMQP priorities."""
 
 import re
 from collections.abc import Callable
 
+import pytest
 from msgspec.structs import replace
 
 from bench.hub import make_clients
 from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from router import names
-from router.core.assignment import shard_of
-from router.core.directory import Client, Ordering
-from tests.support.hub import Hub
+from router.broker.queue_consumers import seen_in
+from router.core.assignment import NOBODY, shard_of
+from router.core.directory import Client, Format, Ordering
+from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
 from tests.support.log_lines import plain
 from tests.support.loss import kill9, workers_of
+from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
@@ -47,8 +50,7 @@ def forwarded(hub: Hub, sender: Client) -> int:
 def owner_index(hub: Hub, sender: Client) -> int:
     """The index of the worker whose shard the sender's messages pass."""
     queue = names.shard_queue(shard_of(sender.id, hub.bench.config.topology.shards))
-    wait_until("the broker tells who consumes", lambda: queue in hub.consumers())
-    return int(hub.consumers()[queue].rpartition("-")[2])
+    return int(wait_until("the broker tells who consumes", lambda: hub.consumers().get(queue)).rpartition("-")[2])
 
 
 def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(make_hub: Callable[..., Hub], scale: Scale) -> None:
@@ -84,3 +86,44 @@ def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(make_hub: Cal
     # A worker that finds a shard without an owner takes one message at a time from it, and then holds none
     # (router/core/strict.py): they are parked, and their sender is told.
     assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
+
+
+def test_neighbours_pass_a_held_message_after_its_worker_has_restarted(make_hub: Callable[..., Hub]) -> None:
+    """With a consumer priority the broker would stop the dispatch queue until the held messages are parked."""
+    hub = make_hub([Client(A, ordering=Ordering.STRICT), Client(TWIN), Client(A2), Client(FENCE)])
+    sender, neighbour, full, free = (hub.party(client.id) for client in hub.clients)
+    queue = names.shard_queue(hub.shard(A))
+
+    def subscribed() -> frozenset[str]:
+        return seen_in(hub.management.get("consumers", hub.vhost)).get(queue, NOBODY).workers
+
+    limit(hub, full.inbox("message"))
+    with hub.run() as router:
+        router.wait_ready()
+        wait_until("the stand-by has subscribed", lambda: len(subscribed()) == 2)
+        for _ in range(3 * ROOM):
+            sender.send(sender.message(full))
+        wait_until("messages are held", lambda: held(router) > 1)
+        owner = owner_index(hub, sender.client)
+        kill9(workers_of(router)[owner])
+        wait_until("the stand-by has the queue", lambda: owner_index(hub, sender.client) != owner)
+        wait_until("the owner is back", lambda: len(subscribed()) == 2)
+        for _ in range(5):
+            free.receives(neighbour.send(neighbour.message(free)))
+        assert hub.admin.depth(names.PARKED) == 0, "they passed only when the held messages had been given up"
+        wait_until("they are still held", lambda: held(router) > 1)
+
+
+@pytest.mark.needs(RABBITMQ_4)
+def test_a_high_priority_overtakes_with_a_mark_and_is_refused_in_strict_order(make_hub: Callable[..., Hub]) -> None:
+    hub = make_hub([Client(A, ordering=Ordering.STRICT), Client(S, format=Format.JSON), Client(A2), Client(FENCE)])
+    strict, relaxed, first, second = (hub.party(client.id) for client in hub.clients)
+    reports = strict.send(strict.message(first)), relaxed.send(relaxed.message(second))
+    refused = strict.message(first, "Cancel")
+    strict.send(refused, priority=9)
+    cancel = relaxed.send(relaxed.message(second, "Cancel"), priority=9)
+    hub.start()
+    strict.reported(300, refused["distributionID"], "priority")
+    first.receives(reports[0])
+    second.receives(cancel, marked=True)
+    second.receives(reports[1])

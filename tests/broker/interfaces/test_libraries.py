@@ -1,0 +1,110 @@
+"""Six AMQP libraries read messages whose sender used every field type and property (docs/delivery.md#hub-headers)."""
+
+import os
+import struct
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from urllib.parse import quote
+
+import pytest
+
+from router.amqp.headers import entry
+from tests.support.amqp import EVERY_TYPE
+from tests.support.hub import A2, CHECKOUT, A, Hub
+from tests.support.messages import encoded
+from tests.support.needs import in_java, in_node, installed
+from tests.support.tls import secret_of
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
+
+pytest_plugins = ("tests.support.acceptance",)
+pytestmark = pytest.mark.covers("router/amqp", "router/core/outputs.py", "tests/support/readers")
+
+READERS = CHECKOUT / "tests" / "support" / "readers"
+TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+
+
+def short(value: bytes) -> bytes:
+    return bytes((len(value),)) + value
+
+
+def sized(value: bytes) -> bytes:
+    return struct.pack(">I", len(value)) + value
+
+
+def every_property(headers: bytes, text: bytes, seconds: int) -> bytes:
+    """Encode all fourteen properties. The broker itself checks `user_id` and `expiration`."""
+    return b"".join(
+        (
+            *(b"\xff\xfc", short(b"application/json; charset=" + text[:99]), short(text)),
+            *(sized(entry("traceparent", TRACE) + headers), b"\x02\x04", short(text), short(text), short(b"600000")),
+            *(short(text), struct.pack(">Q", seconds), short(text), short(A.encode()), short(text), short(text)),
+        )
+    )
+
+
+def senders_properties() -> list[bytes]:
+    """Return each field type under a free and under a forwarded name, and texts and times that libraries fail on."""
+    values = [kind.encode() + value for kind, value in EVERY_TYPE.items() if kind != "U"]  # the broker refuses U
+    values += [b"T" + b"\xff" * 8, b"S" + sized(b"\xe9"), b"S" + sized(b"x" * 3000), b"A" + sized(b"".join(values))]
+    names = b"elapsed-ms", b"__TypeId__", b"tracestate", b"r\xe9gion"
+    return [
+        *(every_property(b"".join(short(name) + value for name in names), b"gzip", 1_766_048_400) for value in values),
+        *(every_property(b"", text, 2**63) for text in (b"", b"utf-16", b"\xe9", b"\x00", "é".encode() * 127)),
+    ]
+
+
+def python(package: str) -> Callable[[Path], list[str]]:
+    def install(folder: Path) -> list[str]:
+        installed([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), package], package)
+        return ["env", f"PYTHONPATH={folder}", sys.executable, str(READERS / "read.py"), package]
+
+    return install
+
+
+def amqplib(folder: Path) -> list[str]:
+    """0.10.7 is the first that RabbitMQ 4.1 lets in."""
+    return ["env", f"NODE_PATH={in_node(folder, 'amqplib@0.10.7')}", "node", str(READERS / "read.js")]
+
+
+def amqp091_go(folder: Path) -> list[str]:
+    """1.10.0 closes its connection on an unsigned integer."""
+    (folder / "go.mod").write_text("module read\ngo 1.20\nrequire github.com/rabbitmq/amqp091-go v1.10.0\n")
+    (folder / "read.go").write_bytes((READERS / "read.go").read_bytes())
+    installed(["go", "build", "-C", str(folder), "-mod=mod", "-o", "read"], "amqp091-go")
+    return [str(folder / "read")]
+
+
+def java(folder: Path) -> list[str]:
+    return ["java", "-cp", f"{in_java(folder)}{os.sep}*", str(READERS / "Read.java")]
+
+
+LIBRARIES = {
+    "pika": python("pika"),
+    "aio-pika": python("aio-pika"),
+    "py-amqp": python("amqp"),
+    "amqplib": amqplib,
+    "amqp091-go": amqp091_go,
+    "java": java,
+}
+
+
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_a_library_reads_whatever_properties_the_sender_gave(hub: Hub, tmp_path: Path, library: str) -> None:
+    command = LIBRARIES[library](tmp_path)
+    a, b = hub.party(A), hub.party(A2)
+    sent = [(encoded(a.message(b)), properties) for properties in senders_properties()]
+    for body, properties in sent:
+        a.amqp.publish_raw("hubsante", a.key("message"), body, properties)
+    assert a.amqp.confirm()
+    wait_until("all are in the inbox", lambda: hub.admin.depth(b.inbox("message")) == len(sent))
+
+    cluster = hub.cluster
+    login = f"{b.id}:{quote(str(secret_of(cluster, b.id)), safe='')}"
+    url = f"amqp://{login}@{cluster.address}:{cluster.amqp_port}/{hub.vhost}"
+    read = subprocess.run(
+        [*command, url, b.inbox("message"), str(len(sent))], capture_output=True, timeout=PATIENCE_SECONDS
+    )
+    assert read.returncode == 0, read.stderr
+    assert read.stdout == b"".join(b"%b %b\n" % (TRACE.encode(), body) for body, _ in sent)
