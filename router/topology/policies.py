@@ -30,10 +30,24 @@ LOSING: Final = frozenset(
     )
 )
 """Keys that can lose, redirect or refuse messages."""
-_OF_STREAMS: Final = frozenset(
-    ("initial-cluster-size", "max-age", "max-length-bytes", "queue-leader-locator", "stream-max-segment-size-bytes")
+_NOT_FOR_STREAMS: Final = frozenset(
+    (
+        "dead-letter-exchange",
+        "dead-letter-routing-key",
+        "dead-letter-strategy",
+        "delivery-limit",
+        "expires",
+        "max-in-memory-bytes",
+        "max-in-memory-length",
+        "max-length",
+        "message-ttl",
+        "overflow",
+        "queue-master-locator",
+        "queue-mode",
+        "target-group-size",
+    )
 )
-"""A policy with any other key does not apply to a stream (measured on 3.10)."""
+"""A policy with one of these keys does not apply to a stream. With any other key it does (measured on 4.2.5)."""
 _APPLY_TO: Final = {
     "exchange": ("all", "exchanges"),
     "quorum": ("all", "queues", "quorum_queues"),
@@ -102,7 +116,9 @@ def _counted(found: list[str]) -> str:
 
 
 def _applies(policy: Policy, to: _Object) -> bool:
-    if policy.apply_to not in _APPLY_TO[to.kind] or (to.kind == "stream" and policy.definition.keys() - _OF_STREAMS):
+    if policy.apply_to not in _APPLY_TO[to.kind]:
+        return False
+    if to.kind == "stream" and policy.definition.keys() & _NOT_FOR_STREAMS:
         return False
     try:
         return re.search(policy.pattern, to.name) is not None

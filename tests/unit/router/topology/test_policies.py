@@ -34,7 +34,9 @@ def test_one_for_all_queues_is_one_fault() -> None:
     assert f"expires=15000 for dispatch.unknown and {more} more, max-length=10 for" in fault
 
 
-@pytest.mark.parametrize("definition", [{"max-length-bytes": 1_000}, {"max-age": "1s"}])
+@pytest.mark.parametrize(
+    "definition", [{"max-length-bytes": 1_000}, {"max-age": "1s"}, {"max-age": "1s", "consumer-timeout": 300_000}]
+)
 def test_the_stream_of_the_directory_is_a_queue_too(definition: dict[str, str | int]) -> None:
     """The hub has no policy for it: one of any priority rules it."""
     policy = Policy("weak", r"^hub\.dir", "all", 0, definition)
