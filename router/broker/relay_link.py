@@ -99,7 +99,7 @@ class RelayLink(PersistentLink):
         try:
             outcome = await self._probing.attempt(output)
         finally:
-            self._breaker.probed(output.queue, outcome in _ANSWERS)
+            self._breaker.probed(output.queue, outcome)
         self._answered([(output, outcome if outcome in _ANSWERS else Outcome.NACKED)])
 
     # ---- the connection --------------------------------------------------------------------------

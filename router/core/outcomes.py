@@ -157,8 +157,9 @@ class CircuitBreaker:
         free, self.probing = not self.probing, True
         return free
 
-    def probed(self, inbox: str, answered: bool) -> None:
-        """The probe ended. Any answer (confirm, nack or return) closes the breaker."""
+    def probed(self, inbox: str, outcome: Outcome) -> None:
+        """End the probe. A confirm or a return closes the breaker. A nack does not: the broker also nacks a channel's
+        first publish to a queue that is silent."""
         self.probing = False
-        if answered:
+        if outcome in (Outcome.CONFIRMED, Outcome.RETURNED):
             self.open.discard(inbox)

@@ -191,8 +191,7 @@ class Connections:
         try:
             outcome = await self._probing.attempt(output)
         finally:
-            answered = outcome in (Outcome.CONFIRMED, Outcome.NACKED, Outcome.RETURNED)
-            self.flow.shared.breaker.probed(output.queue, answered)
+            self.flow.shared.breaker.probed(output.queue, outcome)
         pipeline = self.flow.pipelines.get(output.delivery.queue)
         if pipeline is not None:
             self.flow.finish(pipeline, output, outcome, time.monotonic())

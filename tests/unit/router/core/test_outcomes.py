@@ -92,13 +92,15 @@ def test_silence_and_a_lost_connection_begin_the_session_anew(failure: Failure) 
 # ---- circuit breakers -----------------------------------------------------------------------------
 
 
-def test_an_answered_half_open_probe_closes_the_breaker_of_its_inbox() -> None:
+@pytest.mark.parametrize("failure", [Outcome.NACKED, Outcome.SILENT, Outcome.LOST])
+@pytest.mark.parametrize("success", [Outcome.CONFIRMED, Outcome.RETURNED])
+def test_only_a_confirmed_or_returned_probe_closes_the_breaker_of_its_inbox(failure: Outcome, success: Outcome) -> None:
     breaker = CircuitBreaker()
     breaker.open |= {"a", "b"}
     assert breaker.may_probe()
-    breaker.probed("a", answered=False)
+    breaker.probed("a", failure)
     assert breaker.open == {"a", "b"} and breaker.may_probe()
-    breaker.probed("a", answered=True)
+    breaker.probed("a", success)
     assert breaker.open == {"b"}
 
 
@@ -106,5 +108,5 @@ def test_one_half_open_probe_at_a_time_over_all_inboxes() -> None:
     breaker = CircuitBreaker()
     breaker.open |= {"a", "b"}
     assert breaker.may_probe() and not breaker.may_probe()
-    breaker.probed("a", answered=True)
+    breaker.probed("a", Outcome.CONFIRMED)
     assert breaker.may_probe()

@@ -20,7 +20,7 @@ def test_an_open_breaker_lets_one_half_open_probe_through_and_the_rest_is_retrie
     assert not stage.published[1].possible_duplicate
     stage.confirm(2, multiple=True)
     assert stage.acked == []
-    stage.breaker.probed(INBOX, answered=True)
+    stage.breaker.probed(INBOX, Outcome.CONFIRMED)
     stage.finish(probe, Outcome.CONFIRMED)
     stage.proceed()
     assert stage.acked == [(1, 3, True)]

@@ -226,9 +226,8 @@ class Books(RuleBasedStateMachine):
     @rule(outcome=st.sampled_from(Outcome))
     def end_the_trial(self, outcome: Outcome) -> None:
         found, output = self.open_trials()[-1]
-        answered = outcome in (Outcome.CONFIRMED, Outcome.NACKED, Outcome.RETURNED)
         found.trials = [(one, outcome.name if one is output else state) for one, state in found.trials]
-        self.stage.breaker.probed(output.queue, answered)
+        self.stage.breaker.probed(output.queue, outcome)
         self.stage.finish(output, outcome)
         self.stage.proceed()
         self.look()
@@ -239,7 +238,7 @@ class Books(RuleBasedStateMachine):
         """Its input was given back to the broker: whatever became of it settles and publishes nothing."""
         output = self.orphans.pop()
         published, settled = len(self.stage.published), len(self.stage.settlements)
-        self.stage.breaker.probed(output.queue, outcome is Outcome.CONFIRMED)
+        self.stage.breaker.probed(output.queue, outcome)
         self.stage.finish(output, outcome)
         self.stage.proceed()
         self.look()
@@ -366,7 +365,7 @@ class Books(RuleBasedStateMachine):
             self.look()
             for found, output in self.open_trials():
                 found.trials = [(one, "CONFIRMED" if one is output else state) for one, state in found.trials]
-                self.stage.breaker.probed(output.queue, True)
+                self.stage.breaker.probed(output.queue, Outcome.CONFIRMED)
                 self.stage.finish(output, Outcome.CONFIRMED)
                 self.stage.proceed()
             self.stage.now += 10.0

@@ -78,7 +78,7 @@ def test_after_a_half_open_probe_the_followers_go_out(stage: Stage) -> None:
     """Its confirm comes by another connection: nothing else may happen in the queue for a long time."""
     stage.breaker.open.add(SDIS.inboxes[0])
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
-    stage.breaker.probed(SDIS.inboxes[0], True)
+    stage.breaker.probed(SDIS.inboxes[0], Outcome.CONFIRMED)
     stage.finish(stage.probes[0], Outcome.CONFIRMED)
     assert identifiers(stage.published) == ["b"]
 
