@@ -93,8 +93,8 @@ class Consumer(Struct, frozen=True):
     consumer_tag: str
     active: bool
     channel_details: Channel = Channel()
-    """Empty for a second after subscribing, and for consumers of a deleted queue: 3.10.8 lists those for minutes as
-    active, even when there is a new queue of the same name (measured)."""
+    """Empty just after subscribing, and when the channel is closed. The API still lists a consumer of a deleted queue
+    as active then, even beside that of a new queue of the same name (measured on 4.2.5)."""
 
 
 class Connection(Struct, frozen=True):
