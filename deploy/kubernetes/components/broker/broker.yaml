@@ -92,7 +92,7 @@ spec:
             periodSeconds: 5
             failureThreshold: 2
           resources:
-            # One core carries the nation's peak many times (deploy/README.md).
+            # A nation's 300 clients take 0.4 cores at their peak (deploy/README.md).
             requests: {cpu: "1", memory: 4Gi}
             # Four times its write-ahead log of 512 MB, which is in memory too, is below the 60 % at which publishers
             # are stopped. The queues' messages are on disk.
