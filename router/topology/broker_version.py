@@ -1,6 +1,7 @@
 """The versions of RabbitMQ that the hub refuses, and why. Pure."""
 
 import re
+import sys
 from typing import Final, NamedTuple
 
 from router.settings.strict import SettingsFault
@@ -24,7 +25,13 @@ REFUSALS: Final = (
         (0,),
         (4, 0),
         "does not check CC and BCC headers against a client's rights, so one client can fill the queues of all",
-        "RabbitMQ 4.0 or newer (docs/operation.md#move-to-a-new-broker)",
+        "RabbitMQ 4.0 to 4.2 (docs/operation.md#move-to-a-new-broker)",
+    ),
+    Refusal(
+        (4, 3),
+        (sys.maxsize,),
+        "is not supported yet: it holds messages back for a minute when a node is lost",
+        "RabbitMQ 4.2 (deploy/rabbitmq/README.md#versions)",
     ),
 )
 
