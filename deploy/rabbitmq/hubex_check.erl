@@ -1,10 +1,11 @@
 %% /etc/rabbitmq/hubex_check.erl: tells the balancer (deploy/haproxy) whether this node should have clients.
-%% rabbitmq-env.conf starts it when the node has booted. It changes nothing in the broker.
+%% rabbitmq-env.conf starts it when the node has booted.
 %%
 %% Whoever connects gets one line, in the words of HAProxy's agent checks:
 %%
 %%   up #ok             The node sees a majority, and no other node sees more than it does.
 %%   up #link cut       A peer is silent for this node but answers a third one, which should have the clients.
+%%                      This node also hands it the queues that it leads: the only change that the check makes.
 %%   down #no majority  The node can store nothing.
 %%
 %% Law: the answer comes from memory. It waits for no peer, queue or alarm (README.md#which-nodes-have-clients).
@@ -74,7 +75,8 @@ verdict(Peers, Connected, LinkCut) ->
 %% `Since` is when the links last looked as `LinkCut` says.
 watch(LinkCut, Since) ->
     Peers = members() -- [node()],
-    Looks = looks_cut(Peers),
+    Witnesses = witnesses(Peers),
+    Looks = Witnesses =/= [],
     Now = now_ms(),
     {Cut, At} = if
         Looks =:= LinkCut -> {LinkCut, Now};
@@ -82,6 +84,7 @@ watch(LinkCut, Since) ->
         true -> logger:warning("hubex_check: link to a peer ~s", [if Looks -> "cut"; true -> "mended" end]), {Looks, Now}
     end,
     persistent_term:put(?MODULE, {Peers, Cut}),
+    Cut andalso Looks andalso hand_over(hd(Witnesses)),
     timer:sleep(?ROUND_MS),
     watch(Cut, At).
 
@@ -92,11 +95,20 @@ members() ->
         false -> []
     end.
 
-%% True when a silent peer answers through another peer. That one is asked to try now, and not what it believes: for
-%% some seconds it still lists a node that is gone.
-looks_cut(Peers) ->
+%% Returns the peers through which a silent peer answers. They are asked to try now, and not what they believe: for
+%% some seconds they still list a node that is gone.
+witnesses(Peers) ->
     Silent = [Peer || Peer <- Peers, not answers([Peer])],
-    lists:any(fun answers/1, [[Witness, Peer] || Peer <- Silent, Witness <- Peers -- Silent]).
+    [Witness || Witness <- Peers -- Silent, lists:any(fun(Peer) -> answers([Witness, Peer]) end, Silent)].
+
+%% Asks a witness to lead each Raft group that this node leads. Otherwise the two nodes that miss each other take the
+%% lead from one another, and messages wait for up to the whole cut (measured on 4.2.5). The next round repeats what fails.
+hand_over(Witness) ->
+    [
+        spawn(fun() -> ra:transfer_leadership(Leader, Heir) end)
+     || {_, {_, Node} = Leader, Members} <- ra_leaderboard:overview(), Node =:= node(),
+        {_, At} = Heir <- Members, At =:= Witness
+    ].
 
 %% In a process of its own, because a full connection suspends its sender whatever the timeout.
 answers(Path) ->

@@ -20,7 +20,7 @@ from router.topology.file import apply
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness
-from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
+from tests.support.needs import HAPROXY, RABBITMQ, RABBITMQ_4, need, need_namespaces
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
@@ -87,6 +87,7 @@ def test_chaos(
         print("; ".join(found.unshown))
 
 
+@pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize(
     ("cut_from", "out"), [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=long)], ids=["one node", "one link"]
 )
@@ -110,6 +111,12 @@ def test_the_hub_goes_on_while_a_cut_lasts(
             f"nodes {out} are out, and no other",
             lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
         )
+        if len(out) == 2:
+            third, asked = trio.nodes[2], "lists:usort([Node || {_, {_, Node}, _} <- ra_leaderboard:overview()])."
+            wait_until(
+                "the third node leads every queue",
+                lambda: third.tool("rabbitmqctl", "eval", asked).strip() == f"['{third.name}']",
+            )
         load.wait_more(int(CUT_RATE), 120.0)
         assert load.stop_sending(120.0), "every publish is confirmed"
         verdict = load.finish()
