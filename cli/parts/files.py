@@ -87,6 +87,8 @@ def put(text: bytes) -> None:
     except BrokenPipeError:
         raise
     except OSError as error:
+        # Python would try the buffered bytes again at exit, complain, and change the exit code to 120.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         fail(f"standard output: {error.strerror}")
 
 

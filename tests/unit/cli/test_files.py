@@ -160,7 +160,8 @@ def test_misuse_is_said_in_one_line(shell: Shell, tmp_path: Path) -> None:
         assert shell(*incomplete)[0] == 2, incomplete
 
 
-def test_closed_and_full_streams_end_in_one_line_too(tmp_path: Path) -> None:
+def test_closed_and_full_streams_end_in_one_line_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     valid = str(OWN / "rc-eda.json")
     hubex = shlex.join((sys.executable, "-c", "from cli.app import main; main()"))
     for command, told in (
