@@ -118,8 +118,10 @@ class RelayLink(PersistentLink):
             for event in events:
                 if isinstance(event, Confirm):
                     outcome = Outcome.CONFIRMED if event.stored else Outcome.NACKED
-                    taken = self._ledger.take(event.number, event.multiple)
-                    answers += [(output, Outcome.RETURNED if output.returned else outcome) for output in taken]
+                    for output in self._ledger.take(event.number, event.multiple):
+                        if not event.stored:
+                            self._breaker.nacked(output.queue, time.monotonic() - output.published_at)
+                        answers.append((output, Outcome.RETURNED if output.returned else outcome))
                 elif isinstance(event, Content):
                     self._ledger.returned(publish_number(event.raw_properties))
                 elif isinstance(event, Blocked):

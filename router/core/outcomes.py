@@ -144,6 +144,10 @@ SCOPES: Final = {
 }  # fmt: skip
 
 
+SILENT_NACK_SECONDS: Final = 12.0
+"""A full inbox nacks at once. The broker nacks for a silent one after 15 s, during which the whole channel waits."""
+
+
 class CircuitBreaker:
     """The inboxes of one vhost that were silent (docs/delivery.md#circuit-breaker). It outlives connections."""
 
@@ -151,6 +155,11 @@ class CircuitBreaker:
         self.open: set[str] = set()
         """Inboxes that get no publish but one half-open probe at a time."""
         self.probing = False
+
+    def nacked(self, inbox: str, waited_seconds: float) -> None:
+        """Open the breaker if the nack came so late that the inbox is silent, not full."""
+        if waited_seconds >= SILENT_NACK_SECONDS:
+            self.open.add(inbox)
 
     def may_probe(self) -> bool:
         """True when no half-open probe is under way; from then on one is."""

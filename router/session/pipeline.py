@@ -213,6 +213,8 @@ class Pipeline(PipelineState):
             elif confirm.stored:
                 self.finish(output, _CONFIRMED, now)
             else:
+                if output.exchange == names.INBOX_EXCHANGE:
+                    self._shared.breaker.nacked(output.queue, now - output.published_at)
                 self.finish(output, Outcome.NACKED, now)
 
     def finish(self, output: Output, outcome: Outcome, now: float) -> None:

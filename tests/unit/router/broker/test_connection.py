@@ -56,7 +56,7 @@ def test_a_channel_that_closes_takes_no_frames_from_the_next_one_of_its_number()
         link = Link(URL("amqp://nowhere"), 1000, lambda _: None, ignore, lambda _: None)
         closed = asyncio.Event()
 
-        async def opened(**_: Any) -> Any:
+        async def opened(*_: Any, **__: Any) -> Any:
             return SimpleNamespace(number=7, close=closed.wait)
 
         link._connection = SimpleNamespace(channel=opened)  # type: ignore[assignment]

@@ -139,3 +139,12 @@ def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
     for publish in stage.published[before:]:
         stage.confirm(publish.number)
     assert stage.late(-1000) == []
+
+
+@pytest.mark.parametrize("waited_seconds, is_open", ((1.0, False), (15.0, True)))
+def test_a_late_nack_opens_the_breaker_without_a_reconnect(stage: Stage, waited_seconds: float, is_open: bool) -> None:
+    stage.deliver(stage.pipelines[0], message("a"))
+    stage.now += waited_seconds
+    stage.confirm(1, stored=False)
+    assert (INBOX in stage.breaker.open) is is_open
+    assert stage.kinds == ["forward", "retry"] and stage.broken == []
