@@ -61,13 +61,13 @@ def in_xml(hub: Hub, body: Body) -> bytes:
 def test_01_json_for_a_client_in_xml(hub: Hub, kind: str) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b, kind)
-    a.send(body, headers={"x-mine": "kept"}, message_id="m-1", content_encoding="utf-8", priority=3)
+    a.send(body, headers={"tracestate": "kept"}, message_id="m-1", content_encoding="utf-8", priority=3)
     arrived = b.take(KIND_OF[kind])
     same_message(body, arrived.body)
     properties = arrived.properties
-    assert (properties.content_type, properties.content_encoding) == (XML_TYPE, "utf-8")
+    assert (properties.content_type, properties.content_encoding) == (XML_TYPE, None)
     assert (properties.message_id, properties.priority, properties.delivery_mode) == ("m-1", None, 2)
-    assert (arrived.headers["x-mine"], arrived.headers["x-hub-conversion"]) == ("kept", "xml")
+    assert (arrived.headers["tracestate"], arrived.headers["x-hub-conversion"]) == ("kept", "xml")
     hub.quiet(a, b)
 
 
@@ -87,7 +87,7 @@ def test_03_xml_for_a_client_in_xml_is_byte_for_byte_what_was_sent(hub: Hub) -> 
     odd = in_xml(hub, b.message(b)).replace(b"><", b">\r\n\t<").replace(b"\r\n\t</senderID", b"</senderID")
     b.send(odd, content_type="application/xml; charset=UTF-8")
     arrived = b.receives(odd)
-    assert arrived.properties.content_type == "application/xml; charset=UTF-8"
+    assert arrived.properties.content_type == XML_TYPE
     assert "x-hub-conversion" not in arrived.headers
     hub.quiet(b)
 

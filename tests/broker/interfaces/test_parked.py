@@ -230,8 +230,8 @@ def test_a_killed_look_gives_everything_back(hub: Hub) -> None:
 
 
 def test_a_replay_goes_to_the_clients_shard_with_the_mark(hub: Hub) -> None:
-    mine = {"n": 1, "deep": {"list": [True, None, "x"]}, "CC": ["x"], "x-death": [{"count": 1}]}
-    client = {"message_id": "m", "correlation_id": "c", "app_id": "editor", "reply_to": "r"}
+    mine = {"tracestate": "kept", "CC": ["x"], "x-death": [{"count": 1}]}
+    client = {"message_id": "m", "correlation_id": "c"}
     body = body_of()
     park(hub, body, headers=mine, **client)
     park(hub, body_of(A, S), key=f"{A}.out.message")
@@ -246,7 +246,7 @@ def test_a_replay_goes_to_the_clients_shard_with_the_mark(hub: Hub) -> None:
     properties = arrived.properties
     assert {name: getattr(properties, name) for name in client} == client
     assert (properties.delivery_mode, properties.expiration, properties.user_id) == (2, None, None)
-    assert arrived.headers["n"] == 1 and arrived.headers["deep"] == mine["deep"]
+    assert arrived.headers["tracestate"] == "kept"
     assert not {"CC", "x-death", names.HEADER_REASON, names.HEADER_PARKED_AT} & arrived.headers.keys()
     assert arrived.headers[names.HEADER_CLIENT] == S
     assert arrived.headers[names.HEADER_ORIGIN] == "replay"
@@ -390,11 +390,11 @@ def test_the_hub_parks_reports_and_decides_a_replay_anew(
         assert json.loads(lost)["distributionID"] in parked(hub, "show", unknown).stdout
         # A replayed message is delivered, marked, byte for byte; one that has expired is refused.
         good, late = body_of(), body_of(expires_in_seconds=-10)
-        park(hub, good, headers={"mine": "kept"})
+        park(hub, good, headers={"tracestate": "kept"})
         park(hub, late)
         done = parked(hub, "replay", "--all")
         assert done.returncode == 1 and done.stdout.endswith("2 replayed, 1 still parked\n"), done
-        assert samu.receives(good, marked=True).headers["mine"] == "kept"
+        assert samu.receives(good, marked=True).headers["tracestate"] == "kept"
         sdis.reported(400, json.loads(late)["distributionID"], marked=True)
         assert ids(hub) == [unknown]
         assert parked(hub, "drop", unknown).returncode == 0

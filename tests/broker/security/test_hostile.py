@@ -159,9 +159,9 @@ def test_a_hub_header_of_a_clients_is_never_trusted(hub: Hub, forged: Any) -> No
     sender, recipient = hub.party(A), hub.party(A2)
     begun = time.time() * 1000
     headers = dict.fromkeys((*HUB_HEADERS, *BROKER_HEADERS), forged)
-    sent = sender.send(sender.message(recipient), headers={**headers, "own": "kept"})
+    sent = sender.send(sender.message(recipient), headers={**headers, "tracestate": "kept"})
     arrived = recipient.receives(sent)
-    assert arrived.headers.pop("own") == "kept"
+    assert arrived.headers.pop("tracestate") == "kept"
     assert arrived.headers.pop(names.HEADER_CLIENT) == sender.id
     assert begun - 60_000 < arrived.headers.pop(names.HEADER_FIRST_SEEN) < time.time() * 1000 + 60_000
     assert type(arrived.headers.pop(names.HEADER_PUBLISH)) is int
