@@ -19,7 +19,7 @@ from ihm.contents import message_of
 from ihm.history import History
 from ihm.parties import Parties, Party
 from router.broker.connection import cancelled
-from router.broker.management import ManagementError, management_api
+from router.broker.management import ManagementError, monitor_api
 from router.settings.strict import SettingsError
 
 LINGER_SECONDS: Final = 60.0
@@ -101,7 +101,7 @@ class Mailboxes:
 
     def _who_reads(self, party: Party) -> Reading:
         """As the broker's management API tells it; without, only that somebody does."""
-        api = management_api(self._parties.config)
+        api = monitor_api(self._parties.config)
         with suppress(ManagementError, KeyError, TypeError):
             for inbox in party.client.inboxes if api is not None else ():
                 assert api is not None

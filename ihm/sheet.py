@@ -11,7 +11,7 @@ from client.send import publish_key
 from ihm.hub import Hub
 from ihm.parties import Party
 from router import names
-from router.broker.management import ManagementError, management_api
+from router.broker.management import ManagementError, monitor_api
 from router.core.directory import Format
 from router.core.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
@@ -49,7 +49,7 @@ class Step(Struct, frozen=True):
 def connection_steps(config: Config, party: Party, read_here: bool) -> list[Step]:
     """Whether the client's own software is connected, by which library, and reads its three inboxes. Blocks; without
     the management API neither is known to be done. `read_here`: by this program, which proves nothing."""
-    api = management_api(config)
+    api = monitor_api(config)
     by, readers = "", 0
     with suppress(ManagementError, KeyError, TypeError):
         for connection in api.get("connections") if api is not None else ():

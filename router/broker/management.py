@@ -15,7 +15,7 @@ from typing import Any, Final
 from urllib.parse import quote, urlencode
 
 from router.settings.http_client import opener
-from router.settings.sections import Config, ConfigError
+from router.settings.sections import Config
 
 TIMEOUT_SECONDS: Final = 10.0
 SHORT_TIMEOUT_SECONDS: Final = 5.0
@@ -130,17 +130,9 @@ def management_of(config: Config, timeout_seconds: float = TIMEOUT_SECONDS) -> M
     return Management(user.url, user.user, user.secret(), ca_file=user.ca_file, timeout_seconds=timeout_seconds)
 
 
-def management_api(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Management | None:
-    """As `management_of`; None when no password is set or its file cannot be read, because the hub runs without it."""
-    try:
-        return management_of(config, timeout_seconds) if config.management.secret() else None
-    except ConfigError:
-        return None
-
-
 def monitor_api(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Management | None:
-    """Return the API as the monitoring user, who only reads; None where none is configured. Raises ConfigError when
-    its secret cannot be read."""
+    """Return the API as the monitoring user; None where none is configured. Raises ConfigError when its secret
+    cannot be read."""
     url, ca_file, monitor = config.management.url, config.management.ca_file, config.monitor
     if not monitor.configured:
         return None

@@ -1,4 +1,4 @@
-"""Every question that a running router asks the management API. It asks as the monitoring user, who changes nothing.
+"""Every question that a running router asks the management API. It asks as the monitoring user, and changes nothing.
 
 Each request names the columns that it uses: with 300 clients the whole list of queues has 1.5 MB. Every method blocks,
 and raises ManagementError.
