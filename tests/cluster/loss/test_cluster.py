@@ -16,6 +16,7 @@ from bench.hub import make_clients
 from bench.journal import RecordKind, records
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.settings.directory_file import write_directory
+from router.status.nodes import UNREACHED
 from router.topology.file import apply
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
@@ -121,8 +122,11 @@ def test_the_hub_goes_on_while_a_cut_lasts(
         assert load.stop_sending(120.0), "every publish is confirmed"
         verdict = load.finish()
         assert verdict.ok, verdict.faults
+        said = f"its link to {trio.nodes[1].name} is cut" if len(cut_from) == 1 else UNREACHED
+        wait_until("health names the cut", lambda: f"{trio.nodes[0].name}: {said}" in hub.get("/health")[1], 120.0)
         network.heal()
         wait_until("all nodes are in again", balancer.serves)
+        wait_until("health names it no more", lambda: said not in hub.get("/health")[1], 120.0)
 
 
 @long
