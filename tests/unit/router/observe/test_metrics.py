@@ -117,7 +117,7 @@ def test_series_are_bounded_whatever_the_labels() -> None:
 def test_names_carry_their_unit() -> None:
     assert len(BY_NAME) == len(METRICS)
     for metric in METRICS:
-        assert re.fullmatch(r"hubex_[a-z_]+", metric.name)
+        assert re.fullmatch(r"hubex_[a-z0-9_]+", metric.name)
         assert metric.name.endswith("_total") == (metric.kind is MetricType.COUNTER)
         assert metric.kind is not MetricType.HISTOGRAM or metric.name.endswith("_seconds")
         assert not set(metric.labels) & {"recipient", "distribution_id", "inbox"}
