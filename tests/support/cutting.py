@@ -81,8 +81,8 @@ def _count(requests: _Requests) -> None:
 
     request = Management._request
 
-    def requested(self: Management, method: str, path: tuple[str, ...], body: object) -> Any:
-        answer = request(self, method, path, body)
+    def requested(self: Management, method: str, path: tuple[str, ...], *rest: Any) -> Any:
+        answer = request(self, method, path, *rest)
         if method != "GET":
             requests.add(f"{method} {path[0]}")
         return answer
