@@ -34,7 +34,14 @@ def test_the_samples_are_valid(hub: Hub) -> None:
 def test_03_the_body_is_byte_for_byte_what_was_sent(hub: Hub, sender: str, recipient: str) -> None:
     a, b = hub.party(sender), hub.party(recipient)
     body = odd_bytes(a.message(b))
-    a.send(body, headers={"tracestate": "kept", "x-mine": "not"}, message_id="m-1", correlation_id="c-1", app_id="editor", priority=3)
+    a.send(
+        body,
+        headers={"tracestate": "kept", "x-mine": "not"},
+        message_id="m-1",
+        correlation_id="c-1",
+        app_id="editor",
+        priority=3,
+    )
     arrived = b.receives(body)
     properties = arrived.properties
     assert properties.content_type == "application/json"

@@ -23,7 +23,7 @@ from router.settings.directory_file import read_directory
 from router.topology.writer import Writer
 from tests.support.amqp import Amqp, Closed, Lost
 from tests.support.cutting import CUT, VERSION_WRITTEN, Cutter, Ended
-from tests.support.hub import SHARDS, Hub, removed_afterwards, wait_until
+from tests.support.hub import MIB, SHARDS, Hub, removed_afterwards, wait_until
 from tests.support.messages import Body
 from tests.support.party import Party, error_of, is_marked
 from tests.support.tls import secret_of
@@ -153,12 +153,13 @@ class Stage:
 @pytest.fixture(scope="module")
 def stage(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     folder = tmp_path_factory.mktemp("cut")
-    with Hub(cluster, folder, RESIDENTS, vhost=ONE, topology={"shards": SHARDS}) as hub, Cutter() as cutter:
+    topology = {"shards": SHARDS, "disk_budget_bytes": 4096 * MIB}  # for two vhosts
+    with Hub(cluster, folder, RESIDENTS, vhost=ONE, topology=topology) as hub, Cutter() as cutter:
         with hub.config.open("a") as file:
             file.write(f'\n[[vhosts]]\nname = "{TWO}"\npack = "v3"\n')
         made = Stage(hub, cutter)
+        made.succeeds("topology", "apply")
         try:
-            made.succeeds("topology", "apply")
             hub.start()
             yield made
         finally:
