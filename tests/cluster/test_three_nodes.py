@@ -50,8 +50,7 @@ def balancer(three: LocalCluster) -> Balancer:
 
 
 def confirmed(sender: Party, payload: bytes) -> bool:
-    """Whether a publish on a new connection was. RabbitMQ 3.10 refuses on a channel that met a dead leader first all
-    that it publishes to that queue until the node is back; another channel is told who leads now."""
+    """Return whether a publish on a new connection is confirmed."""
     sender.close()
     try:
         sender.publish(payload)
@@ -167,7 +166,7 @@ def test_every_queue_has_a_member_on_each_node_and_the_deployed_files_are_in_for
 def test_an_inbox_whose_leader_dies_as_it_is_first_written_to_then_nearly_all_that_is_left(
     three: LocalCluster, hub: Hub, balancer: Balancer, tmp_path: Path
 ) -> None:
-    """A channel of RabbitMQ 3.10 that met the dead leader nacks until that node is back: the hub takes another one.
+    """RabbitMQ 4 confirms after the election; 3.10 nacked on that channel until the node was back.
     Then a frozen node, no balancer and no epmd, and `up` mends it."""
     hub.stop()
     led_by = leaders(three)

@@ -13,6 +13,7 @@ from deploy.local.broker_files import common_files
 from deploy.local.ports import free_base_port
 from tests.support.listening import Listener, listeners
 from tests.support.needs import RABBITMQ
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
@@ -22,8 +23,9 @@ def _foreign(found: set[Listener]) -> set[Listener]:
 
 
 def test_every_listening_socket_is_on_loopback(cluster: LocalCluster) -> None:
-    found = listeners(cluster.pids())
     ports = cluster.ports
+    wait_until("the check, which starts last, listens", lambda: ("127.0.0.1", ports.check) in listeners(cluster.pids()))
+    found = listeners(cluster.pids())
     wanted = (*ports.of_node, ports.epmd)
     assert _foreign(found) == set()
     # epmd takes both loopbacks where there are two.
