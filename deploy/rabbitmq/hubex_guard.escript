@@ -1,12 +1,14 @@
 %% /etc/rabbitmq/hubex_guard.escript: runs inside each node; rabbitmq-env.conf starts it. See README.md, "The guard".
 %%
-%% RabbitMQ keeps what a transaction has published in memory until the commit, without a limit. One client could raise
-%% the memory alarm, which stops all publishers. The guard closes its connections first. Nothing confirmed is lost.
+%% RabbitMQ keeps two things in memory without a limit: what a transaction has published until the commit, and deliveries
+%% that a client has not read from its socket yet. One client could raise the memory alarm by either, which stops all
+%% publishers. The guard closes its connections first. What was confirmed and not acknowledged stays in its queue.
 
 ClientMaxBytes = 16 * 1024 * 1024. % in the open transactions of one user, on this node
-NodeMaxBytes = 64 * 1024 * 1024.   % of all users together; above it, the user that holds most is closed
+NodeMaxBytes = 64 * 1024 * 1024.   % in those of all users together; above it, the user that holds most is closed
+UnsentMinBytes = 32 * 1024 * 1024. % so much may always wait for the sockets of all users together
 SmallBytes = 64 * 1024.            % a smaller channel is not asked
-InputBytes = 2 * 1024 * 1024.      % channels are measured each time the node has received so much
+StepBytes = 2 * 1024 * 1024.       % channels are measured each time the node's input or its binaries change by so much
 RoundMs = 100.
 Guard = self().
 
@@ -18,52 +20,74 @@ Size = fun(Pid) ->
     end
 end.
 
-%% Tell the guard what a channel holds uncommitted. Runs in a process of its own, because a channel may not answer.
+%% Return the writer of a channel if deliveries wait in its mailbox, as a list. Both have the same supervisor.
+BusyWriter = fun(Channel) ->
+    [Pid || {parent, Supervisor} <- [process_info(Channel, parent)], {links, Pids} <- [process_info(Supervisor, links)],
+            Pid <- Pids -- [Channel], {message_queue_len, Waiting} <- [process_info(Pid, message_queue_len)], Waiting > 0]
+end.
+
+%% Tell the guard what a channel holds. Runs in a process of its own, because a channel may not answer.
 Measure = fun(Channel) ->
     case catch rabbit_channel:info(Channel, [messages_uncommitted, user, connection]) of
-        [{_, Messages}, {_, User}, {_, Connection}] when Messages > 0 ->
-            garbage_collect(Channel),
-            Guard ! {holds, Channel, {User, Connection, Size(Channel)}};
+        [{_, Messages}, {_, User}, {_, Connection}] ->
+            Holders = [{uncommitted, Channel} || Messages > 0] ++ [{unsent, Pid} || Pid <- BusyWriter(Channel)],
+            [Guard ! {holds, Kind, Pid, {User, Connection, Size(Pid)}} || {Kind, Pid} <- Holders, garbage_collect(Pid)];
         _ ->
             ok
     end
 end.
 
-%% Start to measure each large channel, unless that is still under way. Return channel => the process that measures.
+%% Start to measure each channel that may hold much, unless that is still under way. Return channel => its measurer.
 MeasureAll = fun(Before) ->
     Busy = maps:filter(fun(_, Pid) -> is_process_alive(Pid) end, Before),
-    Channels = [Channel || rabbit:is_running(), Channel <- rabbit_channel:list_local(), Size(Channel) > SmallBytes],
+    Channels = [Channel || rabbit:is_running(), Channel <- rabbit_channel:list_local(),
+                           Size(Channel) > SmallBytes orelse BusyWriter(Channel) =/= []],
     New = [{Channel, spawn(fun() -> Measure(Channel) end)} || Channel <- Channels, not is_map_key(Channel, Busy)],
     maps:merge(Busy, maps:from_list(New))
 end.
 
+%% Return the most bytes that one user, and all together, may hold. A recipient on a slow line that reads a backlog does
+%% nothing wrong, so unsent deliveries may take a third of what is left below the alarm.
+Limits = fun
+    (uncommitted) ->
+        {ClientMaxBytes, NodeMaxBytes};
+    (unsent) ->
+        MaxBytes = max(UnsentMinBytes, (vm_memory_monitor:get_memory_limit() - vm_memory_monitor:get_process_memory()) div 3),
+        {MaxBytes, MaxBytes}
+end.
+
 %% Return the users that hold too much, from a list of {Bytes, User} with the largest first.
 Excessive = fun
-    Next([{Bytes, User} | Others] = All) ->
-        case Bytes > ClientMaxBytes orelse lists:sum([Each || {Each, _} <- All]) > NodeMaxBytes of
-            true -> [User | Next(Others)];
+    Next([{Bytes, User} | Others] = All, Kind) ->
+        {OneMaxBytes, AllMaxBytes} = Limits(Kind),
+        case Bytes > OneMaxBytes orelse lists:sum([Each || {Each, _} <- All]) > AllMaxBytes of
+            true -> [User | Next(Others, Kind)];
             false -> []
         end;
-    Next([]) ->
+    Next([], _) ->
         []
 end.
 
-%% A client that does not read its socket can delay the close, so its channels are killed a second later.
-Close = fun(Connection, Channel) ->
-    Why = "transaction trop volumineuse : validez plus souvent / transaction too large: commit more often",
+%% A client that does not read its socket delays the close, so the process that holds the bytes is killed: a channel
+%% after a second, a writer at once.
+Close = fun(Kind, Connection, Pid) ->
+    {Why, KillMs} = case Kind of
+        uncommitted -> {"transaction trop volumineuse : validez plus souvent / transaction too large: commit more often", 1000};
+        unsent -> {"lecture trop lente : baissez le prefetch / reading too slowly: lower the prefetch", 0}
+    end,
     spawn(fun() -> catch rabbit_networking:close_connection(Connection, Why) end),
-    timer:kill_after(1000, Channel)
+    timer:kill_after(KillMs, Pid)
 end.
 
-%% Close the connections in which users hold too much, by the measures that have come in. Return these users.
-Enforce = fun Collect(Held) ->
+%% Close the connections in which users hold too much of a kind, by the measures that have come in. Return these users.
+Enforce = fun Collect(Kind, Held) ->
     receive
-        {holds, Channel, Holding} -> Collect(Held#{Channel => Holding})
+        {holds, Kind, Pid, Holding} -> Collect(Kind, Held#{Pid => Holding})
     after 0 ->
         Add = fun(_, {User, _, Bytes}, Sums) -> Sums#{User => Bytes + maps:get(User, Sums, 0)} end,
         ByUser = [{Bytes, User} || {User, Bytes} <- maps:to_list(maps:fold(Add, #{}, Held))],
-        Users = Excessive(lists:reverse(lists:sort(ByUser))),
-        [Close(Connection, Channel) || {Channel, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)],
+        Users = Excessive(lists:reverse(lists:sort(ByUser)), Kind),
+        [Close(Kind, Connection, Pid) || {Pid, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)],
         Users
     end
 end.
@@ -86,23 +110,24 @@ Publish = fun(Shown) ->
     ok = application:start(hubex_guard)
 end.
 
-Loop = fun Round(MeasuredAtBytes, Measuring, Closed, Shown) ->
+Loop = fun Round({InputThen, BinariesThen} = MeasuredAt, Measuring, Closed, Shown) ->
     timer:sleep(RoundMs),
-    NowClosed = maps:merge(Closed, maps:from_keys(Enforce(#{}), os:system_time(second))),
+    Users = Enforce(uncommitted, #{}) ++ Enforce(unsent, #{}),
+    NowClosed = maps:merge(Closed, maps:from_keys(Users, os:system_time(second))),
     NowShown = Facts(NowClosed),
     NowShown =:= Shown orelse Publish(NowShown),
-    case statistics(io) of
-        {{input, Bytes}, _} when Bytes - MeasuredAtBytes >= InputBytes ->
-            Round(Bytes, MeasureAll(Measuring), NowClosed, NowShown);
-        _ ->
-            Round(MeasuredAtBytes, Measuring, NowClosed, NowShown)
+    % Deliveries from a backlog come from the disk, which is no input.
+    {{{input, Input}, _}, Binaries} = {statistics(io), erlang:memory(binary)},
+    case max(Input - InputThen, abs(Binaries - BinariesThen)) >= StepBytes of
+        true -> Round({Input, Binaries}, MeasureAll(Measuring), NowClosed, NowShown);
+        false -> Round(MeasuredAt, Measuring, NowClosed, NowShown)
     end
 end.
 
 %% A guard that fails withdraws its facts, so that health says so, and starts again.
 process_flag(priority, high).
 (fun Run() ->
-    try Loop(0, #{}, #{}, none) catch _:Error -> logger:error("hubex guard failed: ~tp", [Error]) end,
+    try Loop({0, 0}, #{}, #{}, none) catch _:Error -> logger:error("hubex guard failed: ~tp", [Error]) end,
     application:stop(hubex_guard),
     timer:sleep(10000),
     Run()

@@ -49,7 +49,7 @@ const REASONS = [
   [/^the broker has not answered for (\d+) s$/, "le broker n'a pas répondu depuis $1 s"],
   [/^it has no guard, [^;]*$/, "il n'a pas de garde, un client peut donc arrêter le hub : installez les fichiers de deploy/rabbitmq et redémarrez-le"],
   [/^it accepts AMQP 1\.0: [^;]*$/, "il accepte AMQP 1.0 : installez deploy/rabbitmq/advanced.config et redémarrez-le"],
-  [/^it has disconnected (\S+), whose open transactions were too large$/, "il a déconnecté $1, dont les transactions ouvertes étaient trop volumineuses"],
+  [/^it has disconnected (\S+), which held too much of its memory$/, "il a déconnecté $1, dont les transactions ouvertes étaient trop volumineuses"],
   [/^(\S+) stands still: (\d+) waiting, none settled for (\d+) s, held by (.*)$/, "$1 n'avance plus : $2 en attente, aucun traité depuis $3 s, tenue par $4"],
   [/^(.*) \(user (\S+), connection (.*), node (\S+)\)$/, "$1 (utilisateur $2, connexion $3, nœud $4)"],
   [/^(\S+) holds messages that the hub could not read: (\d+)$/, "$1 contient des messages que le hub n'a pas pu lire : $2"],

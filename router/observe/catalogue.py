@@ -181,8 +181,8 @@ METRICS: Final = (
     Metric("hubex_broker_guarded", _G, ("node",), "1 when a node of the broker runs the guard, else 0", _SUPERVISOR),
     Metric("hubex_broker_accepts_amqp10", _G, ("node",), "1 when a node accepts AMQP 1.0, else 0", _SUPERVISOR),
     Metric(
-        "hubex_transaction_closed_seconds", _G, ("node", "client"),
-        "When the guard last disconnected a client for its open transactions, seconds since 1970; kept for 5 minutes",
+        "hubex_guard_closed_seconds", _G, ("node", "client"),
+        "When the guard last disconnected a client that held too much memory, seconds since 1970; kept for 5 minutes",
         _SUPERVISOR,
     ),
     Metric("hubex_supervisor_log_lines_lost_total", _C, (), "Log lines the supervisor lost", _SUPERVISOR),

@@ -111,7 +111,7 @@ class BrokerReader:
         metrics: dict[str, Samples] = {
             "hubex_broker_guarded": {(name,): guard is not None for name, guard in guards.items()},
             "hubex_broker_accepts_amqp10": {(name,): guard.accepts_amqp10 for name, guard in guarded},
-            "hubex_transaction_closed_seconds": {(node, user): at for node, user, at in closed},
+            "hubex_guard_closed_seconds": {(node, user): at for node, user, at in closed},
         }
         return _Reading(self._nodes.parts(nodes, self._clock()), metrics)
 

@@ -81,4 +81,4 @@ def _faults(node: Node, cluster: Sequence[Node], disconnected: Iterable[str]) ->
     if guard.accepts_amqp10:
         yield ACCEPTS_AMQP10
     for user in disconnected:
-        yield f"it has disconnected {user}, whose open transactions were too large"
+        yield f"it has disconnected {user}, which held too much of its memory"

@@ -97,12 +97,12 @@ groups:
         annotations:
           summary: '{{ $labels.node }} accepts AMQP 1.0: clients can send what the hub cannot read'
           runbook_url: '{{ $externalLabels.runbooks }}#brokeracceptsamqp10'
-      - alert: HubTransactionTooLarge
-        expr: max by (client) (hubex_transaction_closed_seconds) > 0
+      - alert: HubClientHeldMemory
+        expr: max by (client) (hubex_guard_closed_seconds) > 0
         labels: {severity: warning, team: partners}
         annotations:
-          summary: 'The broker has disconnected {{ $labels.client }}, whose open transactions were too large'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubtransactiontoolarge'
+          summary: 'The broker has disconnected {{ $labels.client }}, which held too much of its memory'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubclientheldmemory'
       - alert: BrokerMessagesDropped
         expr: sum by (instance) (increase(rabbitmq_global_messages_unroutable_dropped_total[15m])) > 0
         labels: {severity: critical, team: broker}

@@ -9,7 +9,7 @@ from pamqp import commands
 
 from deploy.local import LocalCluster
 from router.core.directory import Client
-from router.names import ENTRANCE, in_out_key
+from router.names import ENTRANCE, INBOX_EXCHANGE, in_out_key
 from router.status.nodes import ACCEPTS_AMQP10, NO_GUARD
 from tests.support.amqp import Closed, Lost, Properties
 from tests.support.hub import A, B, Hub, wait_until
@@ -48,7 +48,33 @@ def test_open_transactions_count_by_client_and_committed_ones_do_not(hub: Hub) -
         honest.amqp.call(commands.Tx.Commit())
     wait_until("health names the client", lambda: f"it has disconnected {A}," in faults(hub))
     assert B not in faults(hub)
-    assert hub.metric("hubex_transaction_closed_seconds", client=A) > 0
+    assert hub.metric("hubex_guard_closed_seconds", client=A) > 0
+
+
+def test_a_client_that_does_not_read_its_deliveries_is_cut_only_near_the_alarm_and_loses_none(hub: Hub) -> None:
+    inbox, count = hub.party(B).inbox("message"), 55
+
+    def evaluate(expression: str) -> None:
+        hub.cluster.ctl("eval", f"vm_memory_monitor:{expression}.")
+
+    def fill(messages: int) -> None:
+        for _ in range(messages):
+            hub.admin.publish(INBOX_EXCHANGE, inbox, MEGABYTE, PERSISTENT)
+            assert hub.admin.confirm()
+
+    limit_bytes = hub.management.get("nodes")[0]["mem_limit"]
+    with closing(hub.another_party(B)) as slow:
+        slow.amqp.consume(inbox, prefetch=1000)
+        fill(count)
+        assert hub.admin.depth(inbox) == 0 and B not in faults(hub), "there is room for them"
+        evaluate("set_vm_memory_high_watermark({absolute, vm_memory_monitor:get_process_memory() + 120000000})")
+        try:
+            fill(5)
+            wait_until("health names the client", lambda: f"it has disconnected {B}," in faults(hub))
+        finally:
+            evaluate(f"set_vm_memory_high_watermark({{absolute, {limit_bytes}}})")
+    wait_until("all are back in the inbox", lambda: hub.admin.depth(inbox) == count + 5)
+    assert hub.metric("hubex_broker_failures_total", failure="blocked") == 0
 
 
 def test_a_node_that_accepts_amqp_1_0_is_named(hub: Hub) -> None:

@@ -234,8 +234,8 @@ BROKER: Final = (
     level("BrokerWithoutGuard", f'hubex_broker_guarded{{{HUB},node="rabbit@a"}}', 1, 0),
     level("BrokerAcceptsAmqp10", f'hubex_broker_accepts_amqp10{{{HUB},node="rabbit@a"}}', 0, 1),
     Case(
-        "HubTransactionTooLarge",
-        {f'hubex_transaction_closed_seconds{{{HUB},node="rabbit@a",client="a"}}': "_x10 600x4 stale"},
+        "HubClientHeldMemory",
+        {f'hubex_guard_closed_seconds{{{HUB},node="rabbit@a",client="a"}}': "_x10 600x4 stale"},
         9, 12, 20,
     ),
     once("BrokerMessagesDropped", f'rabbitmq_global_messages_unroutable_dropped_total{{{NODE},protocol="amqp091"}}'),

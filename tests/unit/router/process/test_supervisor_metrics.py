@@ -23,7 +23,7 @@ def test_every_metric_of_the_supervisor_is_exported() -> None:
         "hubex_queue_standstill_seconds": {("15-18", "dispatch.00", "no consumer"): 30},
         "hubex_broker_guarded": {("a",): True},
         "hubex_broker_accepts_amqp10": {("a",): False},
-        "hubex_transaction_closed_seconds": {("a", "fr.health.a"): 5},
+        "hubex_guard_closed_seconds": {("a", "fr.health.a"): 5},
     }
     vitals = SupervisorMetrics(
         lambda: HubStatus(0.0, Phase.RUNNING, (worker, dead)),
