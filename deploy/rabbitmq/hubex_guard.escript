@@ -7,7 +7,7 @@
 ClientMaxBytes = 16 * 1024 * 1024. % in the open transactions of one user, on this node
 NodeMaxBytes = 64 * 1024 * 1024.   % in those of all users together; above it, the user that holds most is closed
 UnsentMinBytes = 32 * 1024 * 1024. % so much may always wait for the sockets of all users together
-SmallBytes = 64 * 1024.            % a smaller channel is not asked
+SmallBytes = 64 * 1024.            % a smaller process does not count
 StepBytes = 2 * 1024 * 1024.       % channels are measured each time the node's input or its binaries change by so much
 RoundMs = 100.
 Guard = self().
@@ -31,7 +31,8 @@ Measure = fun(Channel) ->
     case catch rabbit_channel:info(Channel, [messages_uncommitted, user, connection]) of
         [{_, Messages}, {_, User}, {_, Connection}] ->
             Holders = [{uncommitted, Channel} || Messages > 0] ++ [{unsent, Pid} || Pid <- BusyWriter(Channel)],
-            [Guard ! {holds, Kind, Pid, {User, Connection, Size(Pid)}} || {Kind, Pid} <- Holders, garbage_collect(Pid)];
+            [Guard ! {holds, Kind, Pid, {User, Connection, Bytes}}
+             || {Kind, Pid} <- Holders, garbage_collect(Pid), Bytes <- [Size(Pid)], Bytes > SmallBytes];
         _ ->
             ok
     end
