@@ -26,7 +26,7 @@ from deploy.local.hubex_process import ROUTER, HubexProcess
 from router.broker.management import Management
 from router.broker.monitor import Monitor
 from router.broker.queue_consumers import seen_in
-from router.core.assignment import shard_number, shard_of
+from router.core.assignment import QueueConsumers, shard_number, shard_of
 from router.core.directory import Client, Format, Naming
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
@@ -257,12 +257,15 @@ class Hub:
     def idle(self) -> bool:
         return self.bench.is_idle()
 
+    def subscriptions(self) -> dict[str, QueueConsumers]:
+        """Return the workers of each queue. The management API is a second late."""
+        return seen_in(Monitor(self.bench.api).consumers(self.vhost), self.bench.config.broker.user)
+
     def consumers(self) -> dict[str, str]:
-        """Return the active worker of each shard. The management API is a second late."""
-        consumers = Monitor(self.bench.api).consumers(self.vhost)
+        """Return the active worker of each shard."""
         return {
             queue: seen.active
-            for queue, seen in seen_in(consumers, self.bench.config.broker.user).items()
+            for queue, seen in self.subscriptions().items()
             if seen.active is not None and shard_number(queue) is not None
         }
 

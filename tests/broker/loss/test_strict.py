@@ -10,7 +10,6 @@ from bench.hub import make_clients
 from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from router import names
-from router.broker.queue_consumers import seen_in
 from router.core.assignment import NOBODY, shard_of
 from router.core.directory import Client, Format, Ordering
 from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
@@ -95,7 +94,7 @@ def test_neighbours_pass_a_held_message_after_its_worker_has_restarted(make_hub:
     queue = names.shard_queue(hub.shard(A))
 
     def subscribed() -> frozenset[str]:
-        return seen_in(hub.management.get("consumers", hub.vhost)).get(queue, NOBODY).workers
+        return hub.subscriptions().get(queue, NOBODY).workers
 
     limit(hub, full.inbox("message"))
     with hub.run() as router:
