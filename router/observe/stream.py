@@ -106,9 +106,10 @@ class EventStream:
         self._publish(kept)
 
     def _publish(self, events: Sequence[MessageEvent]) -> None:
-        by_stage: dict[type[MessageEvent], list[MessageEvent]] = {}
+        # In the order of the stages, so that no listener hears of a message's end before it hears that it was received.
+        by_stage: dict[type[MessageEvent], list[MessageEvent]] = {kind: [] for kind in STAGES}
         for event in events:
-            by_stage.setdefault(type(event), []).append(event)
+            by_stage[type(event)].append(event)
         for kind, batch in by_stage.items():
             for at in range(0, len(batch), BATCH_EVENTS):
                 self._offer_batch(STAGES[kind], batch[at : at + BATCH_EVENTS])
