@@ -98,9 +98,12 @@ def test_a_dead_letter_without_a_route_is_kept_only_with_reject_publish(
 ) -> None:
     """docs/delivery.md#queue-limits"""
     amqp = connect()
-    for queue in ("reject-publish", "drop-head"):
+    queues = ("reject-publish", "drop-head")
+    for queue in queues:
         declare(amqp, queue, overflow=queue, dead_letter_exchange="missing", dead_letter_strategy="at-least-once")
         store(amqp, queue, b"a")
+    wait_until("the statistics show both", lambda: all(cluster.depths(VHOST).get(queue) == 1 for queue in queues))
+    for queue in queues:
         assert amqp.take(queue, settle="reject")
     depths = wait_until("drop-head loses it", lambda: now if (now := cluster.depths(VHOST))["drop-head"] == 0 else None)
     assert depths["reject-publish"] == 1

@@ -70,11 +70,11 @@ def test_while_nobody_listens_nothing_is_encoded_or_lost(monkeypatch: pytest.Mon
     assert not channel.published and not stream.dropped and not stream.published
 
 
-def test_batches_have_one_stage_each_in_the_order_of_the_events() -> None:
+def test_batches_have_one_stage_each_and_received_comes_first() -> None:
     stream, channel = opened()
     stream.offer([forwarded(1), Received(at=AT, vhost="v", distribution_id="a_2"), forwarded(3)])
-    assert [(key, mandatory) for key, _, mandatory in channel.published] == [("forwarded", False), ("received", False)]
-    assert [event.distribution_id for event in decoded(channel.published[0][1])] == ["a_1", "a_3"]
+    assert [(key, mandatory) for key, _, mandatory in channel.published] == [("received", False), ("forwarded", False)]
+    assert [event.distribution_id for event in decoded(channel.published[1][1])] == ["a_1", "a_3"]
     stream.offer([forwarded(number) for number in range(BATCH_EVENTS + 1)])
     assert [len(decoded(body)) for _, body, _ in channel.published[2:]] == [BATCH_EVENTS, 1]
 
