@@ -46,7 +46,13 @@ class Nodes:
     def connect(self, *, admin: bool = False, source: str = INSIDE) -> tuple[socket.socket, int, str]:
         """Return a connection through the balancer, its node's number (0: refused), and who the node takes it for."""
         place = (LAYOUT.admin, self.ports.management) if admin else (LAYOUT.balancer, self.ports.amqp)
-        client = self._stack.enter_context(socket.create_connection(place, timeout=30, source_address=(source, 0)))
+        client = self._stack.enter_context(socket.socket())
+        client.settimeout(30)
+        client.bind((source, 0))
+        try:
+            client.connect(place)
+        except ConnectionResetError:  # the balancer may refuse before `connect` has returned
+            return client, 0, ""
         number, _, peer = _received(client).partition(" ")
         return client, int(number or 0), peer
 

@@ -99,9 +99,9 @@ def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any]
     assert taken.get("timestamp") is None
 
 
-@pytest.mark.parametrize("version", ["0.10.5", "latest"])
+@pytest.mark.parametrize("version", ["0.10.7", "latest"])
 def test_ten_steps_by_amqplib_and_pika(hub: Hub, tmp_path: Path, version: str) -> None:
-    """amqplib 0.10.5 is the last one that reads with frames of 4096 bytes."""
+    """amqplib 0.10.7 is the first whose frame_max RabbitMQ 4.1 accepts."""
     sdis = node_editor(hub, CLIENTS[0], tmp_path / "node", version)
     samu = in_python(hub, CLIENTS[1], tmp_path / "python")
     case = message(S, A)
