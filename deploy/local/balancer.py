@@ -15,7 +15,7 @@ from typing import Final
 from deploy.local import processes
 from deploy.local.broker_files import install
 from deploy.local.layout import Layout
-from deploy.local.ports import Ports
+from deploy.local.ports import Ports, taken
 from deploy.local.processes import LocalClusterError, Process, Service, wait_free
 
 HAPROXY: Final = "haproxy"
@@ -70,6 +70,10 @@ class Balancer(Service):
 
     def ensure_up(self) -> None:
         """Returns when it uses every node for AMQP and for management. If it does not, it is started once more."""
+        # A node's check listens a moment after the node serves. HAProxy would take that node out, and cut its clients.
+        deadline = time.monotonic() + SERVING_SECONDS
+        while time.monotonic() < deadline and not all(taken(node, self._ports.check) for node in self._layout.nodes):
+            time.sleep(2 * processes.POLL_SECONDS)
         for _ in range(2):
             self.start()
             deadline = time.monotonic() + SERVING_SECONDS
