@@ -98,7 +98,7 @@ members() ->
 %% Returns the peers through which a silent peer answers. They are asked to try now, and not what they believe: for
 %% some seconds they still list a node that is gone.
 witnesses(Peers) ->
-    Silent = [Peer || Peer <- Peers, not answers([Peer])],
+    Silent = lists:filter(fun is_silent/1, Peers),
     [Witness || Witness <- Peers -- Silent, lists:any(fun(Peer) -> answers([Witness, Peer]) end, Silent)].
 
 %% Asks a witness to lead each Raft group that this node leads. Otherwise the two nodes that miss each other take the
@@ -109,6 +109,17 @@ hand_over(Witness) ->
      || {_, {_, Node} = Leader, Members} <- ra_leaderboard:overview(), Node =:= node(),
         {_, At} = Heir <- Members, At =:= Witness
     ].
+
+%% A link under load answers late, but bytes arrive on it all the time. On a cut one none do.
+is_silent(Peer) ->
+    Before = received_bytes(Peer),
+    not answers([Peer]) andalso received_bytes(Peer) =:= Before.
+
+received_bytes(Peer) ->
+    case lists:keyfind(Peer, 1, erlang:system_info(dist_ctrl)) of
+        {_, Socket} when is_port(Socket) -> inet:getstat(Socket, [recv_oct]);
+        _ -> unknown % not connected, or by TLS
+    end.
 
 %% In a process of its own, because a full connection suspends its sender whatever the timeout.
 answers(Path) ->
