@@ -41,7 +41,7 @@ listen() ->
     {ok, Listener} = gen_tcp:listen(Port, [{active, false}, {reuseaddr, true}, {backlog, 128} | address()]),
     try answer(Listener) after gen_tcp:close(Listener) end.
 
-%% Returns the address of the management listener, as options: no other network reaches this port.
+%% Returns the address of the management listener, as options; without one, the check listens on all addresses too.
 address() ->
     Listeners = [application:get_env(rabbitmq_management, Key, []) || Key <- [ssl_config, tcp_config]],
     case proplists:get_value(ip, lists:append(Listeners)) of

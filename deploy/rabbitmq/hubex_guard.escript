@@ -98,7 +98,8 @@ Facts = fun(Closed) ->
     % 3.x has no such setting, and no AMQP 1.0 without a plugin.
     AcceptsAmqp10 = application:get_env(rabbit, session_max_per_connection, 0) =/= 0,
     Recent = maps:filter(fun(_, At) -> os:system_time(second) - At < 300 end, Closed),
-    #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes())}
+    #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes()),
+      has_check => erlang:module_loaded(hubex_check)}
 end.
 
 %% Publish the facts as the description of an empty application. A monitoring user reads that for each node in

@@ -28,6 +28,8 @@ class Guard(Struct, frozen=True):
     accepts_amqp10: bool
     peers: frozenset[str]
     closed: dict[str, int]
+    has_check: bool = True
+    """Whether the node has started the balancer's check."""
 
 
 class Application(Struct, frozen=True):

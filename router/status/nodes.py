@@ -15,6 +15,7 @@ NO_GUARD: Final = (
     "install the files of deploy/rabbitmq and restart it"
 )
 ACCEPTS_AMQP10: Final = "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
+NO_CHECK: Final = "it does not answer the balancer's check: install deploy/rabbitmq/hubex_check.erl and restart it"
 
 Link = frozenset[str]
 
@@ -80,5 +81,7 @@ def _faults(node: Node, cluster: Sequence[Node], disconnected: Iterable[str]) ->
         return
     if guard.accepts_amqp10:
         yield ACCEPTS_AMQP10
+    if len(cluster) > 1 and not guard.has_check:
+        yield NO_CHECK
     for user in disconnected:
         yield f"it has disconnected {user}, which held too much of its memory"

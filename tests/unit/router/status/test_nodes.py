@@ -7,7 +7,7 @@ import pytest
 
 from router.broker.monitor import GUARD, Application, Node
 from router.status.health import Health
-from router.status.nodes import CUT_SECONDS, NO_GUARD, UNREACHED, Nodes
+from router.status.nodes import CUT_SECONDS, NO_CHECK, NO_GUARD, UNREACHED, Nodes
 
 
 def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> Node:
@@ -49,6 +49,13 @@ def test_a_node_that_has_just_stopped_is_no_cut_link() -> None:
 def test_a_node_that_is_cut_off_says_so() -> None:
     assert said([node("a", ""), Node("b"), Node("c")])[0] == (Health.DEGRADED, "it reaches no other node")
     assert said([node("a", "")]) == [(Health.UP, "")]
+
+
+def test_a_node_without_the_balancers_check_is_named_unless_it_is_the_only_one() -> None:
+    facts = {"accepts_amqp10": False, "peers": ["b"], "closed": {}, "has_check": False}
+    unchecked = Node("a", True, applications=(Application(GUARD, json.dumps(facts)),))
+    assert said([unchecked, node("b", "a")]) == [(Health.DEGRADED, NO_CHECK), (Health.UP, "")]
+    assert said([unchecked]) == [(Health.UP, "")]
 
 
 def test_a_client_is_named_when_it_was_disconnected_since_the_first_reading() -> None:
