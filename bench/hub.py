@@ -8,18 +8,18 @@ from typing import Any, Final
 
 from msgspec import structs
 
+from admin.topology.file import apply
 from bench.amqp import Address
 from bench.bodies import PACK
 from bench.job import Target
 from deploy.local import LocalCluster, LocalClusterError, Shape, state_root, temporary_cluster
 from router.broker.management import Management, ManagementError, NotFound, management_of
 from router.core.assignment import shard_of
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.names import DIRECTORY, HUB_PREFIXES, PARKED, PROBE
 from router.settings.config import Config, load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folders
-from router.topology.file import apply
 
 VHOST: Final = "bench"
 OLDER: Final = f"{VHOST}-v2"

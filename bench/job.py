@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 
 from bench.amqp import Address
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.names import INFO, KINDS
 
 

@@ -22,7 +22,7 @@ from bench.processes import LoadError
 from bench.procstat import cpu_seconds, describe_machine, load_average, yardstick_us
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 
 DRAIN_SECONDS: Final = 600.0
 IDLE_WAIT_SECONDS: Final = 60.0

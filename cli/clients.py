@@ -12,13 +12,18 @@ import typer
 from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.sheet import sheet_with_sample
 from admin.clients.state import read_states, table
+from admin.topology.apply import change
+from admin.topology.blocking import block as block_client
+from admin.topology.blocking import unblock as unblock_client
+from admin.topology.file import first_content, follow
 from cli.app import add_group
 from cli.parts.fail import fail, failing, tell
 from cli.parts.kit import write_kit
 from cli.parts.settings import ConfigFile, settings_of
 from client.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
-from router.core.directory import Directory, Format, Naming
+from router.core.clients import Format, Naming
+from router.core.directory import Directory
 from router.core.version import Content, Did, NotPossible, Version
 from router.observe.audit import Audit, AuditFact
 from router.settings.config import Config
@@ -26,10 +31,6 @@ from router.settings.directory_file import read_directory, write_directory
 from router.settings.directory_import import import_clients_yaml, import_deployed_csv, merge_imported
 from router.settings.packs import load_packs
 from router.settings.tls import PkiError
-from router.topology.apply import change
-from router.topology.blocking import block as block_client
-from router.topology.blocking import unblock as unblock_client
-from router.topology.file import first_content, follow
 
 Deployed = Annotated[
     Path, typer.Argument(metavar="FILE", help="client_id;useXML;directCISU;editor, or a clients.yaml.")

@@ -9,6 +9,8 @@ from typing import Annotated
 
 import typer
 
+from admin.topology.blocking import NoClient, block
+from admin.topology.lockout import lock_out
 from cli.app import add_group
 from cli.parts.authority import authority_of
 from cli.parts.fail import fail, failing, tell
@@ -23,8 +25,6 @@ from router.settings.directory_file import read_directory
 from router.settings.sections import ConfigError
 from router.settings.strict import SettingsError
 from router.settings.tls import PkiError, TlsFiles, read_certificates
-from router.topology.blocking import NoClient, block
-from router.topology.lockout import lock_out
 
 Folder = Annotated[
     Path | None,

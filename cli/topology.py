@@ -4,15 +4,15 @@ from typing import Annotated
 
 import typer
 
+from admin.topology import apply as topology
+from admin.topology.file import Others, edit_of, read_file
+from admin.topology.file import apply as apply_file
+from admin.topology.reshard import reshard as reshard_hub
+from admin.topology.summary import listed, listed_clients, total
 from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from router.broker.management import ManagementError, management_of
-from router.topology import apply as topology
-from router.topology.file import Others, edit_of, read_file
-from router.topology.file import apply as apply_file
-from router.topology.reshard import reshard as reshard_hub
-from router.topology.summary import listed, listed_clients, total
 
 Force = Annotated[
     bool, typer.Option("--force", help="Send what the inboxes of removed clients hold back to the senders.")

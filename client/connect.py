@@ -29,7 +29,8 @@ from router.amqp.reader import OFFERED_FRAME_BYTES, Inbound
 from router.broker.connection import amqp_url, is_cancelled, tls_reason
 from router.broker.directory_reader import last_version
 from router.broker.transport import FrameTransport
-from router.core.directory import Client, Directory
+from router.core.clients import Client
+from router.core.directory import Directory
 from router.core.version import Version
 from router.errors import BrokerError
 from router.settings.config import Config

@@ -21,7 +21,7 @@ from router import names
 from router.amqp.properties import parse
 from router.broker.connection import cancelled
 from router.broker.transport import raw_properties
-from router.core.directory import Client
+from router.core.clients import Client
 from router.errors import MalformedProperties
 from router.settings.sections import host_and_port
 

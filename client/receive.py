@@ -19,7 +19,7 @@ from client.messages import printable, printable_body
 from client.reconnect import Retries
 from client.send import publish
 from router import names
-from router.core.directory import Client
+from router.core.clients import Client
 from router.settings.config import Config
 from router.settings.packs import load_packs
 from validators import Pack

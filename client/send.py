@@ -23,7 +23,7 @@ from client.connect import (
 from client.messages import Fresh, Summary, new_id, readdressed, summary
 from client.reconnect import Retries
 from router import names
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.settings.config import Config
 
 CONFIRM_TIMEOUT_SECONDS: Final = 30.0

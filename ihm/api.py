@@ -30,7 +30,7 @@ from ihm.operations import flows, operations
 from ihm.parties import Party
 from ihm.requests import COOKIE, Wrong, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import connection_steps, facts, message_steps
-from router.core.directory import Format as ClientFormat
+from router.core.clients import Format as ClientFormat
 from router.observe.audit import Audit
 from router.settings.strict import SettingsError
 from validators import Pack

@@ -7,7 +7,8 @@ from typing import Final
 from msgspec import Struct
 
 from client.connect import directory_in_force
-from router.core.directory import Client, Directory
+from router.core.clients import Client
+from router.core.directory import Directory
 from router.core.version import Version
 from router.settings.config import Config
 from router.settings.packs import load_packs

@@ -12,7 +12,7 @@ from ihm.hub import Hub
 from ihm.parties import Party
 from router import names
 from router.broker.management import ManagementError, monitor_api
-from router.core.directory import Format
+from router.core.clients import Format
 from router.core.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
 from router.settings.sections import host_and_port

@@ -53,6 +53,13 @@ RETRY_QUEUES: Final = (
 )
 """The retry delays. Each name says its time: another delay needs another name."""
 
+# ---- links and local brokers ---------------------------------------------------------------------
+LINK_PREFIX: Final = "hub-link-"  # of the shovels of a link
+LINK_WAYS: Final = ("to", "from")
+LOCAL_CLUSTER_NAME: Final = "hubex-local"
+"""The broker's cluster name under `hubex local`, the demo, the bench and the tests. They may run any version, because
+some machines can get no other than their distribution's. An address would not tell: production may be on loopback."""
+
 # ---- kinds ---------------------------------------------------------------------------------------
 MESSAGE: Final = "message"
 ACK: Final = "ack"

@@ -1,6 +1,6 @@
 """Adding clients to the clients directory and removing them. Pure. An addition never takes anything away.
 
-Blocking a client is in `router/topology/blocking.py`.
+Blocking a client is in `admin/topology/blocking.py`.
 """
 
 from collections.abc import Collection, Sequence
@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.core.version import NotPossible
 
 

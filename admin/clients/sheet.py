@@ -8,7 +8,8 @@ from client.acknowledge import acknowledgement
 from client.messages import Fresh, new_id, readdressed, sample_case, summary
 from client.send import CONFIRM_TIMEOUT_SECONDS, publish_key
 from router import names
-from router.core.directory import Client, Directory, Format
+from router.core.clients import Client, Format
+from router.core.directory import Directory
 from router.core.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
 from router.settings.sections import host_and_port

@@ -14,7 +14,7 @@ from msgspec import Struct
 from client.messages import printable
 from router.broker.management import Management
 from router.broker.monitor import Monitor
-from router.core.directory import Client
+from router.core.clients import Client
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states

@@ -7,7 +7,7 @@ from typing import Final
 from admin.demo.play import SAMU, SDIS
 from client.messages import sample_case
 from deploy.local import LocalCluster
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.settings.directory_file import write_directory
 
 MIB: Final = 1024 * 1024

@@ -14,6 +14,7 @@ from typing import IO, Final, Self
 from msgspec import Struct
 
 from admin.demo.files import MESSAGE, PAIR, VHOSTS, small_topology, write_message
+from admin.topology.file import Others, apply
 from client.connect import ClientError
 from deploy.local import LocalCluster, Shape, processes
 from deploy.local.broker_command import find_broker
@@ -21,12 +22,11 @@ from deploy.local.cluster import DataOfAnotherVersion
 from deploy.local.hubex_process import HUBEX, HubexProcess
 from deploy.local.ports import taken
 from router.broker.management import management_of
-from router.core.directory import Client
+from router.core.clients import Client
 from router.names import DEFAULT_HUB_ID
 from router.settings.config import Config, load_config
 from router.settings.directory_file import read_directory, write_directory
 from router.settings.strict import SettingsError
-from router.topology.file import Others, apply
 
 ADDRESS: Final = "127.0.0.1"
 READY_SECONDS: Final = 60.0

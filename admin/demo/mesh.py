@@ -16,7 +16,7 @@ from client.inboxes import Received
 from client.messages import printable, sample_case, summary
 from client.send import fresh_body, publish
 from router import names
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.settings.config import Config
 from router.settings.packs import load_packs
 

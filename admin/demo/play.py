@@ -30,7 +30,7 @@ from client.messages import printable, summary
 from client.send import Sent, fresh_body, publish
 from router import names
 from router.broker.connection import cancelled
-from router.core.directory import Client
+from router.core.clients import Client
 from router.observe.log_reader import LogLine
 from router.settings.config import Config
 from router.settings.packs import load_packs

@@ -10,7 +10,7 @@ from typing import Final
 from bench.job import inboxes_of, routes_of
 from bench.journal import NOWHERE, Record, RecordKind, records
 from deploy.local import LocalCluster
-from router.core.directory import Client
+from router.core.clients import Client
 
 JOURNALS: Final = ("*.sent", "*.read")
 COPIES_HEADING: Final = (

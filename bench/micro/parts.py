@@ -24,10 +24,11 @@ from router.amqp.properties import numbered, parse
 from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event, Inbound
 from router.conversions.convert import Side
 from router.core import outputs
+from router.core.clients import Client, Format
 from router.core.decide import decide
 from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
-from router.core.directory import Client, Directory, Format
+from router.core.directory import Directory
 from router.core.envelope import fast_read
 from router.core.outcomes import Outcome, OutputKind
 from router.core.sharing import OPEN

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from deploy.local.ports import Ports
+from router.names import LOCAL_CLUSTER_NAME
 from router.settings.files import write_atomically
-from router.topology.broker_version import LOCAL_CLUSTER_NAME
 
 MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"

@@ -12,7 +12,7 @@ from ihm.specs.fields import Models
 from ihm.specs.protocol import ERROR_CODES, STEPS, facts
 from ihm.specs.schema import Bundle
 from router import names
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.core.formats import JSON_TYPE
 from router.core.perimeter import MAY_LEAVE
 from router.settings.config import Config

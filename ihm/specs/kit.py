@@ -18,7 +18,8 @@ from ihm.specs import clients
 from ihm.specs.asyncapi import ACK_MODEL, sendable
 from ihm.specs.examples import whole
 from ihm.specs.fields import Models
-from router.core.directory import Client, Directory, Format, Naming
+from router.core.clients import Client, Format, Naming
+from router.core.directory import Directory
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from validators import Pack

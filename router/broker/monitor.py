@@ -150,7 +150,7 @@ class Monitor:
         return self._list(Connection, "connections")
 
     def policies(self, vhost: str, which: str) -> Any:
-        """Return the vhost's "policies" or "operator-policies", for `router.topology.broker_state.policies_in`."""
+        """Return the vhost's "policies" or "operator-policies", for `objects.policies_in`."""
         return self._api.get(which, vhost)
 
     def shovels(self, vhost: str) -> list[ShovelState]:

@@ -11,6 +11,7 @@ from typing import Final
 
 from router import names
 from router.conversions.context import own_id
+from router.core.clients import Client, Format, KeyOwner, Ordering, owner_by_key
 from router.core.decisions import (
     POISON_PARK_COUNT,
     Convert,
@@ -25,7 +26,7 @@ from router.core.decisions import (
     Wait,
 )
 from router.core.delivery import KEPT_MAX_MS, NORMAL_PRIORITY_MAX, Delivery, Role
-from router.core.directory import Client, Directory, Format, KeyOwner, Ordering, owner_by_key
+from router.core.directory import Directory
 from router.core.envelope import (
     Envelope,
     Reading,

@@ -9,7 +9,8 @@ from msgspec import Struct
 
 from router.conversions.convert import Conversion
 from router.conversions.vehicles import Fleet
-from router.core.directory import Client, Directory, Format
+from router.core.clients import Client, Format
+from router.core.directory import Directory
 from router.core.envelope import Reading
 from router.core.error_codes import Code
 from router.core.sharing import Sharing

@@ -14,7 +14,7 @@ import msgspec
 import orjson
 from msgspec import Raw, Struct, structs
 
-from router.core.directory import Format
+from router.core.clients import Format
 from router.core.error_codes import Code, cause, cause_of, cut
 from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
 from validators import CROWDED, ContentFaults, Fault, Pack, is_crowded_json

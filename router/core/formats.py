@@ -7,7 +7,7 @@ import re
 from typing import Final
 
 from router.amqp.properties import Properties
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.core.error_codes import cause, cause_of
 from validators import Pack
 from validators.xml import Unwritable

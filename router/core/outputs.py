@@ -12,9 +12,9 @@ from router import names
 from router.amqp.headers import entry
 from router.amqp.properties import CONVERSION_MAX_BYTES, numbered, own, pack_number, retyped
 from router.conversions.context import own_id
+from router.core.clients import Client
 from router.core.decisions import POISON_PARK_COUNT, Forward, Park, Refuse, Relay, Rules
 from router.core.delivery import KEPT_MAX_MS, Delivery
-from router.core.directory import Client
 from router.core.envelope import read_envelope, scan_sender
 from router.core.error_codes import Code, cause
 from router.core.formats import CONTENT_TYPE, written_in

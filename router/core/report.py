@@ -9,7 +9,7 @@ from uuid import UUID
 import orjson
 from msgspec import Struct
 
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.core.error_codes import Code
 from router.core.formats import JSON_TYPE, XML_TYPE
 from router.names import DEFAULT_HUB_ID, NO_REFERENCE

@@ -10,7 +10,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct, field
 
-from router.core.directory import ID_PATTERN, Client, force_of
+from router.core.clients import ID_PATTERN, Client, force_of
 from router.names import DEFAULT_HUB_ID
 
 GROUP: Final = "group:"

@@ -12,7 +12,8 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import fields, replace
 
-from router.core.directory import Client, Directory
+from router.core.clients import Client
+from router.core.directory import Directory
 from router.core.sharing import Policy
 
 SHARING: Final = "the sharing policy"

@@ -7,9 +7,9 @@ import time
 from collections.abc import Iterable
 from typing import Final
 
+from router.core.clients import Client
 from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
 from router.core.delivery import Delivery
-from router.core.directory import Client
 from router.core.error_codes import Code
 from router.names import ACK, ENTRANCE, INFO, MESSAGE, REASON_PARKED_EXPIRED
 from router.observe.metrics import OTHER, Cell, Counts

@@ -10,9 +10,9 @@ from hashlib import sha256
 from typing import Any
 
 from router import names
+from router.core.clients import Client
 from router.core.decisions import Convert, Decision, Discard, Forward, Park, Refuse, Relay, Retry, Wait
 from router.core.delivery import Delivery, Role
-from router.core.directory import Client
 from router.core.envelope import is_error_report
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cut
 from router.core.message_ids import redacted

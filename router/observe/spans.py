@@ -17,9 +17,9 @@ from typing import Any, Final
 
 import msgspec
 
+from router.core.clients import Client
 from router.core.decisions import Forward, Park, Refuse
 from router.core.delivery import Delivery
-from router.core.directory import Client
 from router.observe.events import SERVICE
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts

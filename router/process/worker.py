@@ -24,8 +24,8 @@ from router.broker.directory_reader import DirectoryLink
 from router.broker.monitor import monitor_of
 from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, nobody_tells
 from router.core.assignment import Assignment, QueueConsumers
+from router.core.clients import DirectoryError
 from router.core.decisions import Rules
-from router.core.directory import DirectoryError
 from router.core.version import Version, changes, content_of
 from router.observe.crash_output import hide_values, report_unawaited, traceback_of
 from router.observe.event_publisher import EventStreams

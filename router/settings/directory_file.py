@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from router.core.directory import USUAL_IDS, Client, IdRules, faults_of
+from router.core.clients import USUAL_IDS, Client, IdRules, faults_of
 from router.core.sharing import Policy, policy_faults
 from router.core.version import Content
 from router.settings.directory_text import edited, with_version

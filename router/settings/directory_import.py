@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from router.core.directory import USUAL_IDS, Client, Format, IdRules, Naming, faults_of
+from router.core.clients import USUAL_IDS, Client, Format, IdRules, Naming, faults_of
 from router.names import HEALTH_PREFIX
 from router.settings.directory_file import DirectoryFileError
 from router.settings.strict import SettingsFault

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from msgspec.structs import FieldInfo, fields
 
-from router.core.directory import Client
+from router.core.clients import Client
 from router.core.sharing import Policy
 
 _HEADER: Final = re.compile(r"\s*\[")

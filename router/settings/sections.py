@@ -10,7 +10,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import fields
 
 from router.core.assignment import SHARDS_MAX
-from router.core.directory import IdRules
+from router.core.clients import IdRules
 from router.names import DEFAULT_HUB_ID, RESERVED_HEADERS
 from router.settings.strict import SettingsError, SettingsFault, is_secret
 

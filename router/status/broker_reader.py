@@ -12,9 +12,12 @@ from typing import Final
 
 from msgspec import Struct
 
+from router.broker.foreign_policies import overruled
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
+from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import seen_in
+from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
 from router.names import UNREADABLE, shard_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
@@ -23,9 +26,6 @@ from router.status.links import link_states
 from router.status.movement import Movement, holder
 from router.status.nodes import Nodes
 from router.status.replicas import Replicas
-from router.topology.broker_state import Queue, policies_in
-from router.topology.desired import INBOX_PATTERN, hub_policies, hub_queues
-from router.topology.policies import overruled
 
 PERIOD_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 15.0

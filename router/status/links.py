@@ -5,13 +5,12 @@ from typing import Final
 
 from msgspec import Struct
 
+from router import names
 from router.broker.monitor import Monitor
-from router.names import KINDS
 from router.settings.config import Config
 from router.settings.sections import LinkConfig
-from router.topology.links import PREFIX, WAYS
 
-SHOVELS: Final = len(KINDS) * len(WAYS)
+SHOVELS: Final = len(names.KINDS) * len(names.LINK_WAYS)
 RUNNING: Final = "running"
 
 
@@ -31,7 +30,7 @@ def link_states(config: Config, monitor: Monitor) -> Iterable[LinkState]:
 
 
 def _belongs(name: str, client: str) -> bool:
-    return name in {f"{PREFIX}{way}-{client}-{kind}" for way in WAYS for kind in KINDS}
+    return name in {f"{names.LINK_PREFIX}{way}-{client}-{kind}" for way in names.LINK_WAYS for kind in names.KINDS}
 
 
 def _why(states: list[str]) -> str:

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from router.broker.queues import DELIVERY_LIMIT
 from router.names import sender_of
-from router.topology.desired import DELIVERY_LIMIT
 from tests.support.amqp import ACCESS_REFUSED, Closed, Properties
 from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import encoded, message

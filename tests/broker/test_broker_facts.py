@@ -139,7 +139,7 @@ def test_a_hand_over_keeps_the_order_only_without_basic_cancel(connect: Connect,
 def test_only_some_keys_keep_a_policy_from_a_stream(
     cluster: LocalCluster, api: Management, connect: Connect, key: str, applies: bool
 ) -> None:
-    """router/topology/policies.py lists them."""
+    """router/broker/foreign_policies.py lists them."""
     declare(connect(), "stream", queue_type="stream")
     definition = {"max-age": "1D", key: 300_000}
     api.put("policies", VHOST, "foreign", body={"pattern": "^stream$", "apply-to": "queues", "definition": definition})

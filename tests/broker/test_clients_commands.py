@@ -10,7 +10,7 @@ import pytest
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
 from router.broker.management import Management, Unreachable
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.settings.directory_file import read_directory, read_directory_file
 from tests.support.site import Site
 
@@ -274,7 +274,7 @@ def test_what_the_broker_skips_quietly_is_an_error(site: Site, monkeypatch: pyte
             put(self, *path, body=body)
 
     monkeypatch.setattr(Management, "put", skipping)
-    monkeypatch.setattr("router.topology.apply.READ_BACK_ATTEMPTS", 2)
+    monkeypatch.setattr("admin.topology.apply.READ_BACK_ATTEMPTS", 2)
     assert "the broker did not keep: + [commands] policy hub-shard" in site.refused("topology", "apply")
     monkeypatch.undo()
     assert len(site.done("topology", "apply")) == 1
@@ -296,7 +296,7 @@ def test_a_node_that_does_not_know_its_disk_is_waited_for_and_then_refused(
     site.done("topology", "plan")
     assert len(looks) == 2
     looks.clear()
-    monkeypatch.setattr("router.topology.apply.DISK_FACTS_SECONDS", 0.0)
+    monkeypatch.setattr("admin.topology.apply.DISK_FACTS_SECONDS", 0.0)
     assert "disk_budget_bytes" in site.refused("topology", "plan")
 
 

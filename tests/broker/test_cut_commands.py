@@ -15,12 +15,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from admin.topology.writer import Writer
 from deploy.local import LocalCluster
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.names import all_inboxes
 from router.settings.config import load_config
 from router.settings.directory_file import read_directory
-from router.topology.writer import Writer
 from tests.support.amqp import Amqp, Closed, Lost
 from tests.support.cutting import CUT, VERSION_WRITTEN, Cutter, Ended
 from tests.support.hub import MIB, SHARDS, Hub, removed_afterwards, wait_until
@@ -222,7 +222,7 @@ COMMANDS: dict[str, Callable[[str], Sequence[str]]] = {
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-@pytest.mark.covers("router/topology", "admin/clients")
+@pytest.mark.covers("admin/topology", "admin/clients")
 def test_a_command_for_one_client(stage: Stage, cuts: Cuts, name: str) -> None:
     command = COMMANDS[name]
 
@@ -293,7 +293,7 @@ class Fresh:
         }
 
 
-@pytest.mark.covers("router/topology", "admin/clients")
+@pytest.mark.covers("admin/topology", "admin/clients")
 def test_the_first_apply(cluster: LocalCluster, tmp_path: Path, cuts: Cuts) -> None:
     with Cutter() as cutter:
         fresh = Fresh(cluster, tmp_path, cutter)
@@ -315,7 +315,7 @@ def test_the_first_apply(cluster: LocalCluster, tmp_path: Path, cuts: Cuts) -> N
             arrives(one.send(one.message(other)), other)
 
 
-@pytest.mark.covers("router/topology", "admin/clients")
+@pytest.mark.covers("admin/topology", "admin/clients")
 def test_resharding(stage: Stage, cuts: Cuts) -> None:
     """It wants the hub at rest. The router runs between the cut and the next attempt."""
     hub = stage.hub

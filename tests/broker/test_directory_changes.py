@@ -9,15 +9,16 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from admin.topology.broker_state import read_depth
+from admin.topology.operations import Bind, Unbind
+from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
+from router.broker.objects import Binding
 from router.core.assignment import shard_of
 from router.core.version import Did
 from router.names import shard_queue
 from router.settings.directory_file import read_directory, read_directory_file
-from router.topology.broker_state import Binding, read_depth
-from router.topology.operations import Bind, Unbind
-from router.topology.writer import Writer
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
 from tests.support.site import Site
@@ -99,7 +100,7 @@ def test_a_command_that_has_lost_its_lock_changes_nothing(
         return "somebody"
 
     rights, version = site.rights("a"), site.version()
-    monkeypatch.setattr("router.topology.apply.account", cut)
+    monkeypatch.setattr("admin.topology.apply.account", cut)
     assert "the clients directory: " in site.refused("clients", "remove", A)
     assert (site.rights("a"), site.version()) == (rights, version)
 
@@ -155,7 +156,7 @@ def test_whoever_waits_for_another_command_says_so_and_not_for_ever(
         assert waiting.is_alive()
     waiting.join()
     assert said == [["waiting for another command that changes the clients directory", "nothing to change"]]
-    monkeypatch.setattr("router.topology.writer.LOCK_SECONDS", 0.5)
+    monkeypatch.setattr("admin.topology.writer.LOCK_SECONDS", 0.5)
     with Writer(site.config, print) as writer:
         writer.join(VHOST)
         assert "another command has been changing it for" in site.refused("topology", "apply")
@@ -285,7 +286,7 @@ def test_resharding_waits_for_a_hub_at_rest(site: Site, cluster: LocalCluster, m
         amqp.publish(names.SHARD_EXCHANGE, "dispatch.02", b"1", Properties(delivery_mode=2))
         assert amqp.confirm()
         with monkeypatch.context() as late:
-            late.setattr("router.topology.reshard._unrest", lambda *_: ())  # the API does not know of it yet
+            late.setattr("admin.topology.reshard._unrest", lambda *_: ())  # the API does not know of it yet
             assert "dispatch.02 is in use again: run this once more" in site.refused("topology", "reshard")
         assert entrance(site) == before
         wait_until("the API tells of it", lambda: read_depth(site.api, VHOST, "dispatch.02") == 1)

@@ -14,7 +14,7 @@ from router import names
 from router.broker.cases_link import CasesLink
 from router.broker.connection import amqp_url, cancelled
 from router.conversions.vehicles import Fleet
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.core.fleets import Fleets
 from tests.support.conversions import HEADER, SAMPLES, holding
 from tests.support.hub import MIB, Hub

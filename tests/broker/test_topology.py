@@ -19,17 +19,17 @@ from aiormq.exceptions import ChannelAccessRefused
 from msgspec.structs import replace
 from pamqp.commands import Basic
 
+from admin.topology import broker_version
+from admin.topology.apply import Applied, TopologyRefused, change, make_plan
+from admin.topology.broker_state import read_depth
+from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import NotFound
 from router.core.assignment import shard_of
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.core.version import Content
 from router.names import shard_queue
-from router.topology import broker_version
-from router.topology.apply import Applied, TopologyRefused, change, make_plan
-from router.topology.broker_state import read_depth
-from router.topology.writer import Writer
 from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 

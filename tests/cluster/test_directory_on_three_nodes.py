@@ -9,7 +9,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router import names
-from router.core.directory import Client
+from router.core.clients import Client
 from tests.support.hub import Hub, wait_until
 from tests.support.listening import free_port
 from tests.support.messages import encoded
@@ -74,7 +74,7 @@ def first_message(hub: Hub, client_id: str) -> None:
     party.receives(payload)
 
 
-@pytest.mark.covers("router/topology", "router/broker")
+@pytest.mark.covers("admin/topology", "router/broker")
 def test_a_client_added_anywhere_is_known_to_all_replicas_at_once(
     three: LocalCluster, operator: Hub, replicas: list[Hub], tmp_path: Path
 ) -> None:
@@ -101,7 +101,7 @@ def test_no_version_is_lost_when_the_node_that_leads_the_directory_dies(
         first_message(operator, client_id)
 
 
-@pytest.mark.covers("router/topology", "router/broker")
+@pytest.mark.covers("admin/topology", "router/broker")
 def test_a_router_starts_while_a_node_is_away(three: LocalCluster, operator: Hub, tmp_path: Path) -> None:
     three.leader(VHOST, names.DIRECTORY).kill9()
     with replica(three, tmp_path / "late") as late:

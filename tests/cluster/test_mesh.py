@@ -51,7 +51,7 @@ def test_a_case_its_acknowledgement_and_a_refusal_pass_both_hubs(mesh: Mesh) -> 
         assert told.returncode == 0 and inbox in told.stdout, told
 
 
-@pytest.mark.covers("router/topology", "router/core", "router/status")
+@pytest.mark.covers("admin/topology", "router/core", "router/status")
 def test_a_refused_error_report_makes_no_other_message(mesh: Mesh) -> None:
     """The one that the far hub refuses, and the far hub's own about somebody whom nobody knows."""
     sdis, as_fire = mesh.fire.party(SDIS), mesh.health.party(FIRE)
@@ -78,7 +78,7 @@ def test_only_a_partner_hub_is_believed_that_it_may_be_a_copy(mesh: Mesh) -> Non
         samu.receives(sender.send(body, headers={"x-hub-possible-duplicate": True}), marked=marked)
 
 
-@pytest.mark.covers("router/topology", "router/core", "router/status")
+@pytest.mark.covers("admin/topology", "router/core", "router/status")
 def test_a_message_above_the_partners_size_limit_goes_back_and_the_next_one_passes(mesh: Mesh) -> None:
     samu, sdis = mesh.health.party(SAMU), mesh.fire.party(SDIS)
     large = samu.message(sdis)
@@ -114,7 +114,7 @@ def test_a_certificate_that_the_partner_refuses_is_told_in_words(mesh: Mesh) -> 
     wait_until("the new one is taken", lambda: link(mesh)["health"] == "UP")
 
 
-@pytest.mark.covers("router/topology", "router/core", "router/status")
+@pytest.mark.covers("admin/topology", "router/core", "router/status")
 def test_a_link_is_applied_once_and_taken_away_whole(mesh: Mesh) -> None:
     api, config = mesh.health.management, mesh.health.config
     assert "nothing to change" in mesh.health.apply()
@@ -129,7 +129,7 @@ def test_a_link_is_applied_once_and_taken_away_whole(mesh: Mesh) -> None:
         mesh.health.apply()
 
 
-@pytest.mark.covers("router/topology", "router/core", "router/status")
+@pytest.mark.covers("admin/topology", "router/core", "router/status")
 def test_blocking_the_partner_ends_the_link_on_either_side(mesh: Mesh) -> None:
     def connections(hub: Hub, partner: str) -> int:
         return len(hub.management.get("connections", "username", partner))

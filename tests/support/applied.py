@@ -1,9 +1,9 @@
 """The broker's state after `topology apply`, computed without a broker."""
 
+from admin.topology.broker_state import Actual, ActualExchange, ActualQueue, ActualVhost
+from admin.topology.desired import desired_vhost
 from router.core.version import Version
 from router.settings.config import Config
-from router.topology.broker_state import Actual, ActualExchange, ActualQueue, ActualVhost
-from router.topology.desired import desired_vhost
 
 GIB = 1 << 30
 

@@ -27,7 +27,7 @@ from router.broker.management import Management
 from router.broker.monitor import Monitor
 from router.broker.queue_consumers import seen_in
 from router.core.assignment import QueueConsumers, shard_number, shard_of
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folder

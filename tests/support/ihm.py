@@ -5,7 +5,7 @@ import re
 from playwright.sync_api import BrowserContext, Page, expect
 
 from deploy.local.hubex_process import HUBEX, HubexProcess
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import FENCE, A, B, Hub, S
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
-from router.core.directory import Client, Format, Ordering
+from router.core.clients import Client, Format, Ordering
 from tests.support.hub import FENCE, Hub
 
 SDIS, SAMU = "fr.fire.nexsis.sdis-50", "fr.health.hub.samu050"

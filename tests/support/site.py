@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
+from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router.broker.management import Management, management_of
 from router.core.version import Version
 from router.settings.config import Config, load_config
-from router.topology.writer import Writer
 from tests.support.shell import Shell
 from tests.support.waiting import PATIENCE_SECONDS
 

@@ -11,7 +11,7 @@ import pytest
 import typer
 
 from cli.app import assemble
-from router.core.directory import Client
+from router.core.clients import Client
 from router.observe.catalogue import BY_NAME, METRICS
 from router.settings.config import config_reference, load_config
 

@@ -9,7 +9,7 @@ from typing import Final
 from client.acknowledge import RECEIVED
 from client.send import publish_key
 from router import names
-from router.core.directory import Client
+from router.core.clients import Client
 
 NAMES: Final = ("client.py", "client.js", "Client.java")
 

@@ -15,7 +15,7 @@ import pytest
 from client.messages import sample_case, summary
 from client.receive import receive
 from deploy.local import LocalCluster
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.settings.config import load_config
 from tests.support.amqp import Properties
 from tests.support.hub import A2, CHECKOUT, FENCE, HUBEX, A, Hub, S, started, wait_until

@@ -16,7 +16,7 @@ from admin.demo.play import SAMU, SDIS, StepMissing, play
 from client.messages import sample_case
 from deploy.local import LocalCluster, processes
 from deploy.local.broker_command import find_broker
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, started
 from tests.support.needs import RABBITMQ

@@ -15,7 +15,7 @@ from urllib.parse import quote
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, S
 from tests.support.messages import encoded, message
 from tests.support.needs import in_node, installed

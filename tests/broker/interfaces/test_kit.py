@@ -17,7 +17,7 @@ from cryptography import x509
 
 from deploy.local import LocalCluster
 from deploy.local.ports import free_base_port
-from router.core.directory import Client
+from router.core.clients import Client
 from router.settings.config import load_config
 from tests.support.hub import FENCE, A, Hub, started
 from tests.support.needs import in_java, in_node, installed

@@ -19,7 +19,7 @@ from admin.parked.store import Held, ParkedQueue
 from client.connect import BrokerRefusal, directory_in_force
 from deploy.local import LocalCluster
 from router import names
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.core.message_ids import redacted
 from router.settings.config import Config, load_config
 from tests.support.amqp import Properties

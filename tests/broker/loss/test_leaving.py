@@ -4,10 +4,10 @@ import os
 import signal
 from collections.abc import Callable
 
+from admin.topology.file import apply
 from bench.procstat import tree
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
-from router.topology.file import apply
 from tests.support.hub import Hub
 from tests.support.scale import Scale
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from router import names
 from router.broker.management import Management
-from router.core.directory import Client
+from router.core.clients import Client
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import Hub
 from tests.support.messages import encoded, message

@@ -4,10 +4,10 @@ one after the other, are in tests/cluster/loss/test_cluster.py."""
 from collections.abc import Callable
 from contextlib import ExitStack
 
+from admin.topology.file import apply
 from bench.hub import make_clients
 from bench.journal import RecordKind, records
 from router.settings.directory_file import write_directory
-from router.topology.file import apply
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.waiting import wait_until

@@ -11,7 +11,7 @@ from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from router import names
 from router.core.assignment import NOBODY, shard_of
-from router.core.directory import Client, Format, Ordering
+from router.core.clients import Client, Format, Ordering
 from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
 from tests.support.log_lines import plain
 from tests.support.loss import kill9, workers_of

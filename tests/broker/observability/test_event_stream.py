@@ -8,7 +8,7 @@ import pytest
 from pamqp import commands
 
 from deploy.local import LocalCluster
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.observe.stages import CONTENT_TYPE, decoded
 from tests.support.amqp import Amqp, Arrived, Closed
 from tests.support.hub import FENCE, A, Hub, S, wait_until

@@ -18,7 +18,7 @@ from bench.procstat import tree
 from deploy.local import LocalCluster
 from router.broker.management import Unauthorized, monitor_api
 from router.broker.monitor import monitor_of
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.names import UNREADABLE, shard_queue
 from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader

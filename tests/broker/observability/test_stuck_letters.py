@@ -5,7 +5,7 @@ from pathlib import Path
 from deploy.local import LocalCluster
 from router import names
 from router.broker.monitor import monitor_of
-from router.core.directory import Client
+from router.core.clients import Client
 from router.process.periodic_checks import StuckDeadLetters
 from router.settings.config import load_config
 from tests.support.amqp import Properties

@@ -9,7 +9,7 @@ import pytest
 
 from admin.trace.inboxes import DRAINED
 from deploy.local import LocalCluster
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from tests.support.collector import Collector
 from tests.support.elasticsearch import Elasticsearch
 from tests.support.hub import FENCE, PATIENCE_SECONDS, A, Hub, S, started, wait_until

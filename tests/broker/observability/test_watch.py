@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, A, Hub, S, wait_until
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch

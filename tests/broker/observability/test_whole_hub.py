@@ -13,7 +13,7 @@ from admin.watch.reading import IndexLogs
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HubexProcess
-from router.core.directory import Client, Format
+from router.core.clients import Client, Format
 from router.observe.hub_index import Heard
 from router.settings.config import load_config
 from tests.support.amqp import Properties

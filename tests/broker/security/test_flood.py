@@ -21,7 +21,7 @@ from bench.load import LoadRun
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
 from router.core.assignment import shard_of
-from router.core.directory import Client
+from router.core.clients import Client
 from router.names import ENTRANCE, INFO
 from tests.support.amqp import Amqp, Properties
 from tests.support.bombs import Room, bombs

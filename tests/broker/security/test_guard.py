@@ -8,7 +8,7 @@ import pytest
 from pamqp import commands
 
 from deploy.local import LocalCluster
-from router.core.directory import Client
+from router.core.clients import Client
 from router.names import ENTRANCE, INBOX_EXCHANGE, in_out_key
 from router.status.nodes import ACCEPTS_AMQP10, NO_GUARD
 from tests.support.amqp import Closed, Lost, Properties

@@ -20,12 +20,12 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
+from admin.topology.blocking import block
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
 from router import names
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.settings.config import load_config
-from router.topology.blocking import block
 from tests.support.amqp import ACCESS_REFUSED, Amqp, Closed, Lost, NoTls, Properties
 from tests.support.hub import Hub, wait_until
 from tests.support.party import KINDS

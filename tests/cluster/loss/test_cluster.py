@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from admin.topology.file import apply
 from bench.chaos.faults import Victim, kinds_of
 from bench.chaos.result import summary, timeline_row
 from bench.chaos.run import TRIES_MAX, ChaosOptions, ChaosRun
@@ -17,7 +18,6 @@ from bench.journal import RecordKind, records
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.settings.directory_file import write_directory
 from router.status.nodes import UNREACHED
-from router.topology.file import apply
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from bench.ledger import Verdict
-from router.core.directory import Ordering
+from router.core.clients import Ordering
 from tests.support.hub import Hub
 from tests.support.load import BATCH, Load
 from tests.support.mesh import FIRE, SAMU, SDIS, Mesh, linked_hubs
@@ -93,7 +93,7 @@ def test_the_far_broker_is_killed(mesh: Mesh, scale: Scale) -> None:
 
 
 @pytest.mark.parametrize("mesh", [Ordering.STRICT], indirect=True)
-@pytest.mark.covers("router/topology", "router/session", "deploy/rabbitmq")
+@pytest.mark.covers("admin/topology", "router/session", "deploy/rabbitmq")
 def test_the_far_entrance_is_full(mesh: Mesh) -> None:
     """Its router is away, until the dispatch queue refuses what comes."""
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)

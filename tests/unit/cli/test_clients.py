@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.settings.directory_file import read_directory, read_directory_file
 from tests.support.shell import NOWHERE, Shell
 

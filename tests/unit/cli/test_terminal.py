@@ -12,7 +12,7 @@ import pytest
 from admin.clients.state import State, table
 from admin.demo.play import step_line
 from cli.parts.terminal import folded
-from router.core.directory import Client
+from router.core.clients import Client
 from tests.support.hub import HUBEX
 
 A = "fr.health.hub.samu050"

@@ -24,7 +24,7 @@ from client.connect import (
     connected,
     refusals,
 )
-from router.core.directory import Client
+from router.core.clients import Client
 from router.core.version import Former, Version
 from router.settings.config import Config, load_config
 

@@ -8,7 +8,7 @@ from client.connect import BrokerRefusal
 from client.inboxes import Inboxes, Received
 from client.messages import printable, printable_body, sample_case, summary
 from client.receive import shown
-from router.core.directory import Client
+from router.core.clients import Client
 
 NOW = datetime(2026, 2, 3, 4, 5, 6, tzinfo=UTC)
 

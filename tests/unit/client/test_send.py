@@ -14,7 +14,7 @@ from client.connect import BrokerRefusal, ClientError
 from client.messages import Summary, sample_case, summary
 from client.send import Sent, fresh_body, kind_of, publish_key, send, with_recipient
 from router.broker import backoff
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.core.version import Version
 from router.settings.config import Config, load_config
 

@@ -10,9 +10,9 @@ import orjson
 import pytest
 
 from ihm import stories
+from router.core.clients import Client, Format
 from router.core.decide import decide
 from router.core.decisions import Forward
-from router.core.directory import Client, Format
 from router.core.message_ids import CASE_ID, first_id
 from tests.unit.router.core.making import SAMU, SDIS, delivery, rules
 from tests.unit.validators.support import PACK_FOLDER, PACKS, pack

@@ -16,7 +16,7 @@ PURE_ROOMS = ("router/core", "router/amqp", "router/conversions", "validators")
 ROOMS_BELOW = {
     "cli": ("ihm", "bench", "admin", "client", "deploy", "router", "validators", "schemas"),
     "ihm": ("bench", "admin", "client", "deploy", "router", "validators", "schemas"),
-    "bench": ("client", "deploy", "router", "validators", "schemas"),
+    "bench": ("admin", "client", "deploy", "router", "validators", "schemas"),
     "admin": ("client", "deploy", "router", "validators", "schemas"),
     "client": ("router", "validators", "schemas"),
     "deploy": ("router", "validators", "schemas"),

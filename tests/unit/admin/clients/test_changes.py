@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from admin.clients.changes import Wanted, with_client, without_clients
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.core.version import NotPossible
 
 A = Client("fr.health.a", editor="X", test=True, groups=("g",), vhosts=("v",))

@@ -9,8 +9,9 @@ from admin.parked.message import as_delivery, describe, parked_id, replay_of
 from router import names
 from router.amqp.properties import pack_number
 from router.core.assignment import shard_of
+from router.core.clients import Client, Naming
 from router.core.delivery import Delivery
-from router.core.directory import Client, Directory, Naming
+from router.core.directory import Directory
 from router.core.outputs import Output
 from router.names import shard_queue
 

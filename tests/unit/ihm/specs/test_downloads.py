@@ -15,7 +15,7 @@ from ihm.specs.fields import Models
 from ihm.specs.protocol import ERROR_CODES
 from ihm.specs.site import Site
 from ihm.specs.xsd import files
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.core.error_codes import Code
 from router.settings.config import Config
 from tests.unit.validators.support import PACK_FOLDER, REFERENCE, pack

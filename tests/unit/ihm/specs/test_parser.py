@@ -11,7 +11,7 @@ import pytest
 from ihm.specs.asyncapi import document
 from ihm.specs.fields import Models
 from ihm.specs.site import Site
-from router.core.directory import Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.settings.config import Config
 from tests.support.hub import CHECKOUT, HUBEX
 from tests.support.needs import in_node

@@ -7,7 +7,7 @@ import pytest
 from yarl import URL
 
 from router.broker.directory_reader import UNREADABLE, DirectoryLink
-from router.core.directory import Client
+from router.core.clients import Client
 from router.core.version import Version
 
 NOW = datetime(2025, 6, 15, tzinfo=UTC)

@@ -13,9 +13,10 @@ import schemas
 from router import names
 from router.amqp.properties import parse
 from router.core.assignment import shard_of
+from router.core.clients import Client, Format, Naming
 from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
-from router.core.directory import Client, Directory, Format, Naming
+from router.core.directory import Directory
 from router.core.sharing import OPEN
 from validators import Fault, Pack, load_pack
 from validators.xml import XmlForm

@@ -4,18 +4,8 @@ import itertools
 
 import pytest
 
-from router.core.directory import (
-    Client,
-    Directory,
-    DirectoryError,
-    Format,
-    IdRules,
-    KeyOwner,
-    Naming,
-    Ordering,
-    Rule,
-    faults_of,
-)
+from router.core.clients import Client, DirectoryError, Format, IdRules, KeyOwner, Naming, Ordering, Rule, faults_of
+from router.core.directory import Directory
 
 SAMU = Client("fr.health.hub.samu050")
 SDIS = Client("fr.fire.nexsis.sdis-50", naming=Naming.FLAT)

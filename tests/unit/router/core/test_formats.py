@@ -8,10 +8,10 @@ import pytest
 import schemas
 from router import names
 from router.core import outputs
+from router.core.clients import Client, Format
 from router.core.decide import decide, park
 from router.core.decisions import Discard, Forward, Refuse
 from router.core.delivery import Role
-from router.core.directory import Client, Format
 from router.core.error_codes import Code, cause, conversion_code
 from router.core.report import Report, report, report_id
 from tests.unit.router.core.making import (

@@ -6,9 +6,10 @@ import orjson
 import pytest
 
 from router.core import outputs
+from router.core.clients import Client, Format
 from router.core.decide import decide, park
 from router.core.decisions import Decision, Forward, Refuse, Rules
-from router.core.directory import Client, Directory, Format
+from router.core.directory import Directory
 from router.core.error_codes import Code
 from router.core.sharing import Policy, Sharing, SharingRule
 from router.names import INFO

@@ -11,10 +11,10 @@ from pamqp.header import ContentHeader
 
 from router import names
 from router.core import outputs
+from router.core.clients import Client, Naming
 from router.core.decide import decide, park
 from router.core.decisions import Discard, Forward, Park, Refuse, Wait
 from router.core.delivery import Delivery, Role
-from router.core.directory import Client, Naming
 from router.core.error_codes import Code
 from router.core.report import report_body, report_id
 from tests.unit.router.core.making import (

@@ -11,10 +11,11 @@ from router import names
 from router.amqp.headers import MAX_HEADER_BYTES, entry
 from router.amqp.properties import RECIPIENT_FRAME_BYTES
 from router.core import outputs
+from router.core.clients import Client, Format
 from router.core.decide import decide, park
 from router.core.decisions import Facts, Forward, OtherVhost, Refuse, Relay
 from router.core.delivery import KEPT_MAX_MS, Delivery, Role
-from router.core.directory import Client, Directory, Format
+from router.core.directory import Directory
 from router.core.error_codes import Code
 from router.core.outcomes import OutputKind
 from router.core.outputs import MAX_HISTORY_CHARACTERS, Output

@@ -7,9 +7,10 @@ from typing import Any
 import orjson
 import pytest
 
+from router.core.clients import Client, Format
 from router.core.decide import decide
 from router.core.decisions import Decision, Forward, Refuse
-from router.core.directory import Client, Directory, Format
+from router.core.directory import Directory
 from router.core.error_codes import Code
 from router.core.outputs import refusal
 from router.core.perimeter import HEALTH_ROOTS, MAY_LEAVE, PATIENT_FIELDS

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from router import names
+from router.core.clients import Client, Format, Ordering
 from router.core.decide import decide, park, unroutable
 from router.core.decisions import Decision, Forward, Refuse
-from router.core.directory import Client, Format, Ordering
 from router.core.error_codes import Code, cause
 from router.core.message_ids import redacted
 from tests.support.decisions import KEY, REFERENCE, RULES, decided, forwarded, refused

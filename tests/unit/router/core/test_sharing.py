@@ -4,9 +4,9 @@ from collections.abc import Callable
 
 import pytest
 
+from router.core.clients import Client
 from router.core.decide import decide
 from router.core.decisions import Forward, Refuse
-from router.core.directory import Client
 from router.core.error_codes import Code
 from router.core.sharing import OPEN, Parties, Policy, Refused, Sharing, SharingRule, policy_faults, use_case_faults
 from tests.unit.router.core.making import CLIENTS, NOW, SAMU, SAMU2, SDIS, EasyPack, body, delivery, rules

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.core.sharing import Policy, SharingRule
 from router.core.version import (
     FORMER_SECONDS,
@@ -25,7 +25,7 @@ from router.core.version import (
     next_version,
     with_blocked,
 )
-from tests.unit.router.topology.support import AT, A, B, version
+from tests.unit.admin.topology.support import AT, A, B, version
 
 C = Client("fr.health.c")
 RULE = SharingRule("r", False, ("fr.health.*",))

@@ -6,7 +6,7 @@ import msgspec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from router.core.directory import Client, Naming, Ordering
+from router.core.clients import Client, Naming, Ordering
 from router.core.sharing import Policy, SharingRule
 from router.core.version import SHARING, Content, Version, changed_since, changes, merged, next_version
 

@@ -7,8 +7,8 @@ import pytest
 from prometheus_client import generate_latest
 
 from router import names
+from router.core.clients import Client
 from router.core.decisions import Decision, Discard, Facts, Forward, Park, Refuse, Retry
-from router.core.directory import Client
 from router.core.error_codes import Code
 from router.observe import message_metrics as tallies_module
 from router.observe.message_metrics import MessageMetrics, outcome_of

@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from router.core.clients import Client
 from router.core.decisions import Rules
-from router.core.directory import Client, Directory
+from router.core.directory import Directory
 from router.process.all_rules import ATTEMPTS, AllRules
 from router.settings.config import load_config
 from tests.unit.router.core.making import rules

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from router.core.directory import Client
+from router.core.clients import Client
 from router.core.version import Version
 from router.observe.recorder import Recorder
 from router.observe.spans import TracingRecorder
@@ -19,7 +19,7 @@ from router.settings.config import load_config
 from router.settings.pack_folders import shipped_packs
 from router.settings.packs import Packs
 from tests.support.log_lines import read
-from tests.unit.router.topology.support import A, B, version
+from tests.unit.admin.topology.support import A, B, version
 
 VHOSTS = ("one", "two")
 Play = Callable[[], Awaitable[None]]

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from router.core.directory import Client
+from router.core.clients import Client
 from router.core.sharing import Policy, Refused, SharingRule
 from router.core.version import Former, Version
 from router.process import worker as module

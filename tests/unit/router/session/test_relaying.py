@@ -11,16 +11,17 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.properties import parse
+from router.broker.queues import CASES_MAX_BYTES
 from router.conversions.convert import PERIMETERS, Side
 from router.core.assignment import shard_of
+from router.core.clients import Client, Ordering
 from router.core.decisions import OtherVhost, Relay, Rules
 from router.core.delivery import Role
-from router.core.directory import Client, Directory, Ordering
+from router.core.directory import Directory
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.core.sharing import Policy, Sharing, SharingRule
 from router.core.strict import AGAIN_SECONDS, AWAY_SECONDS
-from router.topology.desired import CASES_MAX_BYTES
 from tests.unit.router.conversions.making import conversion, use_case_in, whole
 from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2, pack, rules
 from tests.unit.router.session.stage import Stage

@@ -15,9 +15,9 @@ from msgspec import structs
 
 from router import names
 from router.amqp.reader import Confirm, Content
+from router.core.clients import Client, Ordering
 from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
-from router.core.directory import Client, Ordering
 from router.core.outcomes import Outcome, OutputKind
 from router.core.outputs import Output
 from router.session.flow import TURN_SECONDS

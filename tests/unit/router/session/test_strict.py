@@ -5,8 +5,8 @@ from msgspec import structs
 
 from router import names
 from router.amqp.reader import Confirm
+from router.core.clients import Client, Ordering
 from router.core.decisions import Rules
-from router.core.directory import Client, Ordering
 from router.core.outcomes import Outcome
 from router.core.strict import AGAIN_SECONDS, HELD_MAX_SECONDS
 from tests.unit.router.core.making import FLAT, SAMU, SAMU2, SDIS, EasyPack, body, rules, when

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from router.core.directory import Client, Format, IdRules, Naming
+from router.core.clients import Client, Format, IdRules, Naming
 from router.core.sharing import Policy, SharingRule
 from router.settings.directory_file import (
     DirectoryFile,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from router.core.directory import Client, Format, IdRules, Naming
+from router.core.clients import Client, Format, IdRules, Naming
 from router.settings.directory_file import DirectoryFileError
 from router.settings.directory_import import import_clients_yaml, import_deployed_csv
 

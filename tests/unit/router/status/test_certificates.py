@@ -14,7 +14,7 @@ from router.broker.management import Management
 from router.broker.monitor import Monitor
 from router.settings.sections import BrokerConfig
 from router.status.certificates import FORGET_SECONDS, CertificateExpiry
-from tests.unit.router.topology.fake_management import FakeManagement
+from tests.unit.admin.topology.fake_management import FakeManagement
 
 ROUTER, NODE = ("client", "hubex-router"), ("server", "mq1")
 

@@ -5,14 +5,14 @@ from typing import Any
 from msgspec.structs import replace
 
 from admin.clients.state import states_of
+from admin.topology.desired import desired_vhost
 from router.broker.management import Management, NotFound, Unreachable
 from router.broker.monitor import Monitor
 from router.status.broker_reader import STALE_SECONDS, BrokerReader
 from router.status.health import Health, Part, PartKind
 from router.status.links import link_states
-from router.topology.desired import desired_vhost
 from tests.support.connections import NOW, OVER_TLS
-from tests.unit.router.topology.support import FIRE, LINK, VHOST, A, config_in, version
+from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, version
 
 CONFIG = replace(config_in(VHOST), links=(LINK,))
 NAMES = [f"hub-link-{way}-fr.fire.hub-{kind}" for way in ("to", "from") for kind in ("message", "ack", "info")]

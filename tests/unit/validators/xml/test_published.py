@@ -182,7 +182,7 @@ def test_every_xml_message_that_the_published_schemas_take_is_taken(scale: Calla
 
 
 def test_the_hubs_own_reports_are_valid_by_them() -> None:
-    from router.core.directory import Client, Format
+    from router.core.clients import Client, Format
     from router.core.error_codes import Code
     from router.core.report import Report, report
 

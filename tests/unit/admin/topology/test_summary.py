@@ -1,8 +1,8 @@
 """What `topology plan` shows: short for a new broker, whole where a change is small, and its sum."""
 
-from router.topology.broker_state import Binding, Queue, Rights
-from router.topology.operations import Bind, CreateQueue, DeleteQueue, LockOut, Operation, SetRights
-from router.topology.summary import SCREEN_LINES, listed, listed_clients, total
+from admin.topology.operations import Bind, CreateQueue, DeleteQueue, LockOut, Operation, SetRights
+from admin.topology.summary import SCREEN_LINES, listed, listed_clients, total
+from router.broker.objects import Binding, Queue, Rights
 
 QUEUE = Queue("q", {"x-queue-type": "quorum"})
 RIGHTS = Rights("a", "", "", "")

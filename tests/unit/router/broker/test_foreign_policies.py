@@ -2,10 +2,11 @@
 
 import pytest
 
-from router.topology.broker_state import Policy
-from router.topology.desired import POLICY_PREFIX, desired_vhost
-from router.topology.policies import overruled
-from tests.unit.router.topology.support import VHOST, A, config_in, version
+from admin.topology.desired import desired_vhost
+from router.broker.foreign_policies import overruled
+from router.broker.objects import Policy
+from router.broker.queues import POLICY_PREFIX
+from tests.unit.admin.topology.support import VHOST, A, config_in, version
 
 DESIRED = desired_vhost(config_in(), VHOST, version(A))
 QUORUM = [queue.name for queue in DESIRED.queues if not queue.stream_max_bytes]

@@ -4,13 +4,13 @@ import re
 
 import pytest
 
+from admin.topology.desired import DesiredVhost, desired_vhost
 from router import names
+from router.broker.objects import Binding, Policy, Queue
 from router.core.assignment import shard_of
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.names import shard_queue
-from router.topology.broker_state import Binding, Policy, Queue
-from router.topology.desired import DesiredVhost, desired_vhost
-from tests.unit.router.topology.support import VHOST, A, B, config_in, version
+from tests.unit.admin.topology.support import VHOST, A, B, config_in, version
 
 ODD = Client("Fr_ÉTÉ.x+y", naming=Naming.FLAT)
 ELSEWHERE = Client("fr.health.elsewhere", vhosts=("w",))

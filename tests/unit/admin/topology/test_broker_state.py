@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 
-from router.topology.broker_state import ActualQueue, Binding, read_actual, read_depth, read_vhost
-from tests.unit.router.topology.fake_management import FakeManagement
+from admin.topology.broker_state import ActualQueue, read_actual, read_depth, read_vhost
+from router.broker.objects import Binding
+from tests.unit.admin.topology.fake_management import FakeManagement
 
 
 @pytest.fixture

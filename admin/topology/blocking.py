@@ -7,14 +7,14 @@ command has given them back meanwhile.
 
 from collections.abc import Callable
 
+from admin.topology.apply import Applied, change
+from admin.topology.file import first_content, follow
+from admin.topology.lockout import lock_out
 from router.broker.management import Management, ManagementError, NotFound
 from router.core.version import Content, NotPossible, Version, with_blocked
 from router.names import ENTRANCE
 from router.settings.config import Config
 from router.settings.strict import SettingsError
-from router.topology.apply import Applied, change
-from router.topology.file import first_content, follow
-from router.topology.lockout import lock_out
 
 
 class NoClient(NotPossible):

@@ -3,21 +3,15 @@ on the disk. Pure."""
 
 from collections.abc import Iterable, Mapping
 
+from admin.topology.broker_state import Actual, ActualVhost
+from admin.topology.desired import MONITORING, DesiredVhost, is_clients
 from router import names
+from router.broker.queues import CASES_MAX_BYTES, DIRECTORY_MAX_BYTES, PROBE_MAX_BYTES
 from router.core.assignment import shard_number
-from router.core.directory import Client
+from router.core.clients import Client
 from router.settings.config import Config
 from router.settings.sections import MIB
 from router.settings.strict import SettingsFault
-from router.topology.broker_state import Actual, ActualVhost
-from router.topology.desired import (
-    CASES_MAX_BYTES,
-    DIRECTORY_MAX_BYTES,
-    MONITORING,
-    PROBE_MAX_BYTES,
-    DesiredVhost,
-    is_clients,
-)
 
 
 def vhost_faults(desired: DesiredVhost, actual: ActualVhost, *, is_first: bool) -> Iterable[SettingsFault]:

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from router.topology.operations import Operation
+from admin.topology.operations import Operation
 
 SCREEN_LINES: Final = 20
 """Up to this length a plan is listed whole."""

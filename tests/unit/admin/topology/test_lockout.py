@@ -2,9 +2,9 @@
 
 import pytest
 
+from admin.topology.lockout import lock_out
 from router.broker.management import ManagementError
-from router.topology.lockout import lock_out
-from tests.unit.router.topology.fake_management import FakeManagement, failing_at
+from tests.unit.admin.topology.fake_management import FakeManagement, failing_at
 
 A, NEIGHBOUR = "fr.health.samu57", "fr.health.samu570"
 RIGHTS = {"configure": "^$", "write": "^x$", "read": "^x$"}

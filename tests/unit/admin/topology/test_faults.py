@@ -1,9 +1,9 @@
 """The sum of the limits and the disk."""
 
+from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
+from admin.topology.faults import budget_faults, own_max_bytes
 from router.settings.config import Config
-from router.topology.broker_state import Actual, ActualQueue, ActualVhost
-from router.topology.faults import budget_faults, own_max_bytes
-from tests.unit.router.topology.support import config_in
+from tests.unit.admin.topology.support import config_in
 
 MIB = 1 << 20
 LIMITS = {

@@ -2,8 +2,9 @@
 
 import pytest
 
+from admin.topology.broker_version import version_faults
 from deploy.local.broker_command import pinned_version
-from router.topology.broker_version import LOCAL_CLUSTER_NAME, version_faults
+from router.names import LOCAL_CLUSTER_NAME
 
 
 @pytest.mark.parametrize("version", ["3.10.8", "3.13.7", "3.9.0+dfsg"])

@@ -4,11 +4,8 @@ import re
 import sys
 from typing import Final, NamedTuple
 
+from router.names import LOCAL_CLUSTER_NAME
 from router.settings.strict import SettingsFault
-
-LOCAL_CLUSTER_NAME: Final = "hubex-local"
-"""The broker's cluster name under `hubex local`, the demo, the bench and the tests. They may run any version, because
-some machines can get no other than their distribution's. An address would not tell: production may be on loopback."""
 
 
 class Refusal(NamedTuple):

@@ -7,13 +7,13 @@ An old file must not undo what others changed. So it has the number of the direc
 from collections.abc import Callable, Collection
 from enum import Enum, auto
 
+from admin.topology.apply import Applied, Edit, change
 from router.broker.management import Management
 from router.core.version import Content, Version, changed_since, content_of, merged, with_those
 from router.settings.config import Config
 from router.settings.directory_file import DirectoryFile, DirectoryFileError, read_directory_file, write_directory_file
 from router.settings.files import locked
 from router.settings.strict import SettingsError, SettingsFault
-from router.topology.apply import Applied, Edit, change
 
 
 class Others(Enum):

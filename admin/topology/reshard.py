@@ -10,16 +10,16 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final
 
+from admin.topology.apply import SETTLE_SECONDS, Applied, change
+from admin.topology.broker_state import ActualQueue, read_vhost
+from admin.topology.diff import is_dispatching
+from admin.topology.file import first_content, follow
+from admin.topology.operations import Bind, Unbind
+from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
 from router.core.assignment import shard_number
 from router.settings.config import Config
-from router.topology.apply import SETTLE_SECONDS, Applied, change
-from router.topology.broker_state import ActualQueue, read_vhost
-from router.topology.diff import is_dispatching
-from router.topology.file import first_content, follow
-from router.topology.operations import Bind, Unbind
-from router.topology.writer import Writer
 
 POLL_SECONDS: Final = 1.0
 _RETRY: Final = frozenset(delay.name for delay in names.RETRY_QUEUES)

@@ -1,101 +1,13 @@
-"""The broker's objects as values, and what the broker has now, read from the management API.
-
-The same classes describe what should be there. Two values are equal when the broker would treat them alike.
-"""
+"""What the broker has now, read from the management API."""
 
 from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from typing import Any
 
 import msgspec
 from msgspec import Struct, field
 
 from router.broker.management import Management, NotFound
-
-SEGMENT_BYTES: Final = 4 * 1024 * 1024
-"""Of a stream, which deletes whole segments only, and never the newest."""
-
-
-class Exchange(Struct, frozen=True):
-    """A durable exchange without arguments."""
-
-    name: str
-    type: str
-
-
-class Queue(Struct, frozen=True):
-    """A durable quorum queue, or a stream that keeps `stream_max_bytes`. Arguments can never be changed, so everything
-    else is policy."""
-
-    name: str
-    single_active: bool = False
-    stream_max_bytes: int = 0
-    stream_max_age: str = ""
-    """Older segments of a stream go, in the broker's words ("1D")."""
-
-    @property
-    def arguments(self) -> dict[str, Any]:
-        if self.stream_max_bytes:
-            limits = {"x-max-length-bytes": self.stream_max_bytes, "x-stream-max-segment-size-bytes": SEGMENT_BYTES}
-            age = {"x-max-age": self.stream_max_age} if self.stream_max_age else {}
-            return {"x-queue-type": "stream", **limits, **age}
-        arguments: dict[str, Any] = {"x-queue-type": "quorum"}
-        if self.single_active:
-            arguments["x-single-active-consumer"] = True
-        return arguments
-
-
-class Binding(Struct, frozen=True):
-    """From an exchange to a queue."""
-
-    source: str
-    queue: str
-    key: str
-
-    def __str__(self) -> str:
-        return f"{self.source} -> {self.queue}" + (f" by {self.key}" if self.key else "")
-
-
-class Policy(Struct, frozen=True):
-    name: str
-    pattern: str
-    apply_to: str
-    priority: int
-    definition: Mapping[str, str | int]
-
-
-class Rights(Struct, frozen=True):
-    """What a user may do in a vhost: three patterns."""
-
-    user: str
-    configure: str
-    write: str
-    read: str
-
-
-class TopicRights(Struct, frozen=True):
-    """Which routing keys a user may publish with on a topic exchange."""
-
-    user: str
-    exchange: str
-    write: str
-    read: str
-
-
-class Shovel(Struct, frozen=True):
-    """A dynamic shovel: RabbitMQ's own client, which moves messages from a queue to an exchange, here or elsewhere."""
-
-    name: str
-    value: Mapping[str, str | int]
-
-
-class UserLimits(Struct, frozen=True):
-    """The connections and channels that a user may have on the whole broker; 0: no limit is set."""
-
-    connections: int = 0
-    channels: int = 0
-
-
-# ---- what the broker has now ------------------------------------------------------------------------
+from router.broker.objects import Binding, Policy, Rights, Shovel, TopicRights, UserLimits, policies_in
 
 
 class ActualQueue(Struct, frozen=True):
@@ -183,14 +95,6 @@ def read_vhost(api: Management, name: str) -> ActualVhost:
 def read_policies(api: Management, vhost: str, which: str = "policies") -> tuple[Policy, ...]:
     """The policies of a vhost, or its `which` "operator-policies". Raises ManagementError."""
     return policies_in(api.get(which, vhost))
-
-
-def policies_in(answers: Iterable[Mapping[str, Any]]) -> tuple[Policy, ...]:
-    """Return the policies of a list that the management API gave."""
-    return tuple(
-        Policy(answer["name"], answer["pattern"], answer["apply-to"], answer["priority"], answer["definition"])
-        for answer in answers
-    )
 
 
 def read_depth(api: Management, vhost: str, queue: str) -> int | None:

@@ -10,9 +10,9 @@ from typing import Final
 
 from msgspec import Struct
 
+from router.broker.objects import Policy, Queue
+from router.broker.queues import POLICY_PREFIX, PRIORITY, hub_exchanges
 from router.settings.strict import SettingsFault
-from router.topology.broker_state import Policy, Queue
-from router.topology.desired import POLICY_PREFIX, PRIORITY, hub_exchanges
 
 LOSING: Final = frozenset(
     (

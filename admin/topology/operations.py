@@ -4,10 +4,10 @@ from typing import ClassVar
 
 from msgspec import Struct
 
+from admin.topology.lockout import lock_out
 from router.broker.management import Management, NotFound
+from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights, UserLimits
 from router.settings.config import Config
-from router.topology.broker_state import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights, UserLimits
-from router.topology.lockout import lock_out
 
 
 class Operation(Struct, frozen=True):

@@ -15,18 +15,20 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.topology import operations
+from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
+from admin.topology.desired import MONITORING, DesiredVhost, desired_vhost, is_clients
+from admin.topology.faults import budget_faults, client_faults, monitor_faults, shard_faults, vhost_faults
+from admin.topology.links import link_faults
+from admin.topology.operations import Operation
 from router import names
+from router.broker.foreign_policies import overruled
+from router.broker.objects import Binding, Rights, UserLimits
+from router.broker.queues import INBOX_PATTERN, POLICY_PREFIX
 from router.core.assignment import shard_number
 from router.core.version import Did, Version
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
-from router.topology import operations
-from router.topology.broker_state import Actual, ActualQueue, ActualVhost, Binding, Rights, UserLimits
-from router.topology.desired import INBOX_PATTERN, MONITORING, POLICY_PREFIX, DesiredVhost, desired_vhost, is_clients
-from router.topology.faults import budget_faults, client_faults, monitor_faults, shard_faults, vhost_faults
-from router.topology.links import PREFIX, link_faults
-from router.topology.operations import Operation
-from router.topology.policies import overruled
 
 RETIRED: Final = ("hub.moves",)
 """Exchanges of releases before 0.2, with queues of the same names."""
@@ -204,7 +206,7 @@ def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation
 def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
     links = {shovel.name for shovel in desired.shovels}
     for shovel in actual.shovels:
-        if shovel.name.startswith(PREFIX) and shovel.name not in links:
+        if shovel.name.startswith(names.LINK_PREFIX) and shovel.name not in links:
             yield operations.DeleteShovel(desired.name, shovel.name)
     wanted = {policy.name for policy in desired.policies}
     for policy in actual.policies:

@@ -5,14 +5,15 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 from msgspec.structs import replace
 
-from router.core.directory import Client, Naming, Ordering
+from admin.topology.desired import desired_vhost
+from admin.topology.diff import plan
+from admin.topology.operations import DeleteShovel, PutShovel, SetRights
+from router.broker.objects import Shovel
+from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY
+from router.core.clients import Client, Naming, Ordering
 from router.settings.config import Config
-from router.topology.broker_state import Shovel
-from router.topology.desired import NO_DELIVERY_LIMIT, PRIORITY, desired_vhost
-from router.topology.diff import plan
-from router.topology.operations import DeleteShovel, PutShovel, SetRights
 from tests.support.applied import applied
-from tests.unit.router.topology.support import FIRE, LINK, VHOST, A, config_in, version
+from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, version
 
 
 @pytest.fixture

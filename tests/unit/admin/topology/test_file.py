@@ -5,13 +5,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from router.core.directory import Client
+from admin.topology.apply import Applied
+from admin.topology.file import Others, Outdated, edit_of, first_content, follow, read_file
+from router.core.clients import Client
 from router.core.version import Version
 from router.settings.config import Config
 from router.settings.directory_file import DirectoryFile, DirectoryFileError, read_directory_file, write_directory_file
-from router.topology.apply import Applied
-from router.topology.file import Others, Outdated, edit_of, first_content, follow, read_file
-from tests.unit.router.topology.support import A, B, config_in, version
+from tests.unit.admin.topology.support import A, B, config_in, version
 
 C = Client("fr.health.c")
 FIRST = version(A, B)

@@ -6,26 +6,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from router import names
-from router.core.assignment import shard_of
-from router.core.directory import Client, Naming
-from router.core.version import Version
-from router.names import shard_queue
-from router.settings.config import Config
-from router.topology.broker_state import (
-    Actual,
-    ActualExchange,
-    ActualQueue,
-    ActualVhost,
-    Binding,
-    Policy,
-    Queue,
-    Rights,
-    UserLimits,
-)
-from router.topology.desired import client_rights, desired_vhost
-from router.topology.diff import Plan, plan
-from router.topology.operations import (
+from admin.topology.broker_state import Actual, ActualExchange, ActualQueue, ActualVhost
+from admin.topology.desired import client_rights, desired_vhost
+from admin.topology.diff import Plan, plan
+from admin.topology.operations import (
     Bind,
     CreateQueue,
     CreateUser,
@@ -41,8 +25,15 @@ from router.topology.operations import (
     SetUserLimits,
     Unbind,
 )
+from router import names
+from router.broker.objects import Binding, Policy, Queue, Rights, UserLimits
+from router.core.assignment import shard_of
+from router.core.clients import Client, Naming
+from router.core.version import Version
+from router.names import shard_queue
+from router.settings.config import Config
 from tests.support.applied import GIB, _applied_vhost, applied
-from tests.unit.router.topology.support import VHOST, A, B, config_in, version
+from tests.unit.admin.topology.support import VHOST, A, B, config_in, version
 
 C = Client("fr.health.c")
 

@@ -10,14 +10,12 @@ from typing import Final
 from urllib.parse import quote, urlencode
 
 from router import names
-from router.core.directory import Client, Ordering
+from router.broker.objects import Shovel
+from router.core.clients import Client, Ordering
 from router.settings.config import Config
 from router.settings.sections import LinkConfig, host_and_port
 from router.settings.strict import SettingsFault
-from router.topology.broker_state import Shovel
 
-PREFIX: Final = "hub-link-"
-WAYS: Final = ("to", "from")
 PREFETCH: Final = 100
 """Messages under way. What the far side refuses is given back to the queue, and others overtake it; with 1, none do."""
 RECONNECT_SECONDS: Final = 1
@@ -38,10 +36,10 @@ def _shovels(link: LinkConfig, client: Client, there: Client) -> Iterable[Shovel
     prefetch = 1 if client.ordering is Ordering.STRICT else PREFETCH
     for kind in names.KINDS:
         ends = ((here_uri, client, there_uri, there), (there_uri, there, here_uri, client))
-        for way, (source, reader, destination, writer) in zip(WAYS, ends, strict=True):
+        for way, (source, reader, destination, writer) in zip(names.LINK_WAYS, ends, strict=True):
             keys = writer.publish_keys
             yield Shovel(
-                f"{PREFIX}{way}-{client.id}-{kind}",
+                f"{names.LINK_PREFIX}{way}-{client.id}-{kind}",
                 {
                     "src-protocol": "amqp091",
                     "src-uri": source,

@@ -14,20 +14,20 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.topology.broker_state import Actual, read_actual, read_depth, read_vhost
+from admin.topology.broker_version import version_faults
+from admin.topology.diff import Plan, is_open, plan
+from admin.topology.operations import DeleteQueue, Operation
+from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
-from router.core.directory import Client, faults_of
+from router.core.clients import Client, faults_of
 from router.core.sharing import policy_faults, use_case_faults
 from router.core.version import Content, Former, Version, changes, content_of, is_due, next_version
 from router.observe.audit import Audit, AuditError, AuditFact, account
 from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.strict import SettingsError, SettingsFault
-from router.topology.broker_state import Actual, read_actual, read_depth, read_vhost
-from router.topology.broker_version import version_faults
-from router.topology.diff import Plan, is_open, plan
-from router.topology.operations import DeleteQueue, Operation
-from router.topology.writer import Writer
 
 DISK_FACTS_SECONDS: Final = 15.0
 """A node that has just started needs so long to measure its disk."""

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from router.core.directory import Client, Naming
+from router.core.clients import Client, Naming
 from router.core.sharing import Policy
 from router.core.version import Content, Version, next_version
 from router.settings.config import Config, load_config

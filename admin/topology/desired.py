@@ -1,0 +1,130 @@
+"""What the broker should have, by the configuration and the directory. Pure."""
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from admin.topology.links import link_shovels
+from router import names
+from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights
+from router.broker.queues import hub_exchanges, hub_policies, hub_queues, partner_policies
+from router.core.assignment import shard_of
+from router.core.clients import Client
+from router.core.version import Version
+from router.settings.config import Config
+
+MONITORING: Final = "monitoring"
+"""The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may enter, so it gets
+rights there that allow nothing."""
+NOTHING: Final = "^$"
+LISTENER: Final = r"^hub\.events\."
+"""Queues that listeners of the event stream declare."""
+LISTENER_READ: Final = r"^hub\.events($|\.)"
+EVERYTHING: Final = ".*"
+ROUTER_WRITE: Final = r"^hub\."
+ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|directory|cases|parked))$"
+CLIENT_WRITE: Final = names.exactly(names.ENTRANCE)
+
+
+class DesiredVhost(Struct, frozen=True):
+    """All objects of one vhost. A blocked client has no rights."""
+
+    name: str
+    clients: Mapping[str, Client]
+    exchanges: tuple[Exchange, ...]
+    queues: tuple[Queue, ...]
+    bindings: tuple[Binding, ...]
+    policies: tuple[Policy, ...]
+    rights: tuple[Rights, ...]
+    topic_rights: tuple[TopicRights, ...]
+    shovels: tuple[Shovel, ...]
+
+
+def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
+    here = tuple(client for client in version.clients if client.is_on(name))
+    ids = {client.id for client in here}
+    former = [each.client for each in version.former if each.client.is_on(name)]
+    renamed: dict[str, list[Client]] = {client.id: [] for client in here}
+    for client in former:
+        if client.id in ids:
+            renamed[client.id].append(client)
+    removed = tuple({client.id: client for client in former if client.id not in ids}.values())
+    let_in = tuple(client for client in here if not client.blocked)
+    shards = tuple(names.shard_queue(shard) for shard in range(version.shards))
+    inboxes = (inbox for client in (*here, *former) for inbox in client.inboxes)
+    return DesiredVhost(
+        name=name,
+        clients={client.id: client for client in here},
+        exchanges=tuple(hub_exchanges()),
+        queues=(*hub_queues(shards), *map(Queue, dict.fromkeys(inboxes))),
+        bindings=tuple(
+            dict.fromkeys(
+                (
+                    *_hub_bindings(shards),
+                    *_inbox_bindings((*here, *(client for each in renamed.values() for client in each)), removed),
+                    *_key_bindings(here, renamed, version.shards),
+                )
+            )
+        ),
+        policies=(*partner_policies(config, here), *hub_policies(config)),
+        rights=(
+            Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
+            Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),
+            Rights(config.watch.user, LISTENER, LISTENER, LISTENER_READ),
+            *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
+            *(client_rights(client, *renamed[client.id]) for client in let_in),
+        ),
+        topic_rights=tuple(client_topic_rights(client, *renamed[client.id]) for client in let_in),
+        shovels=tuple(link_shovels(config, name, {client.id: client for client in here})),
+    )
+
+
+def client_rights(*namings: Client) -> Rights:
+    """A client declares nothing, publishes to `hubsante` only and reads its own inboxes only. `namings`: the client,
+    and its former forms as long as their queues exist."""
+    inboxes = dict.fromkeys(inbox for client in namings for inbox in client.inboxes)
+    return Rights(namings[0].id, NOTHING, CLIENT_WRITE, names.exactly(*inboxes))
+
+
+def client_topic_rights(*namings: Client) -> TopicRights:
+    """A client publishes with its own routing keys only."""
+    keys = dict.fromkeys(key for client in namings for key in client.publish_keys)
+    return TopicRights(namings[0].id, names.ENTRANCE, names.exactly(*keys), NOTHING)
+
+
+def is_clients(rights: Rights) -> bool:
+    """True for the rights of a client, whichever it is."""
+    return rights.configure == NOTHING and rights.write == CLIENT_WRITE
+
+
+def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
+    yield Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "")
+    for name in (
+        *names.DEAD_QUEUES,
+        names.PARKED,
+        names.UNREADABLE,
+        names.PROBE,
+        names.CASES,
+        *(delay.name for delay in names.RETRY_QUEUES),
+    ):
+        yield Binding(name, name, "")
+    # Retry queues dead-letter each message back to the queue that it came from.
+    for name in (*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES):
+        yield Binding(names.SHARD_EXCHANGE, name, name)
+
+
+def _inbox_bindings(clients: Iterable[Client], removed: Iterable[Client]) -> Iterable[Binding]:
+    """A removed client still gets the reports about its own messages. All other messages for it go back to their
+    senders."""
+    inboxes = (inbox for client in clients for inbox in client.inboxes)
+    for inbox in (*inboxes, *(client.inbox(names.INFO) for client in removed)):
+        yield Binding(names.INBOX_EXCHANGE, inbox, inbox)
+
+
+def _key_bindings(clients: Iterable[Client], renamed: Mapping[str, list[Client]], shards: int) -> Iterable[Binding]:
+    for client in clients:
+        queue = names.shard_queue(shard_of(client.id, shards))
+        for naming in (client, *renamed[client.id]):
+            for key in naming.publish_keys:
+                yield Binding(names.ENTRANCE, queue, key)

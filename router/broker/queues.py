@@ -1,0 +1,125 @@
+"""The exchanges, queues and policies that the hub needs in each vhost (docs/delivery.md#queue-limits). Pure."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from msgspec.structs import replace
+
+from router import names
+from router.broker.objects import Exchange, Policy, Queue
+from router.core.clients import Client
+from router.core.delivery import KEPT_MAX_MS
+from router.settings.config import Config
+from router.settings.sections import MIB
+
+POLICY_PREFIX: Final = "hub-"
+PRIORITY: Final = 100
+"""Of the hub's policies, whose patterns overlap in one case (`partner_policies`). Foreign ones need a lower one."""
+
+DELIVERY_LIMIT: Final = 20
+"""For queues that dead-letter, above the router's own limit (docs/delivery.md#poison-messages)."""
+DEAD_LETTER_DELIVERY_LIMIT: Final = 2 * DELIVERY_LIMIT
+"""For the queues of dead letters, where each of the router's deliveries counts twice."""
+NO_DELIVERY_LIMIT: Final = 1_000_000
+"""For queues without a dead-letter exchange: 4.x drops messages after 20 deliveries, and browsing a queue counts."""
+PROBE_TTL_MS: Final = 1_000
+PROBE_MAX_BYTES: Final = MIB
+DIRECTORY_MAX_BYTES: Final = 16 * MIB
+"""Some hundred versions of a directory with a thousand clients."""
+CASES_MAX_BYTES: Final = 16 * MIB
+"""What some twenty thousand messages told of vehicles."""
+
+INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
+"""Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own queues."""
+
+
+def hub_exchanges() -> Iterable[Exchange]:
+    yield Exchange(names.UNKNOWN_EXCHANGE, "fanout")
+    for queue in (
+        *names.DEAD_QUEUES,
+        names.PARKED,
+        names.UNREADABLE,
+        names.PROBE,
+        names.CASES,
+        *(delay.name for delay in names.RETRY_QUEUES),
+    ):
+        yield Exchange(queue, "fanout")
+    yield Exchange(names.EVENTS, "topic")
+    yield Exchange(names.SHARD_EXCHANGE, "direct")
+    yield Exchange(names.INBOX_EXCHANGE, "direct")
+    yield Exchange(names.ENTRANCE, "topic")
+
+
+def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
+    """All queues except the inboxes."""
+    yield Queue(names.UNKNOWN_QUEUE)
+    for name in names.DEAD_QUEUES:
+        yield Queue(name, single_active=True)
+    yield Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
+    yield Queue(names.CASES, stream_max_bytes=CASES_MAX_BYTES, stream_max_age="1D")
+    for name in (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES)):
+        yield Queue(name)
+    for name in shards:
+        yield Queue(name, single_active=True)
+
+
+def hub_policies(config: Config) -> Iterable[Policy]:
+    limits = config.topology
+    yield Policy(
+        f"{POLICY_PREFIX}entrance",
+        names.exactly(names.ENTRANCE),
+        "exchanges",
+        PRIORITY,
+        {"alternate-exchange": names.UNKNOWN_EXCHANGE},
+    )
+    yield _dead_lettering("shard", r"^dispatch\.[0-9]+$", limits.shard_max_bytes, names.DEAD_SHARD)
+    ttl_ms = config.delivery.inbox_ttl_seconds * 1000
+    yield _dead_lettering("inbox", INBOX_PATTERN, limits.inbox_max_bytes, names.DEAD_INBOX, ttl_ms)
+    for delay in names.RETRY_QUEUES:
+        name = delay.name.removeprefix("hub.retry.")
+        pattern = names.exactly(delay.name)
+        yield _dead_lettering(f"rung-{name}", pattern, limits.rung_max_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
+    unreadable = _dead_letters(names.UNREADABLE) | {"delivery-limit": DEAD_LETTER_DELIVERY_LIMIT}
+    yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), limits.dead_max_bytes, **unreadable)
+    a_day = {"message-ttl": KEPT_MAX_MS}
+    yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), limits.dead_max_bytes, **a_day)
+    yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), limits.unknown_max_bytes, names.DEAD_SHARD)
+    yield _queue_policy(
+        "parked",
+        names.exactly(names.PARKED),
+        limits.parked_max_bytes,
+        **_dead_letters(names.DEAD_PARKED),
+        **a_day,
+    )
+    yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
+
+
+def partner_policies(config: Config, clients: Iterable[Client]) -> Iterable[Policy]:
+    """For the inboxes of partner hubs. A shovel gives back what the far hub has no room for, and gets it again at once:
+    with a delivery limit it would go back to its sender within a moment."""
+    inboxes = [inbox for client in clients if client.speaks_for for inbox in client.inboxes]
+    if inboxes:
+        ttl_ms, max_bytes = config.delivery.inbox_ttl_seconds * 1000, config.topology.inbox_max_bytes
+        policy = _dead_lettering("partner", names.exactly(*inboxes), max_bytes, names.DEAD_INBOX, ttl_ms)
+        limits = {**policy.definition, "delivery-limit": NO_DELIVERY_LIMIT}
+        yield replace(policy, priority=PRIORITY + 1, definition=limits)
+
+
+def _dead_letters(exchange: str) -> dict[str, str | int]:
+    return {"dead-letter-exchange": exchange, "dead-letter-strategy": "at-least-once"}
+
+
+def _dead_lettering(name: str, pattern: str, max_bytes: int, exchange: str, ttl_ms: int = 0) -> Policy:
+    more = _dead_letters(exchange) | ({"message-ttl": ttl_ms} if ttl_ms else {})
+    return _queue_policy(name, pattern, max_bytes, **{"delivery-limit": DELIVERY_LIMIT, **more})
+
+
+def _queue_policy(name: str, pattern: str, max_bytes: int, **more: str | int) -> Policy:
+    definition: dict[str, str | int] = {
+        "overflow": "reject-publish",
+        "max-length-bytes": max_bytes,
+        "delivery-limit": NO_DELIVERY_LIMIT,
+        "queue-leader-locator": "balanced",
+        **more,
+    }
+    return Policy(f"{POLICY_PREFIX}{name}", pattern, "queues", PRIORITY, definition)

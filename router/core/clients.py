@@ -1,0 +1,244 @@
+"""Who is on the hub: the clients, their names on the broker, and who owns a routing key.
+
+A directory is built whole or not at all: every fault of every client is found and listed before anything
+uses it. It is immutable; a reload builds another one.
+"""
+
+import re
+from collections.abc import Iterable, Sequence
+from enum import StrEnum
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+
+from router import names
+
+
+class Naming(StrEnum):
+    """How a client's queues and keys are called."""
+
+    IN_OUT = "in-out"  # key <id>.out.<kind>, inbox <id>.in.<kind>
+    FLAT = "flat"  # key <id>, inbox <id>.<kind>
+
+
+class Format(StrEnum):
+    """What a client reads and writes."""
+
+    JSON = "json"
+    XML = "xml"
+
+
+class Ordering(StrEnum):
+    """What happens to a client's order when one of its messages cannot be delivered (docs/delivery.md#order)."""
+
+    RELAXED = "relaxed"  # it waits in a retry queue, and others of the client pass it
+    STRICT = "strict"  # its followers wait behind it; one message at a time
+
+
+class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """One client of the hub. `id` is also its user on the broker and the CN of its certificate."""
+
+    id: str
+    editor: str = ""
+    naming: Naming = Naming.IN_OUT
+    format: Format | None = None
+    """None: JSON for health clients, XML for everybody else (`wire_format` decides)."""
+    test: bool = False
+    """True: `hubex recv` may read its inboxes. Never true for a client with a real consumer."""
+    ordering: Ordering = Ordering.RELAXED
+    vhosts: tuple[str, ...] = ()
+    """The vhosts it is on; empty means all."""
+    groups: tuple[str, ...] = ()
+    """What the sharing policy may call it by (`group:<name>`)."""
+    blocked: bool = False
+    """True: it has no rights on the broker. Its inboxes stay, and what it sent before is delivered."""
+    max_message_bytes: Annotated[int, Meta(ge=0)] = 0
+    """The largest body that it can receive; 0: the hub's own limit. A larger one goes back to its sender."""
+    speaks_for: tuple[str, ...] = ()
+    """Of a partner hub, who is behind it: ids, and prefixes (`fr.fire` is each `fr.fire.…` too). It publishes for them,
+    and receives for those that the directory does not list. Empty: it publishes for its force, whose ids share the
+    first two words of its own, and receives for itself."""
+
+    @property
+    def wire_format(self) -> Format:
+        if self.format is not None:
+            return self.format
+        return Format.JSON if self.is_health else Format.XML
+
+    @property
+    def is_health(self) -> bool:
+        return self.id.startswith(names.HEALTH_PREFIX)
+
+    @property
+    def carried(self) -> str:
+        """The senders that it speaks for, in words."""
+        return ", ".join(self.speaks_for) or f"{force_of(self.id)}*"
+
+    @property
+    def publish_keys(self) -> tuple[str, ...]:
+        """Every routing key it may publish with, and that its shard is bound by."""
+        if self.naming is Naming.FLAT:
+            return (self.id,)
+        return tuple(names.in_out_key(self.id, kind) for kind in names.KINDS)
+
+    @property
+    def inboxes(self) -> tuple[str, ...]:
+        """Its three queues, in the order of `names.KINDS`."""
+        return tuple(self.inbox(kind) for kind in names.KINDS)
+
+    def inbox(self, kind: str) -> str:
+        if self.naming is Naming.FLAT:
+            return names.flat_inbox(self.id, kind)
+        return names.in_out_inbox(self.id, kind)
+
+    def is_on(self, vhost: str) -> bool:
+        return not self.vhosts or vhost in self.vhosts
+
+
+def force_of(party: str) -> str:
+    """How the ids of its force begin: the first two words and a dot."""
+    return ".".join((*party.split(".")[:2], ""))
+
+
+class KeyOwner(Struct, frozen=True):
+    """Whose a routing key is. `kind` is the kind that the key names, "" for a `flat` key. `is_own`: its client is of
+    the hub's own force; `known` is false for a client that only the key tells of."""
+
+    client: Client
+    kind: str
+    is_own: bool
+    known: bool = True
+
+
+def owner_by_key(key: str) -> KeyOwner | None:
+    """The client of a key that the directory does not know: its naming is that of the key. None where no client can be
+    called so."""
+    client_id, kind = names.sender_of(key)
+    if any(_faults_of_id(client_id, IdRules("", (client_id,)))):
+        return None
+    client = Client(client_id, naming=Naming.IN_OUT if kind else Naming.FLAT)
+    return KeyOwner(client, kind, is_own=False, known=False)
+
+
+class Rule(StrEnum):
+    """What a directory can get wrong."""
+
+    CHARACTERS = "characters"
+    LENGTH = "length"
+    WILDCARD = "wildcard"
+    RESERVED = "reserved"
+    DUPLICATE = "duplicate"
+    COLLISION = "collision"
+    SPEAKS_FOR = "speaks_for"
+
+
+class DirectoryFault(Struct, frozen=True):
+    client_id: str
+    rule: Rule
+    detail: str
+    """What is wrong and what would be right, as a clause that reads on after `client <id>: `."""
+
+    def __str__(self) -> str:
+        return f"client {self.client_id!r}: {self.detail}"
+
+
+class DirectoryError(ValueError):
+    """The directory cannot be used. `faults` has every reason, never just the first."""
+
+    def __init__(self, faults: Sequence[DirectoryFault]) -> None:
+        super().__init__("; ".join(str(fault) for fault in faults))
+        self.faults = tuple(faults)
+
+
+ID_PATTERN: Final = re.compile(r"[a-z0-9]+([.-][a-z0-9]+)*")
+_CONTROL = re.compile("[\x00-\x20\x7f\ud800-\udfff\ufffe\uffff]")
+"""And what neither UTF-8 nor XML can write: a routing key may be any bytes."""
+_LONGEST_SUFFIX_BYTES = len(".out.message")
+
+
+class IdRules(Struct, frozen=True):
+    """What ids are judged by. `extra_ids` are allowed though they have characters that `ID_PATTERN` does not know
+    (never control characters or blanks, never a topic wildcard)."""
+
+    hub_id: str = names.DEFAULT_HUB_ID
+    extra_ids: tuple[str, ...] = ()
+
+
+USUAL_IDS: Final = IdRules()
+
+
+def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[DirectoryFault, ...]:
+    """All faults of a list of clients, in their order; `()` when it can be used.
+
+    Collisions are looked for over all vhosts together: a name means one client.
+    """
+    clients = tuple(clients)
+    faults = [
+        fault
+        for client in clients
+        for fault in (*_faults_of_id(client.id, ids), *_faults_of_prefixes(client, force_of(ids.hub_id)))
+    ]
+    return (*faults, *collisions(clients), *_shared_prefixes(clients))
+
+
+def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
+    if not client_id or _CONTROL.search(client_id):
+        yield DirectoryFault(client_id, Rule.CHARACTERS, "an id is not empty and has no blank or control character")
+    elif not ID_PATTERN.fullmatch(client_id) and client_id not in ids.extra_ids:
+        yield DirectoryFault(
+            client_id,
+            Rule.CHARACTERS,
+            f"an id matches {ID_PATTERN.pattern}; to allow this one as it is, add it to directory.extra_ids",
+        )
+    if any(word in ("*", "#") for word in client_id.split(".")):
+        yield DirectoryFault(client_id, Rule.WILDCARD, "the words * and # would bind other clients' keys")
+    if len(client_id.encode(errors="surrogatepass")) + _LONGEST_SUFFIX_BYTES > names.NAME_MAX_BYTES:
+        limit = names.NAME_MAX_BYTES - _LONGEST_SUFFIX_BYTES
+        yield DirectoryFault(client_id, Rule.LENGTH, f"an id has at most {limit} bytes")
+    if names.sender_of(client_id)[1]:
+        yield DirectoryFault(client_id, Rule.RESERVED, "an id does not end as a publish key does (.out.<kind>)")
+    if client_id == ids.hub_id or client_id.startswith(names.HUB_PREFIXES):
+        reserved = ", ".join((ids.hub_id, *(f"{prefix}*" for prefix in names.HUB_PREFIXES)))
+        yield DirectoryFault(client_id, Rule.RESERVED, f"the names {reserved} are the hub's own")
+
+
+def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
+    """Those behind a hub need no queue, so that they may have characters that an id has not. `own` is how ids of the
+    hub's own force begin."""
+    if client.speaks_for and client.id.startswith(own):
+        detail = f"speaks_for is for partner hubs, and this client is of the hub's own force ({own}*)"
+        yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
+    for party in client.speaks_for:
+        if not party or _CONTROL.search(party) or "*" in party or party.endswith("."):
+            detail = f"speaks_for has {party!r}: it takes ids and prefixes of whole words, such as 'fr.fire'"
+            yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
+        elif f"{party}.".startswith(own) or own.startswith(f"{party}."):
+            detail = f"speaks_for has {party!r}: actors of the hub's own force ({own}*) are clients themselves"
+            yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
+
+
+def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
+    """A message has one way to its recipient."""
+    speakers: dict[str, str] = {}
+    for client in clients:
+        for party in dict.fromkeys(client.speaks_for):
+            speaker = speakers.setdefault(party, client.id)
+            if speaker != client.id:
+                detail = f"speaks_for has {party!r}, and so has that of client {speaker!r}"
+                yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
+
+
+def collisions(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
+    """Over the inboxes of both namings: a client may change its own, and what it had stays for a while."""
+    seen: set[str] = set()
+    inboxes: dict[str, str] = {}
+    for client in clients:
+        if client.id in seen:
+            yield DirectoryFault(client.id, Rule.DUPLICATE, "is listed more than once")
+            continue
+        seen.add(client.id)
+        for name in names.all_inboxes(client.id):
+            owner = inboxes.setdefault(name, client.id)
+            if owner != client.id:
+                detail = f"its inbox {name!r} is also that of client {owner!r}"
+                yield DirectoryFault(client.id, Rule.COLLISION, detail)
