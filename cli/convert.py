@@ -20,10 +20,10 @@ from cli.parts.files import (
 )
 from cli.parts.settings import ConfigFile
 from router.conversions.convert import HEALTH_PERIMETER, PERIMETERS, PIVOT, Conversion, Side
+from router.conversions.refusals import NotConvertible
 from router.conversions.rules import load_rules
 from router.conversions.vehicles import Fleet
 from router.core.envelope import fast_read
-from router.core.formats import NotConvertible
 from router.core.message_ids import CASE_ID, first_id
 from router.settings.pack_folders import shipped_packs
 from validators import Fault, Pack, Unwritable, sentence
@@ -169,7 +169,9 @@ def _spoken(
     if made.fleet is not None:
         fleets[key] = made.fleet
     if made.lost:
-        _say(file, f"without a field of their own: {', '.join(made.lost)}")
+        _say(file, f"lost: {', '.join(made.lost)}")
+    if made.filled:
+        _say(file, f"filled: {', '.join(made.filled)}")
     if not made.messages:
         _say(file, "no message: all of it is known to its recipient, or has no form there")
     return made.messages

@@ -191,7 +191,8 @@ def _received_how(line: LogLine) -> str:
 def _how(line: LogLine) -> str:
     code = str(line.status_code or "")
     said = (code, line.reason, f"in {line.dead_in}" if line.dead_in else "")
-    marks = (f"converted to {line.converted}" if line.converted else "", f"lost: {line.lost}" if line.lost else "")
+    changes = (("converted to", line.converted), ("lost:", line.lost), ("filled:", line.filled))
+    marks = [f"{label} {text}" for label, text in changes if text]
     says = ("says refused" if line.ack_refused else "", f"says {line.ack_step}" if line.ack_step else "")
     marked = ("marked possible duplicate" if line.possible_duplicate else "",)
     return ", ".join(filter(None, (" ".join(filter(None, said)), *marks, *says, *marked)))

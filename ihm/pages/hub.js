@@ -23,6 +23,7 @@ const FRENCH = [
   [/^redelivered$/, "redonné par le broker"],
   [/^converted to (.*)$/, "converti en $1"],
   [/^lost: (.*)$/, "perdu : $1"],
+  [/^filled: (.*)$/, "complété par le hub : $1"],
   [/^says refused$/, "dit : refusé"],
   [/^says (.*)$/, "dit $1"],
   [/^marked possible duplicate$/, "marqué comme doublon possible"],

@@ -12,11 +12,10 @@ import orjson
 from msgspec import Struct
 
 from router.conversions.context import MARK, Context, Element, Rule
+from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.rules import Compiler, Rules
 from router.conversions.vehicles import Fleet, Unannounced, gather, spread
 from router.conversions.whitelist import Shape, keep
-from router.core.error_codes import cause, cut
-from router.core.formats import NotConvertible
 from validators import Pack
 from validators.model import Array, Object, Text
 
@@ -51,6 +50,8 @@ class Converted(Struct, frozen=True):
     messages: tuple[bytes, ...]
     lost: tuple[str, ...]
     fleet: Fleet | None = None
+    filled: tuple[str, ...] = ()
+    """The fields whose values the hub made up."""
 
 
 class Conversion:
@@ -71,7 +72,7 @@ class Conversion:
             return Converted((text,), ())
         envelope = orjson.loads(text)
         if len(envelope["content"]) != 1:
-            raise NotConvertible(cause("several_contents"))
+            raise refusal("several_contents")
         message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
         for root in message:
             if self._steps and root in self._steps[0]:
@@ -95,8 +96,10 @@ class Conversion:
         return Converted(tuple(_written(envelope, message, identifier, use_cases)), tuple(context.lost), kept)
 
     def _without_way(self, root: str) -> NotConvertible:
-        model = self._models.get(root, cut(root))
-        return NotConvertible(cause("no_conversion", use_case=model, source=str(self.source), target=str(self.target)))
+        if root == "createCaseHealthUpdate" and self.changes_perimeter:
+            return refusal("partial_update")
+        model = self._models.get(root, root[:64])
+        return refusal("no_conversion", use_case=model, source=str(self.source), target=str(self.target))
 
 
 class _UseCase(Struct, frozen=True):
@@ -119,7 +122,7 @@ class _UseCase(Struct, frozen=True):
             try:
                 told, kept = gather(body, context.identifier, fleet)
             except Unannounced:
-                raise NotConvertible(cause("unannounced_vehicle")) from None
+                raise refusal("unannounced_vehicle") from None
             return ([(self.becomes, told)] if told is not None else []), kept
         return [(self.becomes or root, body)], None
 
@@ -137,7 +140,7 @@ def _written(envelope: Element, message: Element, identifier: str, use_cases: li
         try:
             written.append(orjson.dumps(envelope))
         except orjson.JSONEncodeError:
-            raise NotConvertible(cause("too_deep")) from None
+            raise refusal("too_deep") from None
     return written
 
 

@@ -11,6 +11,11 @@ Shape = Mapping[str, "Shape | None"]
 """The fields of a class that pass; None: a value without fields of its own."""
 
 
+def safe_name(field: str) -> str:
+    """Return a field's name as it may be logged: "?" for one that looks like data."""
+    return field if _PLAIN_NAME(field) else "?"
+
+
 def keep(shape_: Shape) -> Rule:
     """Takes away all that the shape does not name."""
 
@@ -39,7 +44,7 @@ def _project(element: Element, shape_: Shape, before: str, lost: dict[str, None]
                 gone.append(field)
             continue
         gone.append(field)
-        lost[f"{before}{field if _PLAIN_NAME(field) else '?'}"] = None
+        lost[f"{before}{safe_name(field)}"] = None
     for field in gone:
         del element[field]
 

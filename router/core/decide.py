@@ -11,6 +11,7 @@ from typing import Final
 
 from router import names
 from router.conversions.context import own_id
+from router.conversions.refusals import NotConvertible
 from router.core.clients import Client, Format, KeyOwner, Ordering, owner_by_key
 from router.core.decisions import (
     POISON_PARK_COUNT,
@@ -38,7 +39,7 @@ from router.core.envelope import (
     scan_reference,
 )
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cause, conversion_code, cut
-from router.core.formats import CONTENT_TYPE, FORMATS, NotConvertible, converted, readable, written_in
+from router.core.formats import CONTENT_TYPE, FORMATS, converted, readable, written_in
 from router.core.message_ids import (
     ABOUT_ANOTHER,
     ABOUT_NONE,
@@ -180,9 +181,10 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
             refused = _refused_recipient(recipient, rules, kind)
     converted_to = reads if reads is not form else None
     body = delivery.body
+    lost: tuple[str, ...] = ()
     if refused is None and converted_to is not None:
         try:
-            body = converted(found.text, converted_to, rules.pack, rules.max_message_bytes)
+            body, lost = converted(found.text, converted_to, rules.pack, rules.max_message_bytes)
         except NotConvertible as error:
             refused = conversion_code(rules.pack), error.cause
     elif form is _XML:
@@ -204,7 +206,7 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
         warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
     content_type = CONTENT_TYPE[converted_to or form]
     return Forward(
-        queue, expiration_ms, body, content_type, converted_to, warnings, owner.client, owner.client.id, facts
+        queue, expiration_ms, body, content_type, converted_to, warnings, owner.client, owner.client.id, facts, lost
     )
 
 

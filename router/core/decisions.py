@@ -99,6 +99,8 @@ class Forward(Struct, frozen=True):
     client: Client
     client_id: str
     facts: Facts
+    lost: tuple[str, ...] = ()
+    """The fields that XML cannot carry as they were."""
 
 
 class Convert(Struct, frozen=True):
@@ -135,6 +137,8 @@ class Relay(Struct, frozen=True):
     """Then no AMQP header or property of its client goes with it: they could name a patient."""
     warnings: tuple[Fault, ...] = ()
     """About the message as it was sent."""
+    filled: tuple[str, ...] = ()
+    """The fields whose values the hub made up."""
 
 
 class Refuse(Struct, frozen=True):

@@ -146,22 +146,6 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "La liste des véhicules de ce dossier est trop longue pour être convertie : raccourcissez ses textes libres.",
         "The list of this case's vehicles is too long to be converted: shorten its free texts.",
     ),
-    "no_conversion": (
-        "{use_case} ne se convertit pas de {source} à {target}.",
-        "{use_case} has no conversion from {source} to {target}.",
-    ),
-    "too_deep": (
-        "Le message contient trop de niveaux imbriqués pour être converti.",
-        "The message is nested too deeply to be converted.",
-    ),
-    "several_contents": (
-        "Le destinataire lit une autre version des modèles : un message y a un seul contenu, envoyez-les un par un.",
-        "The recipient reads another version of the models: there a message has one content, send them one by one.",
-    ),
-    "unannounced_vehicle": (
-        "Le destinataire ne connaît pas ce véhicule dans cette affaire : envoyez d'abord un RS-RI qui l'annonce.",
-        "The recipient does not know this vehicle in this case: send an RS-RI that announces it first.",
-    ),
     "dead_letter": (
         "Le message n'a pas été remis : {reason} dans la file {queue}.",
         "The message was not delivered: {reason} in the queue {queue}.",

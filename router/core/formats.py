@@ -1,12 +1,14 @@
 """JSON and XML, the two formats of one message (docs/protocol.md#formats): which one it has, and the other one.
 
-Nothing is added, dropped or put in other words by a conversion.
+A change of format adds nothing. It changes only what XML cannot carry, and names those fields.
 """
 
 import re
 from typing import Final
 
 from router.amqp.properties import Properties
+from router.conversions.refusals import NotConvertible
+from router.conversions.to_xml import write_xml
 from router.core.clients import Client, Format
 from router.core.error_codes import cause, cause_of
 from validators import Pack
@@ -37,23 +39,16 @@ def _plain(content_type: str | None) -> str:
     return (content_type or "").partition(";")[0].strip().lower()
 
 
-class NotConvertible(Exception):
-    """The recipient's format cannot carry the message; `cause` is for the sender."""
-
-    def __init__(self, cause: str) -> None:
-        super().__init__("not convertible")
-        self.cause = cause
-
-
-def converted(text: bytes, wanted: Format, pack: Pack, max_bytes: int) -> bytes:
-    """`text`, the JSON of a valid message, in the wanted format. Raises NotConvertible."""
+def converted(text: bytes, wanted: Format, pack: Pack, max_bytes: int) -> tuple[bytes, tuple[str, ...]]:
+    """Write the JSON of a valid message in the wanted format; return it with the fields that had to change. Raises
+    NotConvertible."""
     try:
-        body = text if wanted is Format.JSON else pack.xml.write_message(text)
+        body, lost = (text, ()) if wanted is Format.JSON else write_xml(text, pack)
     except Unwritable as error:
         raise NotConvertible(cause_of(error.faults)) from None
     if len(body) > max_bytes:
         raise NotConvertible(cause("converted_too_large", limit=max_bytes))
-    return body
+    return body, lost
 
 
 _BYTE_ORDER_MARK: Final = b"\xef\xbb\xbf"

@@ -69,7 +69,7 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
     if properties.headers.texts:
         headers += properties.client_headers(rules.forwarded_headers)
     if decision.converted_to is not None:
-        headers += entry(names.HEADER_CONVERSION, decision.converted_to.value)
+        headers += _conversion_header(decision.converted_to.value, decision.lost, ())
     if properties.content_type != decision.content_type:
         properties = retyped(properties, decision.content_type)
     first, last = numbered(properties, headers, decision.expiration_ms)
@@ -81,12 +81,11 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
     assert delivery.properties is not None
     content_type = CONTENT_TYPE[decision.format]
     properties = own(content_type) if decision.leaves_perimeter else retyped(delivery.properties, content_type)
-    told = f"{decision.conversion}; lost: {', '.join(decision.lost)}" if decision.lost else decision.conversion
     headers = b"".join(
         (
             _hub_headers(delivery, decision.client_id, now),
             _usual_entry(names.HEADER_VHOST, rules.vhost),
-            entry(names.HEADER_CONVERSION, told.encode()[:CONVERSION_MAX_BYTES].decode(errors="ignore")),
+            _conversion_header(decision.conversion, decision.lost, decision.filled),
             properties.client_headers(rules.forwarded_headers),
         )
     )
@@ -97,6 +96,14 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
         made.vhost, made.unit = decision.vhost, unit if len(decision.bodies) > 1 else None
         unit.append(made)
     return unit
+
+
+def _conversion_header(conversion: str, lost: tuple[str, ...], filled: tuple[str, ...]) -> bytes:
+    """Encode `x-hub-conversion`. When it is too long, cut the list of lost fields: the rules bound the other one."""
+    first = f"{conversion}; lost: {', '.join(lost)}" if lost else conversion
+    last = f"; filled: {', '.join(filled)}"[: CONVERSION_MAX_BYTES // 2] if filled else ""
+    room = CONVERSION_MAX_BYTES - len(last.encode())
+    return entry(names.HEADER_CONVERSION, first.encode()[:room].decode(errors="ignore") + last)
 
 
 def _hub_headers(delivery: Delivery, client_id: str, now: float) -> bytes:

@@ -21,6 +21,8 @@ MAY_LEAVE: Final = frozenset(
         "RC-EDA",
         "RC-REF",
         "RC-RI",
+        "RS-DR",
+        "RS-RR",
         "EMSI",
         "GEO-POS",
         "GEO-REQ",
@@ -40,8 +42,6 @@ INSTEAD: Final[Mapping[str, tuple[str, ...]]] = {
     "RS-RI": RESOURCES,
     "RS-SR": RESOURCES,
     "RS-ER": RESOURCES,
-    "RS-DR": ("EMSI",),
-    "RS-RR": ("EMSI",),
 }
 """What tells another force the same, as far as it may know: the first that the pack has. `CASE` for all others."""
 
@@ -51,8 +51,6 @@ HEALTH_ROOTS: Final = (
     "resourcesInfo",
     "resourcesStatus",
     "resourcesEngagement",
-    "resourcesRequest",
-    "resourcesResponse",
     "rpis",
     "interventionReport",
     "documentLink",

@@ -8,12 +8,13 @@ from typing import Final
 
 import orjson
 
+from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing, refused_size
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause, cause_of_converted, conversion_code
-from router.core.formats import NotConvertible, converted
+from router.core.formats import converted
 from router.core.perimeter import kept_inside
 from router.names import HEALTH_PREFIX, NO_REFERENCE
 
@@ -42,6 +43,7 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
             # The broker closes a channel that publishes a longer record. Measured before compression, to be safe.
             if made.fleet.most_bytes() + len(orjson.dumps(fleet_key(convert))) > rules.max_message_bytes:
                 raise NotConvertible(cause("vehicles_too_large"))
+        lost = list(made.lost)
         for text in made.messages:
             found = read_json(text, other.pack, cause_of_converted)
             if isinstance(found, Unread):
@@ -49,7 +51,9 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
             if (kept := _kept(found, convert, rules)) is not None:
                 refused = Code.UNROUTABLE_MESSAGE
                 raise NotConvertible(kept)
-            bodies.append(converted(text, wanted, other.pack, rules.max_message_bytes))
+            body, changed = converted(text, wanted, other.pack, rules.max_message_bytes)
+            bodies.append(body)
+            lost += [field for field in changed if field not in lost]
             if (too_large := refused_size(bodies[-1], other.directory, convert.reader)) is not None:
                 refused = too_large[0]
                 raise NotConvertible(too_large[1])
@@ -64,13 +68,14 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
         tuple(bodies),
         wanted,
         other.conversion.name,
-        made.lost,
+        tuple(lost),
         convert.client,
         convert.client_id,
         facts,
         made.fleet,
         other.conversion.changes_perimeter,
         convert.reading.warnings,
+        made.filled,
     )
 
 

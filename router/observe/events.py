@@ -125,6 +125,7 @@ class Forwarded(MessageEvent):
       models of both; absent when it was not.
     - `inbox_vhost`: that other vhost. The answer and a dead letter are logged there.
     - `lost`: the fields that the recipient's models do not have, or not so exactly.
+    - `filled`: the fields whose values the hub made up, because the recipient's models require them.
     - `warnings`: the number of codes outside their nomenclature.
     - `ack_refused`, `ack_step`: what an acknowledgement says of the message that it `references`: the recipient refused
       it, and its state there (RECU, ERREUR, INTEGRE, CONSULTE, SUPPRIME).
@@ -137,6 +138,7 @@ class Forwarded(MessageEvent):
     not_persistent: bool = False
     converted: str = ""
     lost: str = ""
+    filled: str = ""
     warnings: int = 0
     ack_refused: bool = False
     ack_step: str = ""

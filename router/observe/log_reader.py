@@ -28,6 +28,7 @@ class LogLine(MessageEvent):
     replayed: bool = False
     converted: str = ""
     lost: str = ""
+    filled: str = ""
     inbox_vhost: str = ""
     duration_ns: int = 0
     """Since the delivery."""

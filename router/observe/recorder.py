@@ -114,9 +114,9 @@ class Recorder:
             self._marked.n += 1
         if isinstance(decision, Forward):
             converted = decision.converted_to.value if decision.converted_to is not None else ""
-            lost = inbox_vhost = ""
+            filled = inbox_vhost = ""
         else:
-            converted, lost, inbox_vhost = decision.conversion, ", ".join(decision.lost), decision.vhost
+            converted, filled, inbox_vhost = decision.conversion, ", ".join(decision.filled), decision.vhost
         if converted:
             self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
@@ -151,7 +151,8 @@ class Recorder:
             int(latency_seconds * 1e9),
             delivery.transient,
             converted,
-            lost,
+            ", ".join(decision.lost),
+            filled,
             len(decision.warnings),
             facts.ack_refused,
             facts.ack_step,

@@ -51,6 +51,7 @@ class StageEvent(msgspec.Struct, omit_defaults=True, gc=False):
     dead_in: str = ""
     lost: str = ""
     inbox_vhost: str = ""
+    filled: str = ""
 
 
 STAGES: Final[dict[type[MessageEvent], str]] = {
@@ -104,6 +105,7 @@ def encoded(stage: str, events: Iterable[MessageEvent]) -> bytes:
                 event.dead_in if refused else "",  # type: ignore[attr-defined]
                 event.lost if forwarded else "",  # type: ignore[attr-defined]
                 event.inbox_vhost if forwarded else "",  # type: ignore[attr-defined]
+                event.filled if forwarded else "",  # type: ignore[attr-defined]
             )
             for event in events
         ]

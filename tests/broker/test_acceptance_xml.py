@@ -151,12 +151,17 @@ def test_25_a_doctype_is_refused_and_nothing_is_read_or_expanded(hub: Hub, docty
     hub.quiet(b, hub.party(A))
 
 
-def test_what_xml_cannot_carry_is_refused_600_with_its_path(hub: Hub) -> None:
+def test_a_control_character_is_replaced_and_a_field_without_a_place_in_xml_is_refused(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b)
-    inner(body)["createCase"]["location"]["name"] = "bell \a"
+    inner(body)["createCase"]["location"]["name"] = "porte\vcour"
     a.send(body)
-    a.reported(600, body["distributionID"], "createCase.location.name")
+    arrived = b.take("message")
+    assert b"porte\ncour" in arrived.body and arrived.headers["x-hub-conversion"] == "xml; lost: location.name"
+    body = a.message(b)
+    inner(body)["beside"] = "x"
+    a.send(body)
+    a.reported(600, body["distributionID"], "message.beside")
     hub.quiet(a, b)
 
 

@@ -16,6 +16,7 @@ SAID = {
     ),
     "300 INVALID_MESSAGE": "300 INVALID_MESSAGE",
     "converted to xml, lost: a, b, says RECU": "converti en xml, perdu : a, b, dit RECU",
+    "lost: a, filled: b, c": "perdu : a, complété par le hub : b, c",
     "not delivered: expired in q.in.message, its sender was told (500)": (
         "pas remis : expiré dans q.in.message, son émetteur a été prévenu (500)"
     ),

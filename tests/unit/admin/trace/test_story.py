@@ -35,9 +35,11 @@ def test_a_message_in_its_inbox_is_not_called_delivered() -> None:
 
 def test_what_a_conversion_left_behind_is_told() -> None:
     taken, forwarded = passed("a_1")
-    forwarded = msgspec.structs.replace(forwarded, converted="v3 15-15 > v3 15-18", lost="patient, medicalNote")
+    forwarded = msgspec.structs.replace(
+        forwarded, converted="v3 15-15 > v3 15-18", lost="patient, medicalNote", filled="location.country"
+    )
     detail = only(taken, forwarded).stages[1].detail
-    assert detail == "converted to v3 15-15 > v3 15-18, lost: patient, medicalNote"
+    assert detail == "converted to v3 15-15 > v3 15-18, lost: patient, medicalNote, filled: location.country"
 
 
 def test_delivered_when_its_recipient_answers() -> None:

@@ -9,9 +9,9 @@ from typing import Any
 import orjson
 
 from router.conversions.convert import GENERATIONS, Conversion, Converted, Side
+from router.conversions.refusals import NotConvertible
 from router.conversions.rules import Rules, load_rules
 from router.conversions.vehicles import Fleet
-from router.core.formats import NotConvertible
 from validators import Pack, load_pack
 
 SCHEMAS = Path(__file__).parents[4] / "schemas"

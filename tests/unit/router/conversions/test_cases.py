@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from router.conversions.convert import PERIMETERS, Side
-from router.core.formats import NotConvertible
+from router.conversions.refusals import NotConvertible
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, SENT, after, conversion, use_case_in, whole
 
 HERE = Path(__file__).parent

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from router.conversions.convert import PERIMETERS, Side
+from router.conversions.refusals import NotConvertible
 from router.core.envelope import Reading, read_json
-from router.core.formats import NotConvertible
 from tests.unit.router.conversions.making import SAMU_A, SDIS, SENT, conversion, pack, use_case_in, whole
 
 V1, V2, V3, FIRE = Side("v1"), Side("v2"), Side("v3"), Side("v3", PERIMETERS[1])

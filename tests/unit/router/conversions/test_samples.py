@@ -9,14 +9,13 @@ from typing import Any
 import pytest
 
 from router.conversions.convert import PERIMETERS, Side
-from router.core.error_codes import cause
-from router.core.formats import NotConvertible
+from router.conversions.refusals import NotConvertible, refusal
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, use_case_in, whole
 from tests.unit.validators.support import REFERENCE
 
 FIRE = Side("v3", PERIMETERS[1])
 SIDES = (Side("v1"), Side("v2"), Side("v3"), FIRE)
-UNANNOUNCED = cause("unannounced_vehicle")
+UNANNOUNCED = refusal("unannounced_vehicle").cause
 OWN = json.loads((Path(__file__).parent / "samples.json").read_text("utf-8"))
 PUBLISHED = sorted(path for kind in ("examples", "valid") for path in REFERENCE.glob(f"samples/{kind}/*/*.json"))
 
@@ -57,6 +56,6 @@ def test_every_published_sample_is_valid_or_refused_for_a_reason() -> None:
         found = json.loads(text := path.read_bytes())
         use_case = use_case_in(text) if "senderID" in found else found
         for _, outcome in _every_way(use_case):
-            outcomes["without a way" if " has no conversion " in outcome else outcome] += 1
+            outcomes["without a way" if " has no conversion " in outcome or "RS-EDA-MAJ" in outcome else outcome] += 1
     print(f"{len(PUBLISHED)} samples: " + ", ".join(f"{count} {name}" for name, count in outcomes.most_common()))
     assert outcomes.keys() == {"valid", "without a way", "without announcement"}

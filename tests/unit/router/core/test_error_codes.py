@@ -18,9 +18,9 @@ def placeholders(text: str) -> set[str]:
 
 
 def uses() -> dict[str, list[set[str]]]:
-    """Every `cause(name, …)` in the pure rooms, with the facts that it gives."""
+    """Every `cause(name, …)` in the core, with the facts that it gives."""
     found: dict[str, list[set[str]]] = {}
-    for path in (*CORE.glob("*.py"), *CORE.with_name("conversions").glob("*.py")):
+    for path in CORE.glob("*.py"):
         for node in ast.walk(ast.parse(path.read_bytes())):
             if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "cause":
                 (name,) = node.args

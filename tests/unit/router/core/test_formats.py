@@ -146,11 +146,20 @@ def test_faults_of_xml_and_of_the_model_are_named_together() -> None:
     assert (refused.facts.sender, refused.facts.recipient) == (XML.id, SAMU.id)
 
 
-def test_what_xml_cannot_carry_is_refused_600_with_its_path() -> None:
-    text = orjson.dumps(envelope(SAMU, XML, content=[reference(distributionID="bell \a")]))
+def test_a_character_that_xml_cannot_carry_is_replaced_and_told() -> None:
+    text = orjson.dumps(envelope(SAMU, XML, content=[reference(errorDistributionID="a\vb\ac")]))
+    forward = decided(text, SAMU, "application/json")
+    assert isinstance(forward, Forward) and forward.lost == ("errorDistributionID",)
+    assert "a\nb\ufffdc" in forward.body.decode()
+
+
+def test_what_xml_has_no_place_for_is_refused_600_with_its_path() -> None:
+    content = reference()
+    content["jsonContent"]["embeddedJsonContent"]["message"]["beside"] = "bell"
+    text = orjson.dumps(envelope(SAMU, XML, content=[content]))
     refused = decided(text, SAMU, "application/json")
     assert isinstance(refused, Refuse) and refused.code is Code.MESSAGE_CONVERSION_ERROR
-    assert "message.reference.distributionID" in refused.cause and "bell" not in refused.cause
+    assert "message.beside" in refused.cause and "bell" not in refused.cause
     assert isinstance(decided(text.replace(XML.id.encode(), SAMU2.id.encode()), SAMU, "application/json"), Forward)
 
 

@@ -1,0 +1,43 @@
+"""Why a message cannot be converted, in French and English (docs/conversions.md#refusals)."""
+
+from typing import Final
+
+
+class NotConvertible(Exception):
+    """The recipient's models or format cannot carry the message. `cause` is the text for the sender."""
+
+    def __init__(self, cause: str) -> None:
+        super().__init__("not convertible")
+        self.cause = cause
+
+
+SENTENCES: Final[dict[str, tuple[str, str]]] = {
+    "no_conversion": (
+        "{use_case} ne se convertit pas de {source} à {target}.",
+        "{use_case} has no conversion from {source} to {target}.",
+    ),
+    "too_deep": (
+        "Le message contient trop de niveaux imbriqués pour être converti.",
+        "The message is nested too deeply to be converted.",
+    ),
+    "several_contents": (
+        "Le destinataire lit une autre version des modèles : un message y a un seul contenu, envoyez-les un par un.",
+        "The recipient reads another version of the models: there a message has one content, send them one by one.",
+    ),
+    "unannounced_vehicle": (
+        "Le destinataire ne connaît pas ce véhicule dans cette affaire : envoyez d'abord un RS-RI qui l'annonce.",
+        "The recipient does not know this vehicle in this case: send an RS-RI that announces it first.",
+    ),
+    "partial_update": (
+        "Une autre force ne lit pas RS-EDA-MAJ, et le hub ne garde pas les dossiers : envoyez le RS-EDA entier, avec "
+        "distributionKind Update.",
+        "Another force does not read RS-EDA-MAJ, and the hub keeps no cases: send the whole RS-EDA, with "
+        "distributionKind Update.",
+    ),
+}
+"""Name -> French, English."""
+
+
+def refusal(name: str, **facts: str | int) -> NotConvertible:
+    """Build the exception for a named refusal."""
+    return NotConvertible(" / ".join(sentence.format(**facts) for sentence in SENTENCES[name]))
