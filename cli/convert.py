@@ -23,8 +23,7 @@ from router.conversions.convert import HEALTH_PERIMETER, PERIMETERS, PIVOT, Conv
 from router.conversions.refusals import NotConvertible
 from router.conversions.rules import load_rules
 from router.conversions.vehicles import Fleet
-from router.core.envelope import fast_read
-from router.core.message_ids import CASE_ID, first_id
+from router.core.relay import hash_case
 from router.settings.pack_folders import shipped_packs
 from validators import Fault, Pack, Unwritable, sentence
 from validators.documents import Document, converted, judge
@@ -60,7 +59,7 @@ def convert(
     `--pack v1 --to v3` and `--to 15-18` convert as the hub does; fields that the result does not have are named on
     standard error. The other perimeter is written in v3, unless `--to` names a pack. Of vehicles, files count in their
     order, since a status alone does not tell which vehicle it is. One message may become several (`-2`, `-3` … behind
-    the file's name), or none.
+    the file's name).
 
     What is not valid, or has no form there, is not converted, and said on standard error. Exit code 0: all are
     converted; 1: one is not; 2: misuse, or a file that cannot be read or written (the others are converted).
@@ -91,7 +90,7 @@ class _Wanted(Struct):
     rootless: UseCase | None
     pack: Pack
     conversion: Conversion | None
-    fleets: dict[tuple[str, str, str], Fleet]
+    fleets: dict[str, Fleet]
 
 
 def _wanted(to: list[str], source: Pack, rootless: UseCase | None, config: Path | None) -> _Wanted:
@@ -153,14 +152,12 @@ def _results(file: str, body: bytes, pack: Pack, wanted: _Wanted) -> list[tuple[
     return results
 
 
-def _spoken(
-    file: str, document: Document, conversion: Conversion, fleets: dict[tuple[str, str, str], Fleet]
-) -> Sequence[bytes] | None:
+def _spoken(file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]) -> Sequence[bytes] | None:
     """The JSON of the messages in the version and perimeter wanted."""
     if not document.whole or document.json is None:
         _say(file, "only a whole message has a sender and a time, which the result needs")
         return None
-    key = _about(document.json)
+    key = hash_case(document.json)
     try:
         made = conversion.convert(document.json, fleets.get(key))
     except NotConvertible as refused:
@@ -172,17 +169,9 @@ def _spoken(
         _say(file, f"lost: {', '.join(made.lost)}")
     if made.filled:
         _say(file, f"filled: {', '.join(made.filled)}")
-    if not made.messages:
-        _say(file, "no message: all of it is known to its recipient, or has no form there")
-    return made.messages
-
-
-def _about(text: bytes) -> tuple[str, str, str]:
-    """Sender, recipient and case."""
-    read = fast_read(text)
-    if read is None:
-        return "", "", ""
-    return read[0].senderID, read[0].recipient, first_id(bytes(read[0].content), CASE_ID)
+    if made.left_out:
+        _say(file, made.left_out)
+    return made.messages or None
 
 
 def _refuse(file: str, faults: Sequence[Fault]) -> None:

@@ -34,7 +34,7 @@ HUB_PREFIXES: Final = ("hub.", SHARD_QUEUE_PREFIX)  # no client's queue or key m
 DIRECTORY: Final = "hub.directory"  # stream; each message is a complete version, the last is in force
 DIRECTORY_LOCK: Final = "hub.directory.lock"  # exclusive; held by the connection that writes a version
 
-CASES: Final = "hub.cases"  # fanout -> stream of the same name; what recipients know of vehicles, for a day
+CASES: Final = "hub.cases"  # fanout -> stream of the same name; the vehicles that health senders announced
 
 DEAD_QUEUES: Final = (DEAD_INBOX, DEAD_SHARD, DEAD_PARKED)
 
@@ -111,8 +111,6 @@ REASON_STRICT_ORDER: Final = "strict_order"
 """It waited too long in strict order, or behind such a message."""
 
 # ---- reasons for discarding that the log and the metrics distinguish ------------------------------
-REASON_NOTHING_NEW: Final = "nothing_new"
-"""What a client of another vhost would read of it, it knows already."""
 REASON_PARKED_EXPIRED: Final = "parked_expired"
 
 # ---- AMQP's bound on a name or a key (a short string), in bytes ----------------------------------

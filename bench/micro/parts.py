@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Sequence
 from hashlib import sha256
 from pathlib import Path
-from typing import Final
+from typing import Final, cast
 
 import msgspec
 import orjson
@@ -26,7 +26,7 @@ from router.conversions.convert import Side
 from router.core import outputs
 from router.core.clients import Client, Format
 from router.core.decide import decide
-from router.core.decisions import Rules
+from router.core.decisions import Forward, Rules
 from router.core.delivery import Delivery, Role
 from router.core.directory import Directory
 from router.core.envelope import fast_read
@@ -161,7 +161,7 @@ def frames_in(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 
 def frames_out(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
-    made = [outputs.forward(delivery, delivery.decision, in_use, time.time()) for delivery in messages]
+    made = [outputs.forward(delivery, cast(Forward, delivery.decision), in_use, time.time()) for delivery in messages]
     method = writer.publish_method(CHANNEL, made[0].exchange, made[0].queue)
 
     def write() -> bytes:
@@ -197,7 +197,7 @@ def decision(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
 
 def output(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
     now = time.time()
-    return lambda: [outputs.forward(delivery, delivery.decision, in_use, now) for delivery in messages]
+    return lambda: [outputs.forward(delivery, cast(Forward, delivery.decision), in_use, now) for delivery in messages]
 
 
 def digest(messages: list[Delivery], _: Rules) -> Callable[[], object]:

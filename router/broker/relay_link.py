@@ -1,7 +1,7 @@
 """Publishes in another vhost what was converted for its clients (docs/delivery.md#other-vhosts).
 
-Law: every output gets an answer, and "no answer" is one: a lost connection or silence counts as a nack, so that the
-session that asked tries again and goes on with its own connections.
+Law: every output gets an answer, and "no answer" is one: after a lost connection or silence the session that
+asked tries again, and goes on with its own connections.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from router.amqp.reader import Blocked, Confirm, Content, Event
 from router.broker.connection import Link, PersistentLink, cancelled
 from router.broker.half_open_probe import ProbeLink
 from router.core.ledger import UnconfirmedOutputs
-from router.core.outcomes import CircuitBreaker, Outcome
+from router.core.outcomes import CircuitBreaker, Outcome, OutputKind
 from router.core.outputs import Output
 from router.errors import FrameError, MalformedProperties
 
@@ -27,7 +27,7 @@ _ANSWERS: Final = (Outcome.CONFIRMED, Outcome.RETURNED, Outcome.NACKED)
 
 
 class RelayLink(PersistentLink):
-    """Connects when there is something to publish. `answered` gets CONFIRMED, RETURNED or NACKED for each output."""
+    """Connects when there is something to publish. `answered` gets the outcome of each output."""
 
     tick_seconds = 0.5
 
@@ -65,7 +65,7 @@ class RelayLink(PersistentLink):
             elif self._breaker.may_probe():
                 self._spawn(self._probe(output))
             else:
-                self._nack([output])
+                self._answer_later([(output, Outcome.NACKED)])
         self._write_waiting()
 
     def _write_waiting(self) -> None:
@@ -88,9 +88,8 @@ class RelayLink(PersistentLink):
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def _nack(self, outputs: Iterable[Output]) -> None:
-        """Later, because whoever publishes is in the middle of a decision."""
-        answers = [(output, Outcome.NACKED) for output in outputs]
+    def _answer_later(self, answers: list[tuple[Output, Outcome]]) -> None:
+        """Answer in the loop's next round, because whoever publishes is in the middle of a decision."""
         if answers:
             asyncio.get_running_loop().call_soon(self._answered, answers)
 
@@ -154,4 +153,5 @@ class RelayLink(PersistentLink):
         left = [*(self._ledger.drain() if self._ledger is not None else ()), *self._waiting]
         self._link = self._ledger = self._blocked_since = None
         self._waiting = []
-        self._nack(left)
+        # For a report, LOST would mean that the broker redelivers the input. It does not: the input's channel lives.
+        self._answer_later([(each, Outcome.LOST if each.kind is OutputKind.RELAY else Outcome.NACKED) for each in left])

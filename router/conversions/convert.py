@@ -14,7 +14,7 @@ from msgspec import Struct
 from router.conversions.context import MARK, Context, Element, Rule
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.rules import Compiler, Rules
-from router.conversions.vehicles import Fleet, Unannounced, gather, spread
+from router.conversions.vehicles import Fleet, Gathered, gather, spread
 from router.conversions.whitelist import Shape, keep
 from validators import Pack
 from validators.model import Array, Object, Text
@@ -43,15 +43,16 @@ class Side(Struct, frozen=True):
 
 
 class Converted(Struct, frozen=True):
-    """The messages as JSON, in the order in which they go out; none when nothing changed for the recipient. `lost`: the
-    fields that they do not have as they were. `fleet`: what is to be recorded of the vehicles, if anything. It is set
-    for a repeated message too: the first record may not have been stored."""
+    """The messages as JSON, in the order in which they go out. `lost`: the fields that they do not have as they were.
+    `fleet`: the vehicles to remember. `left_out`: the cause to report to the sender about vehicles that the target
+    cannot express. Only with such a cause can there be no message."""
 
     messages: tuple[bytes, ...]
     lost: tuple[str, ...]
     fleet: Fleet | None = None
     filled: tuple[str, ...] = ()
     """The fields whose values the hub made up."""
+    left_out: str = ""
 
 
 class Conversion:
@@ -84,16 +85,19 @@ class Conversion:
         recipient = envelope["descriptor"]["explicitAddress"]["explicitAddressValue"]
         context = Context(body, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], {})
         _KEEP_HEADER(message, context)
-        use_cases, kept = [(root, body)], None
+        use_cases, gathered = [(root, body)], None
+        cancels = envelope["distributionKind"] == "Cancel"
         for step in self._steps:
             before, use_cases = use_cases, []
             for root, body in before:
                 if root not in step:
                     raise self._without_way(root)
-                changed, found = step[root].applied(root, body, context, fleet)
+                changed, found = step[root].applied(root, body, context, fleet, cancels)
                 use_cases += changed
-                kept = found or kept
-        return Converted(tuple(_written(envelope, message, identifier, use_cases)), tuple(context.lost), kept)
+                gathered = found or gathered
+        kept, left_out = (gathered.fleet, gathered.left_out) if gathered else (None, "")
+        messages = tuple(_written(envelope, message, identifier, use_cases))
+        return Converted(messages, tuple(context.lost), kept, left_out=left_out)
 
     def _without_way(self, root: str) -> NotConvertible:
         if root == "createCaseHealthUpdate" and self.changes_perimeter:
@@ -110,20 +114,17 @@ class _UseCase(Struct, frozen=True):
     vehicles: str
 
     def applied(
-        self, root: str, body: Element, context: Context, fleet: Fleet | None
-    ) -> tuple[list[tuple[str, Element]], Fleet | None]:
+        self, root: str, body: Element, context: Context, fleet: Fleet | None, cancels: bool
+    ) -> tuple[list[tuple[str, Element]], Gathered | None]:
         """The use cases that it becomes, and what is to be kept of the vehicles."""
         context.root = body
         for rule in self.rules:
             rule(body, context)
         if self.vehicles == "spread":
-            return spread(body, context.identifier, fleet)
+            return spread(body), None
         if self.vehicles == "gather":
-            try:
-                told, kept = gather(body, context.identifier, fleet)
-            except Unannounced:
-                raise refusal("unannounced_vehicle") from None
-            return ([(self.becomes, told)] if told is not None else []), kept
+            gathered = gather(body, context, fleet or Fleet(), cancels)
+            return ([(self.becomes, gathered.body)] if gathered.body else []), gathered
         return [(self.becomes or root, body)], None
 
 

@@ -11,6 +11,10 @@ class NotConvertible(Exception):
         self.cause = cause
 
 
+_LEFT_OUT_ADVICE: Final = (
+    "S'il manque un statut (state), envoyez-le par RS-SR. Si RC-RI n'a pas ce type (vehicleType), prévenez autrement.",
+    "If a status (state) is missing, send it in an RS-SR. If RC-RI lacks the type (vehicleType), use another channel.",
+)
 SENTENCES: Final[dict[str, tuple[str, str]]] = {
     "no_conversion": (
         "{use_case} ne se convertit pas de {source} à {target}.",
@@ -23,6 +27,18 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
     "several_contents": (
         "Le destinataire lit une autre version des modèles : un message y a un seul contenu, envoyez-les un par un.",
         "The recipient reads another version of the models: there a message has one content, send them one by one.",
+    ),
+    "vehicles_too_large": (
+        "Cette affaire a trop de véhicules pour être convertie : retirez de la liste ceux qui ont terminé.",
+        "This case has too many vehicles to be converted: take those that have finished off the list.",
+    ),
+    "vehicles_not_delivered": (
+        f"Le message n'a pas été remis : RC-RI ne peut pas décrire {{vehicles}}. {_LEFT_OUT_ADVICE[0]}",
+        f"The message was not delivered: RC-RI cannot describe {{vehicles}}. {_LEFT_OUT_ADVICE[1]}",
+    ),
+    "vehicles_partly_delivered": (
+        f"Le message a été remis, mais sans {{vehicles}}, que RC-RI ne peut pas décrire. {_LEFT_OUT_ADVICE[0]}",
+        f"The message was delivered, but without {{vehicles}}, which RC-RI cannot describe. {_LEFT_OUT_ADVICE[1]}",
     ),
     "unannounced_vehicle": (
         "Le destinataire ne connaît pas ce véhicule dans cette affaire : envoyez d'abord un RS-RI qui l'annonce.",

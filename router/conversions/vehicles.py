@@ -1,130 +1,153 @@
-"""Vehicles of a case: one message that tells of them all each time (RC-RI), or several of what changed (RS-RI, RS-SR).
+"""Convert messages about vehicles between the fire service (RC-RI) and the health force (RS-RI, RS-SR).
 
-Law: the same message gives the same outputs again, also when the state is that after it or after the next ones: a crash
-may bring back several. So the state remembers what the last messages told, each under its fingerprint.
+Law (docs/conversions.md#vehicles): each vehicle of a message reaches the recipient, or the sender is told why not.
+An RC-RI needs no earlier message. An RS-SR does: it names neither the vehicle's type nor the case's other vehicles.
 """
 
-from collections.abc import Mapping
-from hashlib import blake2b
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 from msgspec import Struct, structs
 
-from router.conversions.context import Element
+from router.conversions.context import Context, Element
+from router.conversions.refusals import refusal
 from router.conversions.verbs import latest
+from validators.dates import parse_date_time
 
-REMEMBERED: Final = 4
-"""Messages: more than a crash brings back, since each is acknowledged before the next one goes out."""
-_AROUND_BYTES: Final = 128
-"""More than the JSON around a list of vehicles: field names, a fingerprint, the record's writer and time."""
-
-
-class Told(Struct, frozen=True):
-    """The status of each vehicle by the message `by`."""
-
-    by: str
-    statuses: Mapping[str, str]
+FLEET_MAX_BYTES: Final = 64 * 1024
+"""The JSON of one case: some 300 vehicles."""
+NAMED_MAX: Final = 10
+NAMED_MAX_CHARACTERS: Final = 256
+"""A report names so many vehicles, and cuts their ids here."""
 
 
-class Answer(Struct, frozen=True):
-    """The vehicles of the RC-RI that the message `by` became; none when it became no message."""
+class Vehicle(Struct, frozen=True, array_like=True):
+    """The fields that an RC-RI requires of a vehicle, and the request that it answers. None is free text."""
 
-    by: str
-    vehicles: tuple[dict[str, Any], ...]
-
-
-class Fleet(Struct, frozen=True, omit_defaults=True):
-    """What a recipient knows of a case's vehicles from one sender; nothing in it is about a patient.
-
-    `vehicles` are as RC-RI tells them, without a `state` until one is known; `left_out` the ids of those that it cannot
-    tell; `away` the last states of vehicles that are not listed any more, by id: they may come back. `answers` are what
-    the last messages became. Of a sender of RC-RI, `told` is what its last messages said. The newest are the last.
-    """
-
-    vehicles: tuple[dict[str, Any], ...] = ()
-    left_out: tuple[str, ...] = ()
-    away: Mapping[str, dict[str, Any]] = {}
-    answers: tuple[Answer, ...] = ()
-    told: tuple[Told, ...] = ()
-
-    def most_bytes(self) -> int:
-        """The size of its JSON when all remembered messages are as long as the last one."""
-        last = structs.replace(self, answers=(), told=self.told[-1:])
-        return (REMEMBERED + 1) * (len(msgspec.json.encode(last)) + _AROUND_BYTES)
+    id: str
+    engaged_at: str | None
+    request_id: str | None
+    type: str | None
+    """None when RC-RI has no code for it."""
+    state: Element | None
+    is_listed: bool
+    """Whether the newest RS-RI has it."""
 
 
-class Unannounced(Exception):
-    """A status of a vehicle that no message has told of."""
+class Fleet(Struct, frozen=True, array_like=True):
+    """The vehicles of one case, as one sender announced them to one recipient."""
+
+    vehicles: tuple[Vehicle, ...] = ()
+    listed_at: float = 0.0
+    """When the newest RS-RI was sent, in epoch seconds."""
 
 
-def _fingerprint(identifier: str, body: Element) -> str:
-    """Of the content too: a sender that uses an id again may say something new."""
-    return blake2b(msgspec.json.encode((identifier, body)), digest_size=12).hexdigest()
+class Gathered(Struct, frozen=True):
+    """The body of an RC-RI, or None if it would have no vehicle. `left_out` is the cause for the sender's report."""
+
+    body: Element | None
+    fleet: Fleet
+    left_out: str
 
 
-def spread(body: Element, identifier: str, known: Fleet | None) -> tuple[list[tuple[str, Element]], Fleet]:
-    """An RC-RI whose vehicles have the fields of RS-RI, as use cases: RS-RI when other vehicles are there than before,
-    and an RS-SR for each vehicle that is new or has another status."""
-    by = _fingerprint(identifier, body)
-    states = {vehicle["resourceId"]: vehicle["state"][0] for vehicle in body["resource"]}
-    statuses = {vehicle: state["status"] for vehicle, state in states.items()}
-    told = known.told if known is not None else ()
-    again = next((at for at in range(len(told))[-REMEMBERED:] if told[at].by == by), None)
-    earlier = told if again is None else told[:again]
-    before = earlier[-1].statuses if earlier else None
-    messages: list[tuple[str, Element]] = []
-    if before is None or before.keys() != statuses.keys():
-        messages.append(("resourcesInfo", body))
-    for vehicle, status in statuses.items():
-        if before is None or before.get(vehicle) != status:
-            change = {"caseId": body["caseId"], "resourceId": vehicle, "state": dict(states[vehicle])}
-            messages.append(("resourcesStatus", change))
-    if again is None:
-        told = (*told[-REMEMBERED:], Told(by, statuses))  # one more: what the oldest is compared with
-    return messages, Fleet(told=told)
+def spread(body: Element) -> list[tuple[str, Element]]:
+    """Return an RS-RI and one RS-SR for each of its vehicles. `body` is an RC-RI that has the fields of RS-RI."""
+    statuses = [
+        {"caseId": body["caseId"], "resourceId": vehicle["resourceId"], "state": dict(vehicle["state"][0])}
+        for vehicle in body["resource"]
+    ]
+    return [("resourcesInfo", body), *(("resourcesStatus", status) for status in statuses)]
 
 
-def gather(body: Element, identifier: str, known: Fleet | None) -> tuple[Element | None, Fleet | None]:
-    """An RS-RI or RS-SR with the fields of RC-RI, as one RC-RI with all vehicles whose state is known; None when there
-    is none. The state is None for a vehicle that is left out. Raises Unannounced."""
-    fleet = known = known or Fleet()
-    by = _fingerprint(identifier, body)
-    answer = next((each for each in known.answers if each.by == by), None)
-    if answer is None:
-        if "resource" in body:
-            fleet = _announced(body["resource"], known)
-        elif body["resourceId"] in known.left_out:
-            return None, None
-        else:
-            fleet = _changed(body["resourceId"], body["state"], known)
-        answer = Answer(by, tuple(vehicle for vehicle in fleet.vehicles if "state" in vehicle))
-        fleet = structs.replace(fleet, answers=(*known.answers, answer)[-REMEMBERED:])
-    return {"caseId": body["caseId"], "resource": answer.vehicles} if answer.vehicles else None, fleet
+def gather(body: Element, context: Context, known: Fleet, cancels: bool) -> Gathered:
+    """Make an RC-RI of an RS-RI or an RS-SR that has the fields of RC-RI. Raises NotConvertible."""
+    if "resource" in body:
+        concerned = told = body["resource"]
+        fleet = _apply_list(told, context, known, cancels)
+    else:
+        vehicle = next((each for each in known.vehicles if each.id == body["resourceId"]), None)
+        if vehicle is None:
+            raise refusal("unannounced_vehicle")
+        concerned = [_as_element(structs.replace(vehicle, state=body["state"]))]
+        fleet = _apply_status(vehicle, body["state"], context, known, cancels)
+        # A Cancel that listed the case's other vehicles would cancel them too.
+        alone = cancels or vehicle.type is None
+        listed = (_as_element(each) for each in fleet.vehicles if each.is_listed or each.id == vehicle.id)
+        told = concerned if alone else list(listed)
+    told = [each for each in told if "vehicleType" in each and "state" in each]
+    left_out = _explain_left_out(concerned, delivered=bool(told))
+    if left_out:
+        context.lost["resource"] = None
+    return Gathered({"caseId": body["caseId"], "resource": told} if told else None, _bound(fleet), left_out)
 
 
-def _announced(vehicles: list[Element], known: Fleet) -> Fleet:
-    """A new list of vehicles; a status that came alone may be newer than theirs."""
-    states = {vehicle["resourceId"]: vehicle["state"] for vehicle in known.vehicles if "state" in vehicle}
-    states = {**known.away, **states}
-    told = tuple(vehicle for vehicle in vehicles if "vehicleType" in vehicle)
-    for vehicle in told:
-        found = (vehicle.get("state"), states.get(vehicle["resourceId"]))
-        state = latest([state for state in found if state is not None])
+def _apply_list(elements: list[Element], context: Context, known: Fleet, cancels: bool) -> Fleet:
+    """Give each vehicle of an RS-RI its newest state, and return the fleet after that message."""
+    sent_at = parse_date_time(context.sent)
+    replaces = not cancels and sent_at >= known.listed_at  # a retried or replayed list may be an old one
+    vehicles = {each.id: structs.replace(each, is_listed=False) if replaces else each for each in known.vehicles}
+    for element in elements:
+        before, own = vehicles.get(element["resourceId"]), element.get("state")
+        newest = _newest(before.state if before else None, own)
+        state = own if cancels and own else newest
         if state is not None:
-            vehicle["state"] = state
-    listed = {vehicle["resourceId"] for vehicle in vehicles}
-    left_out = tuple(vehicle["resourceId"] for vehicle in vehicles if "vehicleType" not in vehicle)
-    return Fleet(told, left_out, {vehicle: state for vehicle, state in states.items() if vehicle not in listed})
+            element["state"] = state
+        if own is not None and state is not own:
+            context.lost["resource.state"] = None
+        vehicles[element["resourceId"]] = Vehicle(
+            element["resourceId"],
+            element.get("datetime"),
+            element.get("requestId"),
+            element.get("vehicleType"),
+            newest,
+            replaces or (not cancels and before is not None and before.is_listed),
+        )
+    return Fleet(tuple(vehicles.values()), sent_at if replaces else known.listed_at)
 
 
-def _changed(identifier: str, state: Element, known: Fleet) -> Fleet:
-    if all(vehicle["resourceId"] != identifier for vehicle in known.vehicles):
-        raise Unannounced
-    vehicles = tuple(
-        {**vehicle, "state": latest([*([vehicle["state"]] if "state" in vehicle else []), state])}
-        if vehicle["resourceId"] == identifier
-        else vehicle
-        for vehicle in known.vehicles
-    )
-    return structs.replace(known, vehicles=vehicles)
+def _apply_status(vehicle: Vehicle, state: Element, context: Context, known: Fleet, cancels: bool) -> Fleet:
+    """Return the fleet after an RS-SR. A cancelled status is forgotten, so that no later RC-RI repeats it."""
+    if cancels:
+        kept = None if vehicle.state == state else vehicle.state
+    elif (kept := _newest(vehicle.state, state)) is not state:
+        context.lost["state"] = None
+    changed = structs.replace(vehicle, state=kept)
+    return Fleet(tuple(changed if each is vehicle else each for each in known.vehicles), known.listed_at)
+
+
+def _newest(known: Element | None, new: Element | None) -> Element | None:
+    return latest([state for state in (known, new) if state is not None])
+
+
+def _as_element(vehicle: Vehicle) -> Element:
+    fields = {
+        "datetime": vehicle.engaged_at,
+        "resourceId": vehicle.id,
+        "requestId": vehicle.request_id,
+        "vehicleType": vehicle.type,
+        "state": vehicle.state,
+    }
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _explain_left_out(elements: list[Element], delivered: bool) -> str:
+    """Name the vehicles that an RC-RI cannot have, each with the field that it lacks; return "" if there is none."""
+    missing = [
+        f"{each['resourceId'][:NAMED_MAX_CHARACTERS]} ({'state' if 'vehicleType' in each else 'vehicleType'})"
+        for each in elements
+        if "vehicleType" not in each or "state" not in each
+    ]
+    if not missing:
+        return ""
+    named = ", ".join(missing[:NAMED_MAX]) + (f" (+{len(missing) - NAMED_MAX})" if len(missing) > NAMED_MAX else "")
+    return refusal("vehicles_partly_delivered" if delivered else "vehicles_not_delivered", vehicles=named).cause
+
+
+def _bound(fleet: Fleet) -> Fleet:
+    """Forget the vehicles that are no longer listed if the fleet is too large. Raises NotConvertible if it still is."""
+    if len(msgspec.json.encode(fleet)) <= FLEET_MAX_BYTES:
+        return fleet
+    fleet = Fleet(tuple(each for each in fleet.vehicles if each.is_listed), fleet.listed_at)
+    if len(msgspec.json.encode(fleet)) > FLEET_MAX_BYTES:
+        raise refusal("vehicles_too_large")
+    return fleet

@@ -119,7 +119,7 @@ class Convert(Struct, frozen=True):
 
 class Relay(Struct, frozen=True):
     """Publish these messages to the inbox `queue` of another vhost, as one unit. `conversion` tells what
-    they are, and `lost` the fields that they do not have as they were. Without messages, the recipient knows it all."""
+    they are, and `lost` the fields that they do not have as they were. Without messages there is a `left_out`."""
 
     vhost: str
     queue: str
@@ -132,13 +132,15 @@ class Relay(Struct, frozen=True):
     client_id: str
     facts: Facts
     fleet: Fleet | None = None
-    """What its recipient then knows of the vehicles; None: as before."""
+    """The case's vehicles after this message, if the hub must remember them."""
     leaves_perimeter: bool = False
     """Then no AMQP header or property of its client goes with it: they could name a patient."""
     warnings: tuple[Fault, ...] = ()
     """About the message as it was sent."""
     filled: tuple[str, ...] = ()
     """The fields whose values the hub made up."""
+    left_out: "Refuse | None" = None
+    """The report about vehicles that the recipient's models cannot express."""
 
 
 class Refuse(Struct, frozen=True):

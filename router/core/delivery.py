@@ -3,19 +3,29 @@
 Hub headers are read here, once, and only where clients cannot have written them (docs/delivery.md#hub-headers).
 """
 
+from collections import deque
 from enum import IntEnum, auto
-from typing import Any, Final
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 
 from router import names
 from router.amqp.properties import Properties, parse
+from router.core.decisions import Convert, Decision, Relay, Wait
 from router.errors import MalformedProperties
 
 KEPT_MAX_MS: Final = 24 * 3600 * 1000
 """The hub keeps no message for longer than this after it first saw it."""
 NORMAL_PRIORITY_MAX: Final = 4
 """A quorum queue delivers messages with a higher AMQP priority ahead of the others (docs/delivery.md#order)."""
+AGAIN_SECONDS: Final = 1.0
+"""Between two attempts: the first retry delay."""
+HELD_MAX_SECONDS: Final = 60.0
+"""After this the message is parked, so that its followers do not wait longer."""
+AWAY_SECONDS: Final = 10.0
+"""A message for another vhost keeps its place for so long, even in a crowd: the vhost may be away with its node."""
+UNDECIDED: Final = Wait("")
+"""The decision of a delivery before the first one, and after it is settled."""
 
 
 class Role(IntEnum):
@@ -74,13 +84,13 @@ class Delivery(Struct, eq=False):
     """Whether it waits, undecided or for another attempt, while others pass (`strict`)."""
     relayed_bytes: int = 0
     """The bodies that were made of it for another vhost, until they are answered."""
-    sequence: Any = None
-    """The messages of its client that go out one at a time, if it is one of them (`strict`)."""
-    to_park: bool = False
-    """Whether it is parked when its turn comes, because one before it could not be delivered."""
+    sequence: "MessageSequence | None" = None
+    """The messages that go out one at a time, if it is one of them (`strict`)."""
+    given_up: bool = False
+    """Whether it is not tried when its turn comes, because one before it could not be delivered."""
     only_here: bool = False
     """True when neither retry nor parking had room: acknowledge only after the sender's error report is confirmed."""
-    decision: Any = None
+    decision: Decision = UNDECIDED
     ledger: object = None
     """The ledger in which it is settled. If its pipeline has another one by now, its channel is gone."""
 
@@ -167,3 +177,56 @@ class Delivery(Struct, eq=False):
         deaths = properties.value("x-death")
         newest = deaths[0] if isinstance(deaths, list) and deaths and isinstance(deaths[0], dict) else {}
         return str(newest.get("reason", "unknown")), str(newest.get("queue", queue))
+
+
+class HeldFor(NamedTuple):
+    """Why a message was not delivered. `by_inbox`: its inbox refused it, so the broker works."""
+
+    reason: str
+    by_inbox: bool
+
+
+class MessageSequence:
+    """Messages of one dispatch queue that keep their order. `head` is decided on; the followers wait."""
+
+    __slots__ = ("again_at", "failing_since", "followers", "head", "held_for", "is_case", "is_overdue", "name")
+
+    def __init__(self, name: str, head: Delivery, is_case: bool) -> None:
+        """Begin a sequence. `name` is the client's id, unless the sequence is a case's."""
+        self.name, self.head, self.is_case = name, head, is_case
+        self.held_for: HeldFor | None = None
+        """Why the head of a case failed last."""
+        self.is_overdue = False
+        """Whether the head was given up because of the time, and not to make room."""
+        self.followers: deque[Delivery] = deque()
+        self.failing_since: float | None = None
+        """The first failure of the head; None while nothing failed."""
+        self.again_at: float | None = None
+        """When the head is tried again; None while it is being tried."""
+
+    @property
+    def held(self) -> bool:
+        """Whether the head waits for another attempt."""
+        return self.again_at is not None
+
+    def fail(self, now: float) -> bool:
+        """Note that the head was not delivered. Return False when it has been tried for long enough."""
+        if self.failing_since is None:
+            self.failing_since = now
+        self.again_at = now + AGAIN_SECONDS
+        for each in (self.head, *self.followers):
+            each.given_up = False  # there was no room to park
+        return now - self.failing_since < HELD_MAX_SECONDS
+
+    def may_make_room(self, now: float) -> bool:
+        """Return whether the head may be given up so that other messages pass."""
+        if not isinstance(self.head.decision, Convert | Relay) or (self.held_for and self.held_for.by_inbox):
+            return True
+        return self.failing_since is not None and now - self.failing_since >= AWAY_SECONDS
+
+    def give_up(self, is_overdue: bool) -> None:
+        """Stop trying the head, and whoever follows it now."""
+        self.failing_since = self.again_at = None
+        self.is_overdue = is_overdue
+        for follower in self.followers:
+            follower.given_up = True

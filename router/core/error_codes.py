@@ -142,10 +142,6 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Converti au format de son destinataire, le message dépasse la taille permise ({limit} octets).",
         "Converted to its recipient's format, the message exceeds the size allowed ({limit} bytes).",
     ),
-    "vehicles_too_large": (
-        "La liste des véhicules de ce dossier est trop longue pour être convertie : raccourcissez ses textes libres.",
-        "The list of this case's vehicles is too long to be converted: shorten its free texts.",
-    ),
     "dead_letter": (
         "Le message n'a pas été remis : {reason} dans la file {queue}.",
         "The message was not delivered: {reason} in the queue {queue}.",

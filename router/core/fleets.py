@@ -1,12 +1,9 @@
-"""What recipients know of the vehicles of each case, by sender, recipient and case, for a day.
+"""Remember the vehicles that health senders announced to a fire service, for a day (docs/delivery.md#vehicles).
 
-It is a stream on the broker, `hub.cases`, that every worker of the vhost reads (docs/delivery.md#vehicles). One worker
-at a time writes about a sender, and knows what it wrote before the stream tells it: so a worker passes over its own
-records. A mark is an empty record: whoever reads its own has read all that was there before.
+Each change is a record in the stream `hub.cases`, which all workers of the vhost read. Law: of two records of one case
+the newer one counts, so a worker may read a record twice, late, or from a new stream. Each client has its own bound.
 """
 
-import zlib
-from contextlib import suppress
 from typing import Final
 
 import msgspec
@@ -15,70 +12,61 @@ from msgspec import Raw, Struct
 from router.conversions.vehicles import Fleet
 
 KEPT_SECONDS: Final = 24 * 3600.0
-_MARK: Final = Raw(b"null")
+CLIENT_MAX_BYTES: Final = 512 * 1024
+"""The memory for one client's records: some 700 cases of two vehicles. Beyond it, the oldest case is forgotten."""
+_OVERHEAD_BYTES: Final = 300
+"""Python's objects around one record."""
+_TICK_SECONDS: Final = 0.001
 
 
-class Record(Struct, frozen=True):
-    """One message of the stream. `by` is the worker's process, `at` epoch seconds."""
+class Record(Struct, frozen=True, array_like=True, gc=False):
+    """One message of the stream. `at` is in epoch seconds. `fleet` is decoded only when a message needs it."""
 
-    by: str
-    at: float
+    client_id: str
     key: str
-    fleet: Raw = _MARK
+    at: float
+    fleet: Raw
+
+    @property
+    def size_bytes(self) -> int:
+        return len(self.fleet) + len(self.key) + _OVERHEAD_BYTES
 
 
+_decode_record: Final = msgspec.json.Decoder(Record).decode
 _decode_fleet: Final = msgspec.json.Decoder(Fleet).decode
 
 
-def _decode(body: bytes) -> Record:
-    """Compressed or, as marks are, plain. Raises msgspec.DecodeError."""
-    with suppress(zlib.error):
-        body = zlib.decompress(body)
-    return msgspec.json.decode(body, type=Record)
-
-
 class Fleets:
-    """Those of one vhost, as this process knows them: some kilobytes each, decoded when they are needed."""
+    """The newest record of each case of one vhost, by the client that published it."""
 
-    def __init__(self, by: str) -> None:
-        """`by`: a name that no other process has, nor this one after a restart."""
-        self.by = by
-        self._known: dict[str, Record] = {}
-        """The oldest first."""
+    def __init__(self) -> None:
+        self._records: dict[str, dict[str, Record]] = {}
+        self._bytes: dict[str, int] = {}
 
-    def __len__(self) -> int:
-        return len(self._known)
+    def get(self, client_id: str, key: str, now: float) -> Fleet | None:
+        """Return the vehicles of a case, or None if the client said nothing about them within a day."""
+        record = self._records.get(client_id, {}).get(key)
+        return None if record is None or record.at < now - KEPT_SECONDS else _decode_fleet(record.fleet)
 
-    def get(self, key: str) -> Fleet | None:
-        """What is known; None when nothing was told within a day."""
-        found = self._known.get(key)
-        return None if found is None else _decode_fleet(found.fleet)
+    def put(self, client_id: str, key: str, fleet: Fleet, now: float) -> bytes:
+        """Remember the vehicles of a case, and return the record for the stream."""
+        before = self._records.get(client_id, {}).get(key)
+        at = now if before is None else max(now, before.at + _TICK_SECONDS)  # the last writer's clock may be ahead
+        record = Record(client_id, key, at, Raw(msgspec.json.encode(fleet)))
+        self._keep(record)
+        return msgspec.json.encode(record)
 
-    def record(self, key: str, fleet: Fleet, now: float) -> bytes:
-        """The message for the stream. This process does not know it before `keep`.
+    def take(self, body: bytes) -> None:
+        """Remember a record from the stream, unless a newer one is known. Raises msgspec.DecodeError."""
+        self._keep(_decode_record(body))
 
-        Compressed: it has nearly the same vehicles five times, and the stream is limited in bytes."""
-        return zlib.compress(msgspec.json.encode(Record(self.by, now, key, Raw(msgspec.json.encode(fleet)))))
-
-    def keep(self, record: bytes) -> None:
-        """Remember a record of this process, once the recipient's inbox has the messages that it tells of."""
-        self._put(_decode(record))
-
-    def take(self, body: bytes) -> str:
-        """A record of the stream. Returns the key of a mark of this process, else "". Raises msgspec.DecodeError."""
-        record = _decode(body)
-        if record.by == self.by:
-            return record.key if record.fleet == _MARK else ""
-        if record.fleet != _MARK:
-            self._put(record)
-        return ""
-
-    def mark(self, name: str, now: float) -> bytes:
-        """An empty record."""
-        return msgspec.json.encode(Record(self.by, now, name))
-
-    def _put(self, record: Record) -> None:
-        self._known.pop(record.key, None)
-        self._known[record.key] = record
-        while (oldest := next(iter(self._known.values()))).at < record.at - KEPT_SECONDS:
-            del self._known[oldest.key]
+    def _keep(self, record: Record) -> None:
+        records = self._records.setdefault(record.client_id, {})
+        before = records.get(record.key)
+        if before is not None and before.at >= record.at:
+            return
+        records[record.key] = record
+        size = self._bytes.get(record.client_id, 0) + record.size_bytes - (before.size_bytes if before else 0)
+        while size > CLIENT_MAX_BYTES:
+            size -= records.pop(min(records.values(), key=lambda each: each.at).key).size_bytes
+        self._bytes[record.client_id] = size

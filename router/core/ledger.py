@@ -24,8 +24,6 @@ class UnsettledInputs:
         """The next delivery; tags only grow within a channel."""
         self.held = 0
         """How many wait for another attempt or behind such a message: nothing is published for them."""
-        self.urgent = False
-        """Whether a settled input must be acknowledged now, ahead of earlier unsettled ones."""
         self.to_requeue: list[int] = []
         """Tags of deliveries that were never added. Reject them before any acknowledgement: a cumulative one would
         settle them."""
@@ -50,13 +48,12 @@ class UnsettledInputs:
 
     def take_acks(self) -> list[tuple[int, bool]]:
         """What is settled and not acknowledged yet, as tags and `multiple`: one cumulative tag for the settled prefix,
-        and single tags while something is held or urgent."""
+        and single tags while something is held."""
         waiting, tag = self._waiting, 0
         while not self.held and waiting and waiting[0].settled:
             tag = waiting.popleft().tag
         tags = [(tag, True)] if tag else []
-        if self.held or self.urgent:
-            self.urgent = False
+        if self.held:
             tags += [(delivery.tag, False) for delivery in waiting if delivery.settled]
             left = [delivery for delivery in waiting if not delivery.settled]
             waiting.clear()

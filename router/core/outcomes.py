@@ -23,10 +23,10 @@ class OutputKind(StrEnum):
     """The RS-ERROR about a parked message, sent after the copy is confirmed. The input does not depend on it: if it is
     not stored, it is only counted."""
     RELAY = "relay"
-    """A forward to an inbox of another vhost, on a connection of its own. No answer there counts as a nack:
+    """A forward to an inbox of another vhost, on a connection of its own. No answer there means a retry:
     the connections of this vhost work on."""
     RECORD = "record"
-    """What the recipient of a relayed message now knows of a case's vehicles, to `hub.cases`."""
+    """The vehicles of a case after a relayed message, to `hub.cases`."""
     RETRY = "retry"
     """The input to a retry queue."""
     PARK = "park"
@@ -83,7 +83,7 @@ _AFTER: Final[dict[OutputKind, tuple[Step, Step, Step, Step, Step]]] = {
     OutputKind.RELAY:
         (Step.PUBLISH_NEXT, Step.REFUSE, Step.RETRY, Step.RETRY, Step.RETRY),
     OutputKind.RECORD:
-        (Step.DONE, Step.RECONNECT, Step.RETRY, Step.RECONNECT, Step.LEAVE),
+        (Step.PUBLISH_NEXT, Step.RECONNECT, Step.RETRY, Step.RECONNECT, Step.LEAVE),
     OutputKind.RETRY:
         (Step.DONE, Step.RECONNECT, Step.PARK, Step.RECONNECT, Step.LEAVE),
     OutputKind.PARK:

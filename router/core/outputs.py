@@ -4,7 +4,7 @@ What is retried or parked is always the input as it came, never an output.
 """
 
 from functools import lru_cache
-from typing import Any, Final
+from typing import Final
 
 from msgspec import Struct
 
@@ -18,7 +18,7 @@ from router.core.delivery import KEPT_MAX_MS, Delivery
 from router.core.envelope import read_envelope, scan_sender
 from router.core.error_codes import Code, cause
 from router.core.formats import CONTENT_TYPE, written_in
-from router.core.outcomes import OutputKind
+from router.core.outcomes import Outcome, OutputKind
 from router.core.report import Report, report, report_id
 from validators import Pack
 
@@ -53,7 +53,7 @@ class Output(Struct, eq=False):
     """Another vhost that it is published in."""
     unit: "list[Output] | None" = None
     """All outputs of which it is one, where the input depends on several."""
-    answer: Any = None
+    answer: Outcome | None = None
     """What became of it, while others of its unit are not answered."""
 
     def properties(self, number: int) -> bytes:
@@ -114,9 +114,9 @@ def _hub_headers(delivery: Delivery, client_id: str, now: float) -> bytes:
 
 
 def record(delivery: Delivery, body: bytes) -> Output:
-    """To the stream of what recipients know."""
+    """Return the publish of a record about vehicles to its stream."""
     return Output(
-        OutputKind.RECORD, delivery, names.CASES, names.CASES, *numbered(own("application/zlib"), b"", None), body
+        OutputKind.RECORD, delivery, names.CASES, names.CASES, *numbered(own("application/json"), b"", None), body
     )
 
 

@@ -1,9 +1,10 @@
-"""A message for a client of another vhost: converted, and judged as it will arrive (docs/conversions.md).
+"""Convert a message for a client of another vhost, and check it as it will arrive (docs/conversions.md).
 
-Law: a recipient gets nothing that its models refuse, and of a patient no more than its perimeter may know. The sharing
+Law: a recipient gets nothing that its models refuse, and no more of a patient than its perimeter may know. The sharing
 policy judges the message as sent (`decide`) and as delivered.
 """
 
+from hashlib import blake2b
 from typing import Final
 
 import orjson
@@ -13,36 +14,49 @@ from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing, refused_size
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
-from router.core.error_codes import Code, cause, cause_of_converted, conversion_code
+from router.core.error_codes import Code, cause_of_converted, conversion_code
 from router.core.formats import converted
 from router.core.perimeter import kept_inside
 from router.names import HEALTH_PREFIX, NO_REFERENCE
 
-ABOUT_VEHICLES: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus", "RC-RI": "resourcesInfoCisu"}
-"""Models, and their root elements."""
+_FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
+"""The models whose conversion needs earlier messages, and their root elements."""
+_ABOUT_VEHICLES: Final = (*_FROM_HEALTH, "RC-RI")
 
 
-def fleet_key(convert: Convert) -> str:
-    """By whom, for whom and in which case vehicles are told of; "" when the conversion needs no earlier message."""
-    reading = convert.reading
-    if not convert.other.conversion.changes_perimeter or (root := ABOUT_VEHICLES.get(reading.use_cases[0])) is None:
-        return ""
-    message = orjson.loads(reading.text)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
-    return f"{reading.envelope.senderID} {reading.envelope.recipient} {message.get(root, {}).get('caseId')}"
+def is_about_vehicles(convert: Convert) -> bool:
+    """Return whether the message takes vehicles into the other perimeter."""
+    return convert.other.conversion.changes_perimeter and convert.reading.use_cases[0] in _ABOUT_VEHICLES
 
 
-def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refuse:
-    """What goes to the other vhost. `fleet`: what the recipient knows of the vehicles, by `fleet_key`."""
+def needs_fleet(convert: Convert) -> bool:
+    """Return whether the conversion needs the sender's earlier messages about the case."""
+    return convert.other.conversion.changes_perimeter and convert.reading.use_cases[0] in _FROM_HEALTH
+
+
+def build_fleet_key(convert: Convert) -> str:
+    """Return the name under which the case's vehicles are remembered, or "" if the conversion needs none."""
+    return hash_case(convert.reading.text) if needs_fleet(convert) else ""
+
+
+def hash_case(text: bytes) -> str:
+    """Hash the sender, recipient and case of a valid message. An exercise never shares the hash of a real case."""
+    envelope = orjson.loads(text)
+    message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+    case_ids = [message[root].get("caseId") for root in _FROM_HEALTH.values() if isinstance(message.get(root), dict)]
+    recipient = envelope["descriptor"]["explicitAddress"]["explicitAddressValue"]
+    case = orjson.dumps((envelope["senderID"], recipient, envelope["distributionStatus"], case_ids))
+    return blake2b(case, digest_size=16).hexdigest()
+
+
+def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refuse:
+    """Return the messages for the other vhost, or the refusal. `fleet` is what is known under `build_fleet_key`."""
     other, facts = convert.other, convert.facts
     refused = None
     wanted = other.directory.formats[convert.reader]
     bodies = []
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
-        if made.fleet is not None:
-            # The broker closes a channel that publishes a longer record. Measured before compression, to be safe.
-            if made.fleet.most_bytes() + len(orjson.dumps(fleet_key(convert))) > rules.max_message_bytes:
-                raise NotConvertible(cause("vehicles_too_large"))
         lost = list(made.lost)
         for text in made.messages:
             found = read_json(text, other.pack, cause_of_converted)
@@ -58,9 +72,7 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
                 refused = too_large[0]
                 raise NotConvertible(too_large[1])
     except NotConvertible as error:
-        reference = facts.reference or NO_REFERENCE
-        client = None if facts.kind == ERROR_KIND else convert.client
-        return Refuse(refused or conversion_code(rules.pack), error.cause, reference, client, convert.client_id, facts)
+        return _refuse(convert, refused or conversion_code(rules.pack), error.cause)
     return Relay(
         other.name,
         convert.queue,
@@ -76,11 +88,18 @@ def relayed(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refu
         other.conversion.changes_perimeter,
         convert.reading.warnings,
         made.filled,
+        _refuse(convert, conversion_code(rules.pack), made.left_out) if made.left_out else None,
     )
 
 
+def _refuse(convert: Convert, code: Code, why: str) -> Refuse:
+    facts = convert.facts
+    client = None if facts.kind == ERROR_KIND else convert.client
+    return Refuse(code, why, facts.reference or NO_REFERENCE, client, convert.client_id, facts)
+
+
 def _kept(found: Reading, convert: Convert, rules: Rules) -> str | None:
-    """Why a converted message may not reach its recipient."""
+    """Return why a converted message may not reach its recipient, or None."""
     envelope = found.envelope
     recipient, reader = envelope.recipient, convert.reader
     is_inside = recipient.startswith(HEALTH_PREFIX) and reader.startswith(HEALTH_PREFIX)

@@ -15,7 +15,7 @@ from router.core.outcomes import Failure
 from router.errors import BrokerError
 from router.session.flow import Flow
 from router.session.life import Life
-from router.session.relaying import RelayingPipeline
+from router.session.pipeline import Pipeline
 
 RESTART_SECONDS: Final = 1.0
 """At most, before a pipeline that failed alone subscribes again: a missing queue is asked for once a second."""
@@ -49,7 +49,7 @@ class Channels:
         """Whether each queue is consumed on a connection of its own."""
         return self._new_link is not None
 
-    async def open(self, pipeline: RelayingPipeline) -> None:
+    async def open(self, pipeline: Pipeline) -> None:
         """Both channels of a pipeline, then its subscription. Raises BrokerError."""
         if pipeline.publishing is None:
             opening = self._publishing.channel(confirms=True, timeout_seconds=None)
@@ -59,11 +59,11 @@ class Channels:
             channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
         await self._subscribe(pipeline)
 
-    async def _subscribe(self, pipeline: RelayingPipeline) -> None:
+    async def _subscribe(self, pipeline: Pipeline) -> None:
         async with pipeline.changing:
             await self._consume(pipeline)
 
-    async def _consume(self, pipeline: RelayingPipeline) -> None:
+    async def _consume(self, pipeline: Pipeline) -> None:
         channel = await self._open_consuming()
         pipeline.consume_on(channel)
         self._flow.by_consume[channel.number] = pipeline
@@ -108,7 +108,7 @@ class Channels:
         link = self._isolated.get(channel.number) if channel is not None else None
         return link is not None and link.inbound.undeliverable
 
-    def _lost(self, pipeline: RelayingPipeline, channel: object, failure: Failure) -> None:
+    def _lost(self, pipeline: Pipeline, channel: object, failure: Failure) -> None:
         """A channel ended, perhaps one that the pipeline has replaced."""
         if (
             channel in (pipeline.consuming, pipeline.publishing)
@@ -117,13 +117,13 @@ class Channels:
         ):
             self.restart(pipeline, Failure.UNDELIVERABLE if self._is_undeliverable(pipeline.consuming) else failure)
 
-    def restart(self, pipeline: RelayingPipeline, failure: Failure) -> None:
+    def restart(self, pipeline: Pipeline, failure: Failure) -> None:
         """Close both channels and open new ones. The broker redelivers."""
         if self._life.broke(failure):
             pipeline.restarting = True
             self._life.spawn(self._restart(pipeline, failure))
 
-    async def _restart(self, pipeline: RelayingPipeline, failure: Failure) -> None:
+    async def _restart(self, pipeline: Pipeline, failure: Failure) -> None:
         pause_seconds = RESTART_SECONDS
         if failure is Failure.UNDELIVERABLE:
             # Alone, so that only the unreadable message counts deliveries.
@@ -148,7 +148,7 @@ class Channels:
                     return  # another task does it
                 pipeline.restarting = True
 
-    async def resubscribe(self, pipeline: RelayingPipeline) -> None:
+    async def resubscribe(self, pipeline: Pipeline) -> None:
         """Close the consuming channel, drained, and subscribe again: with another prefetch, or behind the owner."""
         if not await self._close_drained(pipeline):
             return
@@ -157,7 +157,7 @@ class Channels:
         except BrokerError:
             self._lost(pipeline, pipeline.consuming, Failure.CHANNEL_CLOSED)
 
-    async def leave(self, pipeline: RelayingPipeline) -> None:
+    async def leave(self, pipeline: Pipeline) -> None:
         """Close both channels, drained, for good."""
         if not await self._close_drained(pipeline):
             return
@@ -168,7 +168,7 @@ class Channels:
         if publishing is not None:
             await self._publishing.close_channel(publishing)
 
-    async def _close_drained(self, pipeline: RelayingPipeline) -> bool:
+    async def _close_drained(self, pipeline: Pipeline) -> bool:
         """Stop deciding, settle what was published, then close the consuming channel, without `basic.cancel`
         (docs/delivery.md#order). False when the pipeline failed meanwhile: it restarts by itself."""
         channel = pipeline.consuming
@@ -202,7 +202,7 @@ class Channels:
                 await self._consuming.close_channel(channel)
         return waiting
 
-    async def drained(self, pipelines: Collection[RelayingPipeline]) -> None:
+    async def drained(self, pipelines: Collection[Pipeline]) -> None:
         """Wait until every input that was decided on is acknowledged."""
         while any(len(pipeline.inputs) for pipeline in pipelines):
             await asyncio.sleep(DRAIN_CHECK_SECONDS)

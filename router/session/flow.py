@@ -15,7 +15,7 @@ from router.core.delivery import Delivery
 from router.core.outcomes import Outcome
 from router.core.outputs import Output
 from router.session.outbox import Alarm, ReadInputs
-from router.session.relaying import RelayingPipeline
+from router.session.pipeline import Pipeline
 from router.session.shared import Shared, State
 
 _OPEN = State.OPEN  # looked up once, as in `router.core.delivery`
@@ -46,19 +46,19 @@ class Flow:
     def __init__(self, shared: Shared, unsettled_max_bytes: int) -> None:
         self.shared = shared
         self._unsettled_max_bytes = unsettled_max_bytes
-        self.pipelines: dict[str, RelayingPipeline] = {}
+        self.pipelines: dict[str, Pipeline] = {}
         """By queue."""
-        self.by_consume: dict[int, RelayingPipeline] = {}
-        self.by_publish: dict[int, RelayingPipeline] = {}
+        self.by_consume: dict[int, Pipeline] = {}
+        self.by_publish: dict[int, Pipeline] = {}
         """By the number of a channel that is open."""
         self.writable = True
         """False while the publishing socket takes no more."""
         self.blocked_since: float | None = None
         """Since when a resource alarm of the broker has blocked publishers."""
         self._reading = True
-        self._woken: deque[RelayingPipeline] = deque()
+        self._woken: deque[Pipeline] = deque()
         """Those that had nothing to decide on, and have deliveries again."""
-        self._others: deque[RelayingPipeline] = deque()
+        self._others: deque[Pipeline] = deque()
         self._batch_began_at = 0.0
         self._batch_seconds = 0.0
         """For how long the publishes in the outbox may be gathered."""
@@ -118,7 +118,7 @@ class Flow:
             else:
                 self._channel_closed(pipeline)
 
-    def _channel_closed(self, pipeline: RelayingPipeline | None) -> None:
+    def _channel_closed(self, pipeline: Pipeline | None) -> None:
         """By the broker: write nothing more on either channel. The session opens both again."""
         if pipeline is not None:
             pipeline.stop()
@@ -139,7 +139,7 @@ class Flow:
 
     # ---- turns -----------------------------------------------------------------------------------
 
-    def _wake(self, pipeline: RelayingPipeline) -> None:
+    def _wake(self, pipeline: Pipeline) -> None:
         if not pipeline.queued:
             pipeline.queued = True
             self._woken.append(pipeline)
@@ -189,19 +189,19 @@ class Flow:
 
     # ---- the session's part ----------------------------------------------------------------------
 
-    def finish(self, pipeline: RelayingPipeline, output: Output, outcome: Outcome, now: float) -> None:
+    def finish(self, pipeline: Pipeline, output: Output, outcome: Outcome, now: float) -> None:
         """What became of an output, when no confirm on its channel tells: a half-open probe, or silence."""
         pipeline.finish(output, outcome, now)
         if pipeline.ready:
             self._wake(pipeline)
 
-    def catch_up(self, pipeline: RelayingPipeline, done: bool) -> None:
+    def catch_up(self, pipeline: Pipeline, done: bool) -> None:
         """All is known of vehicles, or could not be read in time."""
         pipeline.catch_up(done)
         if pipeline.ready:
             self._wake(pipeline)
 
-    def answered(self, pipeline: RelayingPipeline, output: Output, outcome: Outcome, now: float) -> None:
+    def answered(self, pipeline: Pipeline, output: Output, outcome: Outcome, now: float) -> None:
         """What became of an output in another vhost."""
         pipeline.answered(output, outcome, now)
         if pipeline.ready:
@@ -228,13 +228,13 @@ class Flow:
         for pipeline in self.pipelines.values():
             pipeline.release_held()
 
-    def abandon(self, pipeline: RelayingPipeline) -> None:
+    def abandon(self, pipeline: Pipeline) -> None:
         """Both channels of a pipeline are gone."""
         self.by_consume.pop(pipeline.consume_number, None)
         self.by_publish.pop(pipeline.outputs.channel, None)
         pipeline.abandon()
 
-    def silent_outputs(self, older_than: float) -> list[tuple[RelayingPipeline, Output]]:
+    def silent_outputs(self, older_than: float) -> list[tuple[Pipeline, Output]]:
         """Open outputs published before `older_than`, by the clock of `shared`."""
         return [
             (pipeline, output)

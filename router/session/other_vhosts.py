@@ -5,7 +5,6 @@ Nothing is connected before the first message needs it.
 
 import asyncio
 import ssl
-import uuid
 from collections.abc import Callable, Iterable
 
 from yarl import URL
@@ -33,7 +32,7 @@ class OtherVhosts:
     ) -> None:
         """`url(vhost, role)`; `failed(why)` when another vhost, or what is known of vehicles, cannot be reached."""
         self.answered: Answered = _unheard
-        self.fleets = Fleets(uuid.uuid4().hex)
+        self.fleets = Fleets()
         self._links = {
             other: RelayLink(
                 lambda role, other=other: url(other, role),  # type: ignore[misc]

@@ -5,6 +5,10 @@ channel. A decision and its bookkeeping are one synchronous step, so that no can
 acknowledged that the ledger does not call settled. A pipeline fails alone: the broker redelivers its unsettled inputs.
 """
 
+import asyncio
+from collections import deque
+
+from aiormq.abc import AbstractChannel
 from msgspec import structs
 
 from router import names
@@ -25,20 +29,82 @@ from router.core.decisions import (
     Retry,
     Wait,
 )
-from router.core.delivery import Delivery, Role
+from router.core.delivery import UNDECIDED, Delivery, HeldFor, MessageSequence, Role
+from router.core.duplicates import DuplicateWindow
+from router.core.ledger import UnconfirmedOutputs, UnsettledInputs
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
-from router.core.strict import ClientSequence
-from router.session.outbox import Broken, Probe
-from router.session.pipeline_state import PipelineState
-from router.session.shared import State
+from router.core.relay import is_about_vehicles, needs_fleet
+from router.core.strict import StrictOrder
+from router.session.outbox import Broken, CatchUp, Probe, Resubscribe
+from router.session.relaying import Relayer
+from router.session.shared import Shared, Source, State
 
 _SHARD, _CONFIRMED = Role.SHARD, Outcome.CONFIRMED  # looked up once, as in `delivery`
 _DONE, _PUBLISH_NEXT = Step.DONE, Step.PUBLISH_NEXT
 
 
-class Pipeline(PipelineState):
-    """Decides on the messages of its queue, and settles them."""
+class Pipeline:
+    """Decides on the messages of one queue in one session, and settles them."""
+
+    def __init__(
+        self,
+        source: Source,
+        shared: Shared,
+        prefetch: int,
+        *,
+        alone: bool = False,
+        window: DuplicateWindow | None = None,
+    ) -> None:
+        """Make a closed pipeline. With `alone` it begins at a prefetch of 1, because the first message may be poison.
+        `window` has the ids that earlier connections read from the queue."""
+        self.source, self._shared, self._full_prefetch = source, shared, prefetch
+        self.prefetch = 1 if alone else prefetch
+        self.window = window or DuplicateWindow()
+        self.state = State.CLOSED
+        self.restarting = False
+        """Whether both channels are about to be closed and opened again."""
+        self.queued = False
+        """Whether it waits for its turn in the flow."""
+        self.hand_over_by: float | None = None
+        """When it is handed over although strict-order messages are held; None while nobody asks for it."""
+        self.delivered_at: float | None = None
+        """When the consuming channel brought its last delivery, by the clock of `shared`; None before the first."""
+        self.changing = asyncio.Lock()
+        """Held while its consuming channel is opened or closed: a channel that is closed before the broker has answered
+        `basic.consume` could stay, and hold the queue."""
+        self.consuming: AbstractChannel | None = None
+        self.publishing: AbstractChannel | None = None
+        self.consume_number = 0
+        self.outputs = UnconfirmedOutputs(0)
+        self.pending: deque[Delivery] = deque()
+        """Deliveries in the order of their arrival, not decided on."""
+        self.ready: deque[Delivery] = deque()
+        """Held messages whose turn it is again. They go before the pending ones."""
+        self.requeued: set[int] = set()
+        """The fingerprints of dead letters that this channel has requeued and not got again."""
+        self.inputs = UnsettledInputs()
+        self.order = StrictOrder(self.inputs)
+        self.relayer = Relayer(shared)
+
+    def publish_on(self, channel: AbstractChannel) -> None:
+        """Use a fresh channel, on which publishes are numbered from 1."""
+        self.publishing, self.outputs = channel, UnconfirmedOutputs(channel.number)
+
+    def consume_on(self, channel: AbstractChannel) -> None:
+        """Use a fresh channel, on which delivery tags begin at 1."""
+        self.consuming, self.consume_number = channel, channel.number
+        self.inputs = UnsettledInputs()
+        self.order = StrictOrder(self.inputs)
+        self.relayer = Relayer(self._shared)
+        self.requeued.clear()
+        self.state = State.OPEN
+        self.delivered_at = None
+
+    def idle_since(self) -> float | None:
+        """Return the time of the last delivery, or None while a message is in hand or if none ever came."""
+        is_idle = self.state is State.OPEN and not (self.pending or self.ready or len(self.inputs) or self.inputs.held)
+        return self.delivered_at if is_idle else None
 
     # ---- deciding --------------------------------------------------------------------------------
 
@@ -59,11 +125,11 @@ class Pipeline(PipelineState):
         delivery.ledger = self.inputs
         self.inputs.add(delivery)
         strict_ids = shared.rules.directory.strict_ids
-        if (strict_ids or self.order.clients) and delivery.role is _SHARD:
+        if (strict_ids or self.order.sequences) and delivery.role is _SHARD:
             client_id = delivery.publisher
-            if client_id in strict_ids or client_id in self.order.clients:
+            if client_id in strict_ids or client_id in self.order.sequences:
                 if not self.order.enter(client_id, delivery):
-                    self._give_up(delivery.sequence, only_if_crowded=True)
+                    self._make_room(delivery)
                     return
         shared.pending_bytes -= len(delivery.body)
         self._decide(delivery)
@@ -86,7 +152,7 @@ class Pipeline(PipelineState):
         return True
 
     def _decide(self, delivery: Delivery, parking: str = "") -> None:
-        """`parking`: the reason to park it, whatever it holds."""
+        """Decide on a delivery and carry that out. With a reason in `parking`, park it whatever it holds."""
         shared = self._shared
         shared.unsettled_bytes += len(delivery.body)
         wall = shared.wall()
@@ -99,7 +165,7 @@ class Pipeline(PipelineState):
             self._park_undecoded(delivery, wall)
 
     def _park_undecoded(self, delivery: Delivery, wall: float) -> None:
-        """Without a report if the bug is in making the report. An expired parked message is not parked again."""
+        """Park a message after a bug, without a report if the bug is in making that. Never park a message twice."""
         decision = park(delivery, self._shared.rules, names.REASON_BUG)
         if delivery.role is Role.DEAD_PARKED:
             self._carry_out(delivery, Discard(names.REASON_PARKED_EXPIRED, decision.client_id, Facts()), wall)
@@ -112,7 +178,7 @@ class Pipeline(PipelineState):
 
     def _carry_out(self, delivery: Delivery, decision: Decision, wall: float) -> None:
         shared = self._shared
-        first = delivery.decision is None or type(delivery.decision) is Wait
+        first = type(delivery.decision) is Wait
         delivery.decision = decision
         if type(decision) is Wait:
             self._hold(delivery, names.REASON_UNKNOWN_KEY)
@@ -129,7 +195,7 @@ class Pipeline(PipelineState):
             ):
                 delivery.possible_duplicate = True
             if isinstance(decision, Convert):
-                self.convert(delivery, decision, wall)
+                self._convert(delivery, decision, wall)
             else:
                 self._publish(outputs.forward(delivery, decision, shared.rules, wall), wall)
         elif isinstance(decision, Refuse):
@@ -149,8 +215,8 @@ class Pipeline(PipelineState):
     # ---- publishing ------------------------------------------------------------------------------
 
     def _publish(self, output: Output, wall: float) -> None:
-        """If the circuit breaker of its inbox is open: one at a time as a half-open probe, the others are retried as if
-        the inbox had refused them."""
+        """Publish an output. While the circuit breaker of its inbox is open, send one output at a time as a half-open
+        probe, and retry the others."""
         shared = self._shared
         if output.vhost:
             shared.outbox.relayed.append(output)
@@ -169,10 +235,7 @@ class Pipeline(PipelineState):
 
     def _report(self, delivery: Delivery, refused: Refuse, wall: float) -> None:
         """Publish an error report. Where nobody gets one, the input is settled."""
-        shared = self._shared
-        if refused.client is not None and refused.client.inbox(names.INFO) in shared.breaker.open:
-            delivery.possible_duplicate = True
-        report = outputs.refusal(delivery, refused, shared.rules, wall)
+        report = self._shared.build_report(delivery, refused, wall)
         if report is None:
             self._settle(delivery)
         else:
@@ -181,7 +244,7 @@ class Pipeline(PipelineState):
     def _retry(self, delivery: Delivery, reason: str, wall: float) -> None:
         """Publish the input to the next retry queue, or park it after the last one. In strict order it is held here."""
         sequence, rules = delivery.sequence, self._shared.rules
-        if sequence is not None and (sequence.client_id in rules.directory.strict_ids or sequence.is_relayed):
+        if sequence is not None and sequence.name in rules.directory.strict_ids:
             self._hold(delivery, reason)
         elif (output := outputs.retry(delivery, reason, wall)) is None:
             self._park(delivery, reason, wall)
@@ -198,14 +261,75 @@ class Pipeline(PipelineState):
         delivery.decision = decision = park(delivery, rules, reason, delivery.decision.facts)
         self._publish(outputs.parking(delivery, decision, rules, wall), wall)
 
-    def convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
-        """For a client of another vhost (`relaying`)."""
-        raise NotImplementedError
+    # ---- other vhosts ----------------------------------------------------------------------------
+
+    def _convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
+        """Relay a message, unless it must wait for its case or for the records about vehicles."""
+        shared, size = self._shared, len(delivery.body)
+        if delivery.sequence is None and not self._enter_case(delivery, decision):
+            shared.unsettled_bytes -= size
+            self._wait_behind(delivery)
+        elif not self.relayer.caught_up and needs_fleet(decision):
+            if not self.relayer.waiting:
+                shared.outbox.requests.append(CatchUp(self.source.queue))
+            self.relayer.waiting.append(delivery)
+            self.inputs.hold(delivery)
+            shared.unsettled_bytes -= size
+            shared.pending_bytes += size
+        elif made := self.relayer.build_outputs(delivery, decision, wall):
+            for output in made:
+                self._publish(output, wall)
+        else:
+            self._settle(delivery)
+
+    def _enter_case(self, delivery: Delivery, decision: Convert) -> bool:
+        """Return whether a message may go now. Only a message about vehicles makes its case's next ones wait."""
+        facts, begins = decision.facts, is_about_vehicles(decision)
+        if not begins and not (facts.case_id and self.order.sequences):
+            return True
+        name = f"{decision.client_id} {facts.sender} {facts.recipient} {facts.case_id}"
+        return self.order.enter(name, delivery, is_case=True) if begins or name in self.order.sequences else True
+
+    def catch_up(self, done: bool) -> None:
+        """Release the messages that waited for the records about vehicles, or retry them if these were not read."""
+        shared, waiting = self._shared, self.relayer.waiting
+        self.relayer.caught_up, self.relayer.waiting = done, []
+        if done:
+            self.ready += waiting
+            return
+        for delivery in waiting:
+            self.inputs.release(delivery)
+            shared.pending_bytes -= len(delivery.body)
+            shared.unsettled_bytes += len(delivery.body)
+            self._retry_in_case(delivery, HeldFor("cases_unread", by_inbox=False), shared.wall())
+
+    def answered(self, output: Output, outcome: Outcome, now: float) -> None:
+        """Take the answer of another vhost, and finish the unit of outputs when it has all its answers."""
+        if (decisive := self.relayer.collect(output, outcome, now)) is None:
+            return
+        if (delivery := output.delivery).ledger is self.inputs:
+            self._shared.unsettled_bytes -= delivery.relayed_bytes
+            delivery.relayed_bytes = 0
+        self.finish(*decisive, now)
+
+    def _retry_in_case(self, delivery: Delivery, held_for: HeldFor, wall: float) -> None:
+        """Hold a message at the head of its case, so that no newer status passes it. Retry any other as usual."""
+        if delivery.sequence is not None and delivery.sequence.is_case:
+            delivery.sequence.held_for = held_for
+            self._hold(delivery, held_for.reason)
+        else:
+            self._retry(delivery, held_for.reason, wall)
+
+    def _leave_case(self, delivery: Delivery, held_for: HeldFor, is_overdue: bool) -> None:
+        """Park a message whose case was held for too long. One that only makes room goes to a retry queue."""
+        self._shared.unsettled_bytes += len(delivery.body)
+        leave = self._park if is_overdue else self._retry
+        leave(delivery, held_for.reason, self._shared.wall())
 
     # ---- settling --------------------------------------------------------------------------------
 
     def confirmed(self, confirm: Confirm, now: float) -> None:
-        """The broker answered publishes of this pipeline. Raises FrameError when it never got them."""
+        """Finish the outputs that the broker answered. Raises FrameError if they were never published."""
         for output in self.outputs.take(confirm.number, confirm.multiple):
             self._shared.unsettled_bytes -= output.own_bytes
             if output.returned:
@@ -231,18 +355,24 @@ class Pipeline(PipelineState):
         if step is _PUBLISH_NEXT and output.then is not None:
             self._publish(output.then, wall)
             return
-        if step is Step.DONE_UNREPORTED or (step is Step.REFUSE and not isinstance(decision, Forward | Relay)):
+        is_report = output.kind is not OutputKind.RELAY and not isinstance(decision, Forward)
+        if step is Step.DONE_UNREPORTED or (step is Step.REFUSE and is_report):
             self._leave_unreported(output, outcome)  # a half-open probe may be a report, and come back
             return
         shared.observer.replaced(output, outcome, step)
         if step is Step.REFUSE:
+            assert isinstance(decision, Forward | Relay)
             delivery.decision = refused = unroutable(decision)
             self._report(delivery, refused, wall)
+        elif step is Step.RETRY and output.kind in (OutputKind.RELAY, OutputKind.RECORD):
+            by_inbox = output.kind is OutputKind.RELAY and outcome is Outcome.NACKED
+            self._retry_in_case(delivery, HeldFor(f"publish_{outcome.name.lower()}", by_inbox), wall)
         elif step is Step.RETRY:
             self._retry(delivery, f"publish_{outcome.name.lower()}", wall)
         elif step is Step.PARK:
             self._park(delivery, "retry_queue_full", wall)
         elif step is Step.RETURN_TO_SENDER:
+            assert isinstance(decision, Park)
             delivery.only_here = True
             if decision.client is None:
                 self._retry(delivery, decision.reason, wall)
@@ -271,25 +401,25 @@ class Pipeline(PipelineState):
         shared.unsettled_bytes -= len(delivery.body)
         shared.outbox.to_acknowledge[self.inputs] = self.consume_number
         if delivery.sequence is not None:
-            self.inputs.urgent |= type(delivery.decision) is not Forward  # docs/delivery.md#vehicles
             if (follower := self.order.settled(delivery.sequence)) is not None:
                 self.ready.append(follower)
-        delivery.body, delivery.decision = b"", None  # it may wait long for those before it to be acknowledged
+        delivery.body, delivery.decision = b"", UNDECIDED  # it may wait long for those before it to be acknowledged
         if self.prefetch == 1 and not delivery.redelivered and not self.pending:
             self._resubscribe(self._full_prefetch)  # past the redelivered messages, so past the poison
 
     # ---- messages that wait ----------------------------------------------------------------------
 
     def _hold(self, delivery: Delivery, reason: str) -> None:
-        """It could not be delivered: it stays unacknowledged, and is tried again by the clock. While its client is
-        unknown, the client's next messages wait behind it, so that they keep their order."""
+        """Keep a message unacknowledged, and try it again by the clock. While its client is unknown, the client's next
+        messages wait behind it, so that they keep their order."""
         shared, size = self._shared, len(delivery.body)
         shared.unsettled_bytes -= size
         is_unknown = isinstance(delivery.decision, Wait)
         # Nothing waits behind a message that no queue accepts: no client can have this name.
         name = delivery.publisher if is_unknown else f"message {delivery.tag}"
         goes_first = delivery.sequence is not None or self.order.enter(name, delivery)
-        sequence: ClientSequence = delivery.sequence
+        sequence = delivery.sequence
+        assert sequence is not None
         if not goes_first:
             self._wait_behind(delivery)
             return
@@ -305,24 +435,30 @@ class Pipeline(PipelineState):
         self._give_up(sequence, only_if_crowded=sequence.fail(shared.clock()))
 
     def _wait_behind(self, delivery: Delivery) -> None:
-        """Until the messages before it in its sequence are settled."""
+        """Let a message wait until those before it in its sequence are settled."""
         self._shared.pending_bytes += len(delivery.body)
-        self._give_up(delivery.sequence, only_if_crowded=True)
+        self._make_room(delivery)
 
-    def _give_up(self, sequence: ClientSequence, only_if_crowded: bool) -> None:
-        """Park the head of a sequence that waits. Held messages may take half of the prefetch and of the memory: other
-        clients need the rest."""
+    def _make_room(self, follower: Delivery) -> None:
+        assert follower.sequence is not None
+        self._give_up(follower.sequence, only_if_crowded=True)
+
+    def _give_up(self, sequence: MessageSequence, only_if_crowded: bool) -> None:
+        """Give up the head of a sequence that waits. Held messages may take half of the prefetch and of the memory:
+        other clients need the rest."""
         shared, head = self._shared, sequence.head
         crowded = 2 * self.inputs.held > self.prefetch or 2 * shared.pending_bytes > shared.pending_max_bytes
-        if only_if_crowded and not (crowded and sequence.may_be_parked(shared.clock())):
+        if only_if_crowded and not (crowded and sequence.may_make_room(shared.clock())):
             return
         if not sequence.held or head.only_here:
             return  # stored nowhere else: parking it would end here again
-        sequence.give_up()
+        sequence.give_up(is_overdue=not only_if_crowded)
         self.inputs.release(head)
         shared.pending_bytes -= len(head.body)
         if isinstance(head.decision, Wait):
             self._decide(head, names.REASON_UNKNOWN_KEY)
+        elif sequence.held_for is not None:
+            self._leave_case(head, sequence.held_for, sequence.is_overdue)
         else:
             shared.unsettled_bytes += len(head.body)
             self._park(head, names.REASON_STRICT_ORDER, shared.wall())
@@ -332,8 +468,50 @@ class Pipeline(PipelineState):
         self.inputs.release(delivery)
         delivery.only_here = False
         shared.pending_bytes -= len(delivery.body)
-        reason = ""
-        if delivery.to_park:
-            is_known = delivery.sequence.client_id in shared.rules.directory.owners
+        sequence, reason = delivery.sequence, ""
+        if sequence is not None and delivery.given_up:
+            if sequence.held_for is not None:
+                self._leave_case(delivery, sequence.held_for, sequence.is_overdue)
+                return
+            is_known = sequence.name in shared.rules.directory.owners
             reason = names.REASON_STRICT_ORDER if is_known else names.REASON_UNKNOWN_KEY
         self._decide(delivery, reason)
+
+    # ---- ending ----------------------------------------------------------------------------------
+
+    def _resubscribe(self, prefetch: int) -> None:
+        if self.state is State.OPEN and self.prefetch != prefetch:
+            self.stop()
+            self.prefetch = prefetch
+            self._shared.outbox.requests.append(Resubscribe(self.source.queue))
+
+    def release_held(self) -> None:
+        """Leave to the broker whatever is held, or waits behind a message that is."""
+        self.ready += self.relayer.waiting
+        self.relayer.waiting.clear()
+        for delivery in self.ready:
+            self.inputs.hold(delivery)
+        self._shared.pending_bytes -= sum(len(delivery.body) for delivery in (*self.order.dissolve(), *self.ready))
+        self.ready.clear()
+        self._shared.outbox.to_acknowledge[self.inputs] = self.consume_number  # what was settled behind them
+
+    def stop(self) -> None:
+        """Decide nothing more: the broker redelivers what waits. What was published is still settled."""
+        self._shared.outbox.gathering = False  # a publish after the closing of its channel would end the connection
+        self.state = State.CLOSING
+        self._shared.pending_bytes -= sum(len(delivery.body) for delivery in self.pending)
+        self.pending.clear()
+        self.release_held()
+
+    def orphan(self) -> None:
+        """Forget the inputs of a consuming channel that is gone: they cannot be settled any more."""
+        self._shared.unsettled_bytes -= self.inputs.open_bytes()
+        self._shared.outbox.to_acknowledge.pop(self.inputs, None)
+        self.inputs = UnsettledInputs()
+
+    def abandon(self) -> None:
+        """Forget the outputs and inputs of both channels, which are gone. The broker redelivers the inputs."""
+        self.stop()
+        self._shared.unsettled_bytes -= sum(output.own_bytes for output in self.outputs.drain())
+        self.state = State.CLOSED
+        self.orphan()

@@ -6,13 +6,13 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
 from router.core.assignment import NOBODY, Assignment, Move, QueueConsumers
+from router.core.delivery import HELD_MAX_SECONDS
 from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import Failure
-from router.core.strict import HELD_MAX_SECONDS
 from router.session.channels import Channels
 from router.session.flow import Flow
 from router.session.life import Life
-from router.session.relaying import RelayingPipeline
+from router.session.pipeline import Pipeline
 from router.session.shared import Source, State
 
 STOPPED_SECONDS: Final = 10.0
@@ -44,15 +44,15 @@ class Queues:
         seen = await self._read()
         self._seen = seen or {}
         for queue, known in flow.pipelines.items():
-            known.caught_up = known.caught_up and self._may_be_active(queue)
-        coming: list[RelayingPipeline] = []
+            known.relayer.caught_up &= self._may_be_active(queue)
+        coming: list[Pipeline] = []
         for queue, move in self.assignment.moves(seen, flow.pipelines.keys(), time.monotonic()).items():
             pipeline = flow.pipelines.get(queue)
             if pipeline is not None:
                 if pipeline.state is State.OPEN and may_hand_over(pipeline, time.monotonic()):
                     self._hand_over(pipeline, move, life, channels)
                 continue
-            pipeline = flow.pipelines[queue] = RelayingPipeline(
+            pipeline = flow.pipelines[queue] = Pipeline(
                 self._sources[queue],
                 flow.shared,
                 self._prefetch,
@@ -89,7 +89,7 @@ class Queues:
         """Whether the last reading shows no other worker that the broker delivers to."""
         return self._seen.get(queue, NOBODY).active in (None, self.assignment.me)
 
-    def _hand_over(self, pipeline: RelayingPipeline, move: Move, life: Life, channels: Channels) -> None:
+    def _hand_over(self, pipeline: Pipeline, move: Move, life: Life, channels: Channels) -> None:
         self.hand_overs += move is not Move.LEAVE
         if move is Move.HAND_OVER:
             self.assignment.handed_over(pipeline.source.queue, time.monotonic())
@@ -98,7 +98,7 @@ class Queues:
             life.spawn(channels.leave(pipeline))
 
 
-def may_hand_over(pipeline: RelayingPipeline, now: float) -> bool:
+def may_hand_over(pipeline: Pipeline, now: float) -> bool:
     """Wait up to 60 s while strict-order messages are held: a hand-over redelivers them, and eight deliveries count as
     poison."""
     if not pipeline.inputs.held:

@@ -6,11 +6,11 @@ from typing import NamedTuple, Protocol
 
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
-from router.core.decisions import Rules
+from router.core.decisions import Refuse, Rules
 from router.core.delivery import Delivery, Role
 from router.core.fleets import Fleets
 from router.core.outcomes import CircuitBreaker, Outcome, OutputKind, Step
-from router.core.outputs import Output
+from router.core.outputs import Output, refusal
 from router.session.outbox import Outbox
 
 
@@ -77,7 +77,7 @@ class Shared:
         self.rules, self.breaker, self.observer = rules, breaker, observer
         self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
         self.processor = processor
-        self.fleets = Fleets("") if fleets is None else fleets
+        self.fleets = Fleets() if fleets is None else fleets
         self.outbox = Outbox(relay)
         self.max_frame_bytes = OFFERED_FRAME_BYTES
         self.stopping = False
@@ -85,3 +85,9 @@ class Shared:
         """Of inputs that wait for a decision, for another attempt, or behind such a message."""
         self.unsettled_bytes = 0
         """Of inputs that were decided on and are not settled, and of outputs that have a body of their own."""
+
+    def build_report(self, delivery: Delivery, refused: Refuse, wall: float) -> Output | None:
+        """Return the error report about a delivery, or None if nobody gets one."""
+        if refused.client is not None and refused.client.inbox(names.INFO) in self.breaker.open:
+            delivery.possible_duplicate = True
+        return refusal(delivery, refused, self.rules, wall)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from pamqp.commands import Basic
+from pamqp.commands import Basic, Queue
 
 from deploy.local import LocalCluster
 from router import names
@@ -103,7 +103,7 @@ def test_whoever_speaks_the_oldest_version_is_answered_like_all_others(hub: Hub)
     old.reported(501, unannounced["distributionID"], "RS-RI")
 
 
-def test_each_change_of_a_vehicle_arrives_once(hub: Hub) -> None:
+def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
     new, old, sdis = (hub.party(client.id) for client in (SAMU_NEW, SAMU_OLD, SDIS))
     state = {"datetime": AT.format(0), "status": "DEPART"}
     vehicle = {**SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0], "vehicleType": "SMUR.VLM", "state": [state]}
@@ -111,8 +111,11 @@ def test_each_change_of_a_vehicle_arrives_once(hub: Hub) -> None:
     refused = holding(new, sdis, {"resourcesStatus": unknown})
     new.send(refused)
     new.reported(600, refused["distributionID"], "RS-RI")
-    new.send(holding(new, sdis, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle]}}))
-    assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"] == state
+    ambulance = {**vehicle, "resourceId": f"{SAMU_NEW.id}.resource.private", "vehicleType": "TSU.AMB"}
+    both = holding(new, sdis, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle, ambulance]}})
+    new.send(both)
+    assert [each["state"] for each in taken(sdis)[1]["resourcesInfoCisu"]["resource"]] == [state]
+    new.reported(600, both["distributionID"], ambulance["resourceId"])
     for minute, status in enumerate(("ARRIVEE", "PEC", "RETOUR"), 1):
         change = {**unknown, "state": {"datetime": AT.format(minute), "status": status}}
         new.send(holding(new, sdis, {"resourcesStatus": change}))
@@ -126,11 +129,10 @@ def test_each_change_of_a_vehicle_arrives_once(hub: Hub) -> None:
     assert use_case["resourcesStatus"]["status"] == "DEPART"
     assert whole["distributionID"] != sent["distributionID"]
     assert acknowledges(old, whole, sdis) == sent["distributionID"]
-    sdis.send(holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}}))
-    hub.wait_event("discarded", reason="nothing_new")
-    engine["state"] = {"datetime": AT.format(5), "status": "ARRIVEE"}
-    sdis.send(holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}}))
-    assert taken(old)[1]["resourcesStatus"]["status"] == "ARRIVE"
+    broken = {**engine, "state": {**state, "availability": False}, "freetext": ["En panne"]}
+    sdis.send(holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [broken]}}))
+    assert "En panne" in json.dumps(taken(old)[1]["resourcesInfo"])
+    assert taken(old)[1]["resourcesStatus"]["availability"] is False
 
 
 def test_what_comes_back_reaches_its_sender_in_its_own_vhost(hub: Hub) -> None:
@@ -177,21 +179,28 @@ def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == "ARRIVEE"
 
 
-def test_a_lost_connection_brings_back_no_older_state_of_vehicles(hub: Hub, cluster: LocalCluster) -> None:
-    older, newer, fleets = Fleet(left_out=("older",)), Fleet(left_out=("newer",)), Fleets("this worker")
-    record = Fleets("the worker before").record("case", older, time.time())
-    hub.admin.publish(names.CASES, "", record, Basic.Properties(delivery_mode=2))
-    assert hub.admin.confirm()
+def test_a_new_stream_is_read_from_its_beginning_and_no_older_record_counts(hub: Hub, cluster: LocalCluster) -> None:
+    """After a restore of the broker the stream is a new one, and shorter than what the worker has read."""
+    older, newer, fleets = Fleet(listed_at=1.0), Fleet(listed_at=2.0), Fleets()
+    record = Fleets().put("samu", "case", older, time.time())
     login = cluster.address, cluster.amqp_port, OLD, cluster.admin_user, cluster.admin_password
     url = amqp_url(*login, tls=False, heartbeat_seconds=30, name="cases")
 
-    async def read_on_two_connections() -> None:
+    def restore(copies: int) -> None:
+        hub.admin.call(Queue.Delete(queue=names.CASES))
+        hub.apply()
+        for _ in range(copies):
+            hub.admin.publish(names.CASES, "", record, Basic.Properties(delivery_mode=2))
+            assert hub.admin.confirm()
+
+    async def read_two_streams() -> None:
         link = CasesLink(url, lambda: None, fleets, print)
-        for known in (older, newer):
+        for known, copies in ((older, 5), (newer, 1)):
+            restore(copies)
             reading = asyncio.create_task(link.run())
             caught_up = await link.catch_up(30.0)
             await cancelled(reading)
-            assert caught_up and fleets.get("case") == known
-            fleets.keep(fleets.record("case", newer, time.time()))
+            assert caught_up and fleets.get("samu", "case", time.time()) == known
+            fleets.put("samu", "case", newer, time.time())
 
-    asyncio.run(read_on_two_connections())
+    asyncio.run(read_two_streams())

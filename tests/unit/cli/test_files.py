@@ -280,7 +280,12 @@ def test_a_status_needs_the_list_of_vehicles_before_it(shell: Shell, tmp_path: P
     made = [str(tmp_path / "out" / name) for name in ("all.json", "one.json")]
     assert '"ARRIVEE"' in Path(made[1]).read_text()
     assert shell("convert", "--to", "15-15", "--out", "back", *made)[0] == 0
-    assert sorted(path.name for path in (tmp_path / "back").iterdir()) == ["all-2.json", "all.json", "one.json"]
+    assert sorted(path.name for path in (tmp_path / "back").iterdir()) == [
+        "all-2.json",
+        "all.json",
+        "one-2.json",
+        "one.json",
+    ]
     _, both, _ = shell("convert", "--to", "15-15", made[0])
     assert [list(use_case_in(line.encode())) for line in both.splitlines()] == [["resourcesInfo"], ["resourcesStatus"]]
 

@@ -1,43 +1,53 @@
-"""What recipients know of vehicles, as one process after the other learns it."""
+"""The memory of vehicles: the newest record counts, for a day, within each client's bound."""
+
+import tracemalloc
+from itertools import permutations
 
 import pytest
 from msgspec import DecodeError
 
-from router.conversions.vehicles import Fleet, Told
-from router.core.fleets import KEPT_SECONDS, Fleets
+from router.conversions.vehicles import Fleet, Vehicle
+from router.core.fleets import CLIENT_MAX_BYTES, KEPT_SECONDS, Fleets
 
-FIRST, SECOND = Fleet(left_out=("a",)), Fleet(told=(Told("m", {"a": "PEC"}),))
-
-
-def test_others_learn_what_one_writes_and_it_keeps_its_own_newest() -> None:
-    writer, reader = Fleets("writer"), Fleets("reader")
-    records = [writer.record("k", fleet, 100.0) for fleet in (FIRST, SECOND)]
-    for record in records:
-        writer.keep(record)
-    assert writer.get("k") == SECOND
-    writer.take(records[0])  # the stream tells its own records late
-    assert writer.get("k") == SECOND and reader.get("k") is None
-    for record in records:
-        assert reader.take(record) == ""
-    assert reader.get("k") == SECOND
+FIRST, SECOND, THIRD = (Fleet((Vehicle(name, "", None, "SMUR", None, True),)) for name in "abc")
 
 
-def test_a_mark_is_told_to_the_one_that_wrote_it_and_is_no_fleet() -> None:
-    writer, reader = Fleets("writer"), Fleets("reader")
-    mark = writer.mark("mark 1", 100.0)
-    assert (writer.take(mark), reader.take(mark)) == ("mark 1", "")
-    assert len(writer) == len(reader) == 0
+def test_the_newest_record_counts_in_any_order_and_whatever_the_writers_clock_says() -> None:
+    ahead, behind = Fleets(), Fleets()
+    records = [ahead.put("samu", "k", fleet, 100.0) for fleet in (FIRST, SECOND)]
+    behind.take(records[-1])
+    records.append(behind.put("samu", "k", THIRD, 90.0))
+    for order in permutations(records):
+        reader = Fleets()
+        for record in order:
+            reader.take(record)
+        assert reader.get("samu", "k", 100.0) == THIRD
 
 
-def test_what_is_older_than_a_day_is_forgotten() -> None:
-    fleets = Fleets("me")
-    fleets.keep(fleets.record("old", FIRST, 100.0))
-    fleets.keep(fleets.record("kept", FIRST, 200.0))
-    fleets.keep(fleets.record("new", FIRST, 101.0 + KEPT_SECONDS))
-    assert (fleets.get("old"), fleets.get("kept")) == (None, FIRST)
+def test_a_case_is_forgotten_after_a_day() -> None:
+    fleets = Fleets()
+    fleets.put("samu", "k", FIRST, 100.0)
+    assert [fleets.get("samu", "k", now + KEPT_SECONDS) for now in (99.0, 101.0)] == [FIRST, None]
+
+
+def test_a_client_that_floods_loses_its_own_oldest_cases_and_takes_no_more_memory() -> None:
+    writer, reader = Fleets(), Fleets()
+    records = [writer.put("quiet", "k", FIRST, 0.0)]
+    records += [writer.put("flood", f"{number:032}", SECOND, number) for number in range(3000)]
+    tracemalloc.start()
+    try:
+        for record in records:
+            reader.take(bytes(bytearray(record)))
+        assert tracemalloc.get_traced_memory()[0] < 1.5 * CLIENT_MAX_BYTES
+    finally:
+        tracemalloc.stop()
+    for fleets in (writer, reader):
+        fleets.take(records[1])  # as when the stream is read again
+        assert [fleets.get("flood", f"{number:032}", 0.0) for number in (0, 2000, 2999)] == [None, SECOND, SECOND]
+        assert fleets.get("quiet", "k", 0.0) == FIRST
 
 
 def test_what_is_no_record_is_refused() -> None:
     for body in (b"", b"{}", b"\xff"):
         with pytest.raises(DecodeError):
-            Fleets("me").take(body)
+            Fleets().take(body)

@@ -26,7 +26,7 @@ def test_no_cell_is_empty() -> None:
 
 @pytest.mark.parametrize("kind", OutputKind)
 def test_only_a_confirm_is_done_but_for_reports_that_nobody_can_get(kind: OutputKind) -> None:
-    more_follows = kind in (OutputKind.PARK, OutputKind.RELAY)
+    more_follows = kind in (OutputKind.PARK, OutputKind.RELAY, OutputKind.RECORD)
     assert TABLE[kind, Outcome.CONFIRMED] is (Step.PUBLISH_NEXT if more_follows else Step.DONE)
     for outcome in set(Outcome) - {Outcome.CONFIRMED}:
         step = TABLE[kind, outcome]

@@ -65,7 +65,7 @@ ENDS: dict[str, Decision] = {
     "dead_letter": Refuse(Code.DEAD_LETTER_QUEUED, "", "", A, A.id, FACTS),
     "retried": Retry("publish_nacked", A.id, FACTS),
     "parked": Park("poison", "", A, A.id, FACTS),
-    "discarded": Discard(names.REASON_NOTHING_NEW, A.id, Facts()),
+    "discarded": Discard("dead_report", A.id, Facts()),
     "expired": Discard(names.REASON_PARKED_EXPIRED, A.id, Facts()),
 }
 

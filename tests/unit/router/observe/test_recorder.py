@@ -10,7 +10,7 @@ from router.conversions.convert import Side
 from router.core.decide import decide
 from router.core.decisions import Convert, OtherVhost
 from router.core.directory import Directory
-from router.core.relay import relayed
+from router.core.relay import convert_for_reader
 from router.observe.events import MessageEvent
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
@@ -66,7 +66,7 @@ def test_a_refusal_that_is_converted_is_logged_as_a_refusal(tmp_path: Path, targ
     taken = delivery(text, SAMU.publish_keys[1])
     decision = decide(taken, in_force, NOW)
     assert isinstance(decision, Convert)
-    taken.decision = relayed(decision, None, in_force)
+    taken.decision = convert_for_reader(decision, None, in_force)
     log = EventLog(str(tmp_path / "log"))
     Recorder(log, Counts(), 0, "v").settled(taken, 0.001)
     assert log.close()

@@ -19,7 +19,7 @@ from router.names import shard_queue
 from router.session.connections import Connections
 from router.session.flow import Flow
 from router.session.outbox import Alarm, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
-from router.session.relaying import RelayingPipeline
+from router.session.pipeline import Pipeline
 from router.session.shared import Observer, Shared, Source
 from tests.unit.router.core.making import NOW, SAMU, SDIS, SHARDS, EasyPack, body, published_by, raw_properties, rules
 
@@ -142,12 +142,12 @@ class Stage:
         self.published: list[Publish] = []
         self.acked: list[tuple[int, int, bool]] = []
         self.again = 0
-        self.isolated: list[RelayingPipeline] = []
-        self.past: list[RelayingPipeline] = []
+        self.isolated: list[Pipeline] = []
+        self.past: list[Pipeline] = []
         self.probes: list[Output] = []
         self.relayed: list[Output] = []
         """Publishes in other vhosts."""
-        self.behind: list[RelayingPipeline] = []
+        self.behind: list[Pipeline] = []
         """Those that want to know what others told of vehicles."""
         self.broken: list[Failure] = []
         self.requeued: list[tuple[int, int]] = []
@@ -175,7 +175,7 @@ class Stage:
         self.connections = Unplugged(self)
         self.consumed, self.answered = self.connections.consumed, self.connections.published
         self.proceed, self.resume = self.connections.proceed, self.connections._resume
-        self.pipelines: list[RelayingPipeline] = []
+        self.pipelines: list[Pipeline] = []
         self._tags: dict[int, int] = {}
         self._last_channel = 0
 
@@ -258,12 +258,12 @@ class Stage:
         self.flow.stop()
         self.proceed()
 
-    def leave(self, pipeline: RelayingPipeline) -> None:
+    def leave(self, pipeline: Pipeline) -> None:
         """It decides nothing more."""
         pipeline.stop()
         self.proceed()
 
-    def abandon(self, pipeline: RelayingPipeline) -> None:
+    def abandon(self, pipeline: Pipeline) -> None:
         self.flow.abandon(pipeline)
         self.proceed()
 
@@ -291,15 +291,15 @@ class Stage:
 
     def pipeline(
         self, shard: int = SHARD, role: Role = Role.SHARD, queue: str = "", prefetch: int = 256, alone: bool = False
-    ) -> RelayingPipeline:
+    ) -> Pipeline:
         """An open pipeline on a fresh channel of each connection."""
-        made = RelayingPipeline(Source(queue or shard_queue(shard), role), self.shared, prefetch, alone=alone)
+        made = Pipeline(Source(queue or shard_queue(shard), role), self.shared, prefetch, alone=alone)
         self.pipelines.append(made)
         key = made.source.queue
         self.flow.pipelines[key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"] = made
         return self.reopen(made)
 
-    def reopen(self, pipeline: RelayingPipeline) -> RelayingPipeline:
+    def reopen(self, pipeline: Pipeline) -> Pipeline:
         """Both channels anew, as the session does it."""
         self._last_channel += 1
         channel = Channel(self._last_channel)
@@ -311,7 +311,7 @@ class Stage:
 
     def content(
         self,
-        pipeline: RelayingPipeline,
+        pipeline: Pipeline,
         payload: bytes | None = None,
         key: str = KEY,
         *,
@@ -325,18 +325,18 @@ class Stage:
         raw = raw_properties(**values)
         return Content(channel, tag, redelivered, 0, exchange, key, raw, body() if payload is None else payload)
 
-    def from_hub(self, pipeline: RelayingPipeline, payload: bytes | None = None, **values: Any) -> Content:
+    def from_hub(self, pipeline: Pipeline, payload: bytes | None = None, **values: Any) -> Content:
         """As `content`, given back by the hub itself."""
         headers = {**published_by(KEY), **values.pop("headers", {})}
         queue = pipeline.source.queue
         return self.content(pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, headers=headers, **values)
 
-    def deliver(self, pipeline: RelayingPipeline, *payloads: bytes, **values: Any) -> None:
+    def deliver(self, pipeline: Pipeline, *payloads: bytes, **values: Any) -> None:
         """A batch of deliveries."""
         self.consumed([self.content(pipeline, payload, **values) for payload in payloads or (body(),)])
 
     def confirm(
-        self, number: int, *, pipeline: RelayingPipeline | None = None, multiple: bool = False, stored: bool = True
+        self, number: int, *, pipeline: Pipeline | None = None, multiple: bool = False, stored: bool = True
     ) -> None:
         channel = (pipeline or self.pipelines[0]).outputs.channel
         self.answered([Confirm(channel, number, multiple, stored)])
@@ -368,7 +368,7 @@ class Stage:
     def last(self) -> Publish:
         return self.published[-1]
 
-    def acked_tags(self, pipeline: RelayingPipeline | None = None) -> list[int]:
+    def acked_tags(self, pipeline: Pipeline | None = None) -> list[int]:
         channel = (pipeline or self.pipelines[0]).consume_number
         return [tag for number, tag, _ in self.acked if number == channel]
 

@@ -4,7 +4,7 @@ import pytest
 
 from router import names
 from router.core.delivery import Role
-from router.session.relaying import RelayingPipeline
+from router.session.pipeline import Pipeline
 from router.session.shared import State
 from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body, error, published_by
 from tests.unit.router.session.stage import Stage, identifiers, message
@@ -68,7 +68,7 @@ def test_parked_poison_needs_no_isolation(stage: Stage) -> None:
 # ---- dead letters: only the hub's own deliveries count ---------------------------------------------
 
 
-def dead_letter(stage: Stage, pipeline: RelayingPipeline, count: int, name: str = "a") -> None:
+def dead_letter(stage: Stage, pipeline: Pipeline, count: int, name: str = "a") -> None:
     headers = published_by() | {"x-delivery-count": count}
     stage.deliver(pipeline, message(name), exchange=names.DEAD_INBOX, redelivered=count > 0, headers=headers)
 

@@ -2,7 +2,6 @@
 
 import gc
 import json
-import zlib
 from pathlib import Path
 from typing import Any
 
@@ -16,12 +15,11 @@ from router.conversions.convert import PERIMETERS, Side
 from router.core.assignment import shard_of
 from router.core.clients import Client, Ordering
 from router.core.decisions import OtherVhost, Relay, Rules
-from router.core.delivery import Role
+from router.core.delivery import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS, Role
 from router.core.directory import Directory
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.core.sharing import Policy, Sharing, SharingRule
-from router.core.strict import AGAIN_SECONDS, AWAY_SECONDS
 from tests.unit.router.conversions.making import conversion, use_case_in, whole
 from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2, pack, rules
 from tests.unit.router.session.stage import Stage
@@ -64,7 +62,7 @@ def changed(identifier: str, of: dict[str, Any], status: str, minute: int) -> by
 
 
 def engine_leaves(identifier: str) -> bytes:
-    """The fire service lists its only vehicle: two messages for the health service, which does not know it yet."""
+    """The fire service lists its only vehicle: two messages for the health service."""
     engine = {**vehicle("a", "DEPART"), "vehicleType": "SIS"}
     engine["state"] = engine["state"][0]
     case = {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}}
@@ -214,10 +212,8 @@ def sent(stage: Stage, body: bytes, outcome: Outcome = Outcome.CONFIRMED) -> lis
 
 
 @pytest.mark.parametrize("nacked", KINDS)
-@pytest.mark.parametrize("here, there", ((HERE, THERE), (THERE, HERE)))
-def test_after_a_retry_the_input_still_waits_for_its_record(here: Side, there: Side, nacked: OutputKind) -> None:
-    stage = Stage(rules_between(here, there))
-    body = listed("1", vehicle("a", "DEPART")) if here is HERE else engine_leaves("1")
+def test_after_a_retry_the_input_still_waits_for_its_record(stage: Stage, nacked: OutputKind) -> None:
+    body = listed("1", vehicle("a", "DEPART"))
     first = sent(stage, body, Outcome.NACKED if nacked is OutputKind.RELAY else Outcome.CONFIRMED)
     for record in stage.pipelines[0].outputs.drain():
         stage.finish(record, Outcome.NACKED)
@@ -230,30 +226,97 @@ def test_after_a_retry_the_input_still_waits_for_its_record(here: Side, there: S
     assert stage.acked_tags() == [1]
 
 
-def test_vehicles_that_did_not_reach_their_recipient_are_told_by_the_next_message() -> None:
+def test_the_same_list_arrives_each_time_that_it_is_sent() -> None:
     stage = Stage(rules_between(THERE, HERE))
-    sent(stage, engine_leaves("1"), Outcome.RETURNED)
-    assert stage.last.code == 501
-    stage.confirm_all()
-    assert len(sent(stage, engine_leaves("2"))) == 2
+    assert [len(sent(stage, engine_leaves(number))) for number in "112"] == [2, 2, 2]
+    assert stage.acked_tags() == [1, 2, 3] and settled(stage)
 
 
-def test_vehicles_are_acknowledged_although_an_earlier_input_is_not_settled(stage: Stage) -> None:
-    """Otherwise a crash brings back more of them than a record remembers."""
-    stage.deliver(stage.pipelines[0], a_case("0"))
-    sent(stage, listed("1", vehicle("a", "DEPART")))
-    stage.confirm_all()
-    assert stage.acked == [(1, 2, False)]
-    stage.answer(stage.relayed[0], Outcome.CONFIRMED)
-    assert stage.acked_tags() == [2, 1] and settled(stage)
-
-
-@pytest.mark.parametrize("middle", ("x" * 300, "\\u0078"), ids=("long", "escaped"))
-def test_each_case_has_vehicles_of_its_own_however_its_id_is_written(middle: str) -> None:
-    stage = Stage(rules_between(THERE, HERE))
-    for number in "12":
-        assert len(sent(stage, engine_leaves(number).replace(CASE.encode(), f"{CASE}{middle}{number}".encode()))) == 2
+@pytest.mark.parametrize("said, other", ((b".C1", b".C2"), (b'"Actual"', b'"Exercise"')), ids=("case", "exercise"))
+def test_another_case_and_an_exercise_have_vehicles_of_their_own(stage: Stage, said: bytes, other: bytes) -> None:
+    first = vehicle("a", "DEPART")
+    for body in (listed("1", first), listed("2", vehicle("b", "PEC")).replace(said, other)):
+        assert len(sent(stage, body)) == 1
         stage.confirm_all()
+    assert statuses(sent(stage, changed("3", first, "ARRIVEE", 1))[0]) == ["ARRIVEE"]
+
+
+AMBULANCE = vehicle("private", "DEPART") | {"vehicleType": "TSU.AMB"}
+
+
+@pytest.mark.parametrize("others", ((), (vehicle("a", "DEPART"),)), ids=("whole", "part"))
+def test_a_vehicle_that_is_left_out_is_reported_before_the_input_is_settled(
+    stage: Stage, others: tuple[dict[str, Any], ...]
+) -> None:
+    assert len(sent(stage, listed("1", AMBULANCE, *others))) == len(others)
+    assert stage.last.exchange == names.CASES
+    stage.confirm(1)
+    assert (stage.last.code, stage.last.about, stage.acked) == (600, f"{SAMU.id}_1", [])
+    assert AMBULANCE["resourceId"] in stage.last.error["errorCause"]
+    stage.confirm(2)
+    assert stage.acked_tags() == [1] and settled(stage)
+
+
+def test_a_report_that_finds_no_room_does_not_hold_its_case(stage: Stage) -> None:
+    first = vehicle("a", "DEPART")
+    sent(stage, listed("1", AMBULANCE, first))
+    stage.confirm(1)
+    stage.confirm(2, stored=False)
+    assert stage.last.kind == "retry"
+    stage.confirm(3)
+    assert len(sent(stage, changed("2", first, "ARRIVEE", 1))) == 1
+
+
+def ids(outputs: list[Output]) -> list[str]:
+    """Return the end of each distributionID, with a star where the message is marked."""
+    marks = [parse(output.properties(1)).value(names.HEADER_POSSIBLE_DUPLICATE) for output in outputs]
+    own = [json.loads(output.body)["distributionID"].rpartition("_")[2] for output in outputs]
+    return [name + "*" * bool(mark) for name, mark in zip(own, marks, strict=True)]
+
+
+def test_only_the_same_case_to_the_same_recipient_waits_for_a_full_inbox(stage: Stage) -> None:
+    first, its_case = vehicle("a", "DEPART"), SAMPLES["RS-EDA"]["createCaseHealth"] | {"caseId": CASE}
+    update = whole({"createCaseHealth": its_case}, SAMU.id, FIRE.id, f"{SAMU.id}_update")
+    sent(stage, listed("full", first), Outcome.NACKED)
+    elsewhere = listed("elsewhere", first).replace(FIRE.id.encode(), b"fr.fire.sdis99")
+    for body in (changed("status", first, "ARRIVEE", 1), update, a_case("other"), elsewhere):
+        sent(stage, body)
+        stage.confirm_all()
+    assert ids(stage.relayed) == ["full", "other", "elsewhere"]
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    for _ in range(3):
+        stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
+        stage.confirm_all()
+    assert ids(stage.relayed[3:]) == ["full*", "status*", "update*"], "overtaken, so marked"
+    assert settled(stage)
+
+
+def test_a_case_that_is_held_for_a_minute_is_parked_in_order_with_the_true_reason(stage: Stage) -> None:
+    first = vehicle("a", "DEPART")
+    sent(stage, listed("1", first), Outcome.NACKED)
+    stage.deliver(stage.pipelines[0], changed("2", first, "ARRIVEE", 1))
+    stage.now += HELD_MAX_SECONDS
+    stage.try_held()
+    stage.answer(stage.relayed[-1], Outcome.NACKED)
+    stage.confirm_all()
+    reports = [each for each in stage.published if each.kind != "park"]
+    assert [(each.about[-1], "publish_nacked" in each.error["errorCause"]) for each in reports] == [
+        ("1", True),
+        ("2", True),
+    ]
+    assert settled(stage)
+
+
+def test_cases_for_a_full_inbox_never_take_the_prefetch_of_the_others() -> None:
+    stage, first = Stage(rules_between(HERE, THERE)), vehicle("a", "DEPART")
+    pipeline = stage.pipeline(prefetch=8)
+    for number in range(20):
+        for body in (listed(f"{number}", first), changed(f"{number}s", first, "ARRIVEE", 1)):
+            sent(stage, body.replace(b".C1", b".C%d" % number), Outcome.NACKED)
+            stage.confirm_all()
+            assert pipeline.inputs.held <= 4
+    assert stage.kinds == ["retry"] * 36 and not stage.bugs
 
 
 def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
@@ -262,16 +325,6 @@ def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
         sent(stage, body)
         stage.confirm_all()
     assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
-
-
-def test_no_record_is_longer_than_the_broker_takes() -> None:
-    stage, first = Stage(replace(rules_between(HERE, THERE), max_message_bytes=1 << 20)), vehicle("a", "DEPART")
-    assert sent(stage, listed("long", first | {"freetext": ["x" * 220_000]})) == [] and stage.last.code == 600
-    changes = (changed(str(minute), first, "ARRIVEE", minute) for minute in range(1, 7))
-    for body in (listed("0", first | {"freetext": ["x" * 208_000]}), *changes):
-        stage.confirm_all()
-        assert len(sent(stage, body)) == 1
-        assert stage.last.exchange == names.CASES and len(zlib.decompress(stage.last.body)) <= 1 << 20
 
 
 def test_the_stream_has_room_for_twenty_thousand_records(stage: Stage) -> None:
@@ -323,11 +376,9 @@ def test_several_outputs_are_one_unit() -> None:
     first, second = stage.relayed
     assert [list(use_case_in(output.body)) for output in stage.relayed] == [["resourcesInfo"], ["resourcesStatus"]]
     stage.answer(second, Outcome.CONFIRMED)
-    assert stage.published == [] and stage.acked == []
+    assert stage.acked == []
     stage.answer(first, Outcome.CONFIRMED)
-    assert stage.last.exchange == names.CASES and stage.acked == []
-    stage.confirm(1)
-    assert stage.acked_tags() == [1]
+    assert stage.acked_tags() == [1] and stage.published == [], "nothing is recorded of the fire service's vehicles"
 
 
 def test_what_is_settled_leaves_nothing_for_the_garbage_collector() -> None:
@@ -345,33 +396,6 @@ def test_what_is_settled_leaves_nothing_for_the_garbage_collector() -> None:
             assert [made for made in gc.get_objects() if type(made) is Output and made.kind is OutputKind.RELAY] == []
     finally:
         gc.enable()
-
-
-def test_nothing_new_is_settled_without_an_output() -> None:
-    stage = Stage(rules_between(THERE, HERE))
-    stage.pipeline()
-    for number in (1, 2):
-        stage.deliver(stage.pipelines[0], engine_leaves(f"{number}"))
-        stage.catch_up()
-        for output in stage.relayed[:2] if number == 1 else ():
-            stage.answer(output, Outcome.CONFIRMED)
-        stage.confirm_all()
-    assert len(stage.relayed) == 2 and stage.acked_tags() == [1, 2] and settled(stage)
-
-
-def test_nothing_new_keeps_its_place_when_its_record_is_nacked() -> None:
-    """Back from a retry queue, it would tell an old status after newer ones."""
-    stage = Stage(rules_between(THERE, HERE))
-    sent(stage, engine_leaves("1"))
-    stage.confirm_all()
-    sent(stage, engine_leaves("2"))
-    (record,) = stage.pipelines[0].outputs.drain()
-    stage.finish(record, Outcome.NACKED)
-    stage.now += AGAIN_SECONDS
-    stage.try_held()
-    assert [each.exchange for each in stage.published] == [names.CASES] * 3
-    stage.confirm(3)
-    assert stage.acked_tags() == [1, 2]
 
 
 def test_who_is_behind_a_partner_hub_of_another_vhost_is_reached_through_it(stage: Stage) -> None:
@@ -394,14 +418,14 @@ def test_no_more_of_a_patient_arrives_than_the_perimeter_allows(stage: Stage) ->
     assert b"medicalNote" not in stage.relayed[0].body and b"birthDate" not in stage.relayed[0].body
 
 
-def test_a_vhost_that_is_away_for_seconds_parks_nothing_however_many_wait() -> None:
+def test_a_vhost_that_is_away_for_seconds_changes_no_order_however_many_wait() -> None:
     stage, first = Stage(rules_between(HERE, THERE)), vehicle("a", "DEPART")
     pipeline = stage.pipeline(prefetch=4)
     stage.deliver(pipeline, listed("0", first), *(changed(str(turn), first, "ARRIVEE", turn) for turn in (1, 2, 3)))
     stage.catch_up()
     for turn in range(int(AWAY_SECONDS / AGAIN_SECONDS) + 1):
         assert stage.published == [], turn
-        stage.answer(stage.relayed[-1], Outcome.NACKED)
+        stage.answer(stage.relayed[-1], Outcome.LOST)
         stage.now += AGAIN_SECONDS
         stage.try_held()
-    assert [each.kind for each in stage.published] == ["park"]
+    assert [each.kind for each in stage.published] == ["retry"]

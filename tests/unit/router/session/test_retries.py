@@ -4,8 +4,7 @@ import pytest
 
 from router import names
 from router.core import decide as decide_module
-from router.core.delivery import Role
-from router.core.strict import AGAIN_SECONDS
+from router.core.delivery import AGAIN_SECONDS, Role
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS
 from tests.unit.router.session.stage import SHARD, Stage, identifiers, message
 

@@ -415,7 +415,7 @@ class ChangingBooks(Books):
 
 def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
     """Followers, and heads that wait for another attempt."""
-    lines = pipeline.order.clients.values()
+    lines = pipeline.order.sequences.values()
     return [one for line in lines for one in (*line.followers, *([line.head] if line.held else []))]
 
 

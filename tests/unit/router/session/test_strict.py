@@ -7,8 +7,8 @@ from router import names
 from router.amqp.reader import Confirm
 from router.core.clients import Client, Ordering
 from router.core.decisions import Rules
+from router.core.delivery import AGAIN_SECONDS, HELD_MAX_SECONDS
 from router.core.outcomes import Outcome
-from router.core.strict import AGAIN_SECONDS, HELD_MAX_SECONDS
 from tests.unit.router.core.making import FLAT, SAMU, SAMU2, SDIS, EasyPack, body, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
@@ -253,7 +253,7 @@ def test_who_waits_in_line_goes_first_when_its_client_comes_into_relaxed_order(s
     relax(stage)
     stage.deliver(stage.pipelines[0], message("d"))
     assert story(stage) == ["forward a", "forward b", "forward c", "forward d"]
-    assert len(stage.pipelines[0].order.clients) == 0 and stage.shared.pending_bytes == 0
+    assert len(stage.pipelines[0].order.sequences) == 0 and stage.shared.pending_bytes == 0
     stage.confirm(1, stored=False)
     assert stage.last.kind == "retry", "from now on what fails leaves its place"
     stage.confirm_all()

@@ -8,8 +8,7 @@ from msgspec import structs
 from router import names
 from router.core.clients import Client, Naming, Ordering
 from router.core.decisions import Rules
-from router.core.delivery import Role
-from router.core.strict import AGAIN_SECONDS, HELD_MAX_SECONDS
+from router.core.delivery import AGAIN_SECONDS, HELD_MAX_SECONDS, Role
 from router.session.flow import TURN_SECONDS
 from tests.unit.router.core.making import CLIENTS, SDIS, EasyPack, body, rules
 from tests.unit.router.session.stage import Stage, identifiers, message
@@ -61,7 +60,7 @@ def test_they_are_delivered_in_order_when_a_version_with_their_client_comes(stag
     stage.confirm_all()
     assert stage.acked[1:] == [(1, 5, True)]
     assert [delivery.tag for delivery in stage.received_from] == [3, 1, 2, 4, 5]
-    assert stage.shared.pending_bytes == stage.shared.unsettled_bytes == len(pipeline.order.clients) == 0
+    assert stage.shared.pending_bytes == stage.shared.unsettled_bytes == len(pipeline.order.sequences) == 0
 
 
 @pytest.mark.parametrize("how", ("blocked", "not writable"))

@@ -21,8 +21,8 @@ from router.session.flow import Flow
 from router.session.life import Life
 from router.session.other_vhosts import OtherVhosts
 from router.session.outbox import Alarm, Broken, Probe, ReadInputs, Resubscribe
+from router.session.pipeline import Pipeline
 from router.session.queues import Queues, may_hand_over
-from router.session.relaying import RelayingPipeline
 from router.session.shared import Source
 from router.session.vhost import VhostSession
 from tests.unit.router.core.making import EasyPack, delivery, rules
@@ -243,7 +243,7 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
 
         consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
         channels = Channels(life, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
-        pipeline = stage.flow.pipelines[QUEUE] = RelayingPipeline(Source(QUEUE, Role.SHARD), stage.shared, 16)
+        pipeline = stage.flow.pipelines[QUEUE] = Pipeline(Source(QUEUE, Role.SHARD), stage.shared, 16)
         life.spawn(channels.open(pipeline))
         await soon(lambda: order == ["asked"])
         leaving = life.spawn(channels.leave(pipeline))
