@@ -128,7 +128,7 @@ class ShovelForwarder(Forwarder):
         self.stop()
 
     def start(self) -> None:
-        uri, shards = self._uri(), self._hub.config.topology.shards
+        uri, shards = self._uri(), self._hub.shards
         for shard in range(shards):
             value = {
                 "src-protocol": "amqp091",
@@ -146,7 +146,7 @@ class ShovelForwarder(Forwarder):
             raise LoadError(f"the shovels are not running after {READY_SECONDS:.0f} s")
 
     def stop(self) -> None:
-        for shard in range(self._hub.config.topology.shards):
+        for shard in range(self._hub.shards):
             try:
                 self._hub.api.delete("parameters", "shovel", self._hub.vhost, f"bench-{shard:02d}")
             except NotFound:
@@ -173,7 +173,7 @@ class RivalForwarder(Forwarder):
     def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route], folder: Path) -> None:
         self.name = name
         self._folder = folder
-        queues = [shard_queue(shard) for shard in range(hub.config.topology.shards)]
+        queues = [shard_queue(shard) for shard in range(hub.shards)]
         count = min(worker_count(hub.config), len(queues))
         inboxes = {route.keys[kind]: route.inboxes[kind] for route in routes for kind in route.keys}
         self._jobs = [

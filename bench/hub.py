@@ -16,7 +16,8 @@ from deploy.local import LocalCluster, LocalClusterError, Shape, state_root, tem
 from router.broker.management import Management, ManagementError, NotFound, management_of
 from router.core.assignment import shard_of
 from router.core.clients import Client, Format
-from router.names import DIRECTORY, HUB_PREFIXES, PARKED, PROBE
+from router.core.vhosts import HEALTH, Vhost
+from router.names import HUB_PREFIXES, PARKED, PROBE
 from router.settings.config import Config, load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folders
@@ -27,7 +28,7 @@ OLDER: Final = f"{VHOST}-v2"
 MIB: Final = 1024 * 1024
 MARKED_BY: Final = "fr.health.bench.mark"
 MARKER_INBOX: Final = "fr.health.bench.marker"
-RESTING: Final = (PARKED, PROBE, DIRECTORY)
+RESTING: Final = (PARKED, PROBE)
 """Queues that may hold messages while the hub has nothing to do."""
 
 
@@ -89,7 +90,7 @@ class BenchHub:
     """A hub for `clients`, in a vhost of its own on a running cluster.
 
     `all_packs` adds an idle vhost for each other shipped model pack, so that a worker loads all of them.
-    `sections` replace the sections of the same name in its configuration.
+    `vhosts` replace all of these. `sections` replace the sections of the same name in its configuration.
     """
 
     def __init__(
@@ -104,23 +105,25 @@ class BenchHub:
         shards: int = 8,
         shard_max_bytes: int = 256 * MIB,
         all_packs: bool = False,
+        vhosts: Sequence[Vhost] = (),
         sections: dict[str, Any] | None = None,
     ) -> None:
         self.cluster, self.folder, self.vhost = cluster, folder, vhost
         self.clients = tuple(structs.replace(client, vhosts=client.vhosts or (vhost,)) for client in clients)
         idle = [pack for pack in pack_folders(folder) if all_packs and pack != PACK.name]
         folder.mkdir(parents=True, exist_ok=True)
-        write_directory(folder / "clients.toml", self.clients)
+        idle_vhosts = (Vhost(f"{vhost}-{pack}", pack, HEALTH) for pack in idle)
+        self.vhosts, self.shards = tuple(vhosts) or (Vhost(vhost, PACK.name, HEALTH), *idle_vhosts), shards
+        write_directory(folder / "clients.toml", self.clients, vhosts=self.vhosts, shards=shards)
         self._sections: dict[str, Any] = {
-            "vhosts": [
-                {"name": vhost, "pack": PACK.name}, *({"name": f"{vhost}-{pack}", "pack": pack} for pack in idle)
-            ],
+            "hub": {"vhost": f"{vhost}-hub"},
+            "ihm": {"vhosts": [each.name for each in self.vhosts]},
             "directory": {"file": str(folder / "clients.toml")},
-            "topology": {"shards": shards, "shard_max_bytes": shard_max_bytes},
+            "topology": {"shard_max_bytes": shard_max_bytes},
             "workers": {"count": workers, "prefetch": prefetch},
             "log": {"target": str(folder / "events.log")},
             **(sections or {}),
-        }  # fmt: skip
+        }
         self.config_file = cluster.write_config(folder / "hubex.toml", **self._sections)
         self.config: Config = load_config(self.config_file, {})
         self.api: Management = management_of(self.config)
@@ -139,9 +142,9 @@ class BenchHub:
 
     def remove(self) -> None:
         """Delete its vhosts, if they exist. Raises ManagementError."""
-        for vhost in self.config.vhosts:
+        for name in (*(vhost.name for vhost in self.vhosts), self.config.hub.vhost):
             with contextlib.suppress(NotFound):
-                self.api.delete("vhosts", vhost.name)
+                self.api.delete("vhosts", name)
 
     @property
     def target(self) -> Target:

@@ -12,6 +12,7 @@ from cli.parts.models import models_of
 from cli.parts.settings import ConfigFile, settings_of
 from client.connect import ClientError, directory_in_force
 from ihm.specs.asyncapi import document
+from router.settings.directory_file import listed_content
 
 
 def register(app: typer.Typer) -> None:
@@ -26,8 +27,9 @@ def asyncapi(
     """Print an AsyncAPI 3 document: servers, queues and keys, every message with schema and example, error codes."""
     with failing(ClientError):
         settings = settings_of(config)
-        clients = {each.id: each for each in asyncio.run(directory_in_force(settings)).clients} if client else {}
+        content = asyncio.run(directory_in_force(settings)).content if client else listed_content(settings)
+    clients = {each.id: each for each in content.clients}
     if client and client not in clients:
         fail(unknown("the hub has no client", client, clients))
-    made = document(models_of(pack, config), settings, clients.get(client))
+    made = document(models_of(pack, config), settings, content.vhosts, clients.get(client))
     put(orjson.dumps(made, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE))

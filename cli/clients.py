@@ -1,6 +1,7 @@
 """`hubex clients`: who is on the hub."""
 
 import asyncio
+from collections.abc import Iterable
 from contextlib import AbstractContextManager
 from datetime import UTC, datetime
 from pathlib import Path
@@ -8,11 +9,13 @@ from typing import Annotated
 from uuid import uuid4
 
 import typer
+from msgspec.structs import replace
 
 from admin.clients.changes import Wanted, with_client, without_clients
+from admin.clients.move import move as move_client
 from admin.clients.sheet import sheet_with_sample
 from admin.clients.state import read_states, table
-from admin.topology.apply import change
+from admin.topology.apply import Options, change
 from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
 from admin.topology.file import first_content, follow
@@ -23,13 +26,12 @@ from cli.parts.settings import ConfigFile, settings_of
 from client.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.clients import Format, Naming
-from router.core.directory import Directory
-from router.core.version import Content, Did, NotPossible, Version
+from router.core.version import Content, Did, NotPossible, Version, completed
+from router.core.vhosts import FIRE
 from router.observe.audit import Audit, AuditFact
-from router.settings.config import Config
-from router.settings.directory_file import read_directory, write_directory
+from router.settings.directory_file import read_directory_file, write_directory
 from router.settings.directory_import import import_clients_yaml, import_deployed_csv, merge_imported
-from router.settings.packs import load_packs
+from router.settings.packs import pack_of
 from router.settings.tls import PkiError
 
 Deployed = Annotated[
@@ -45,8 +47,8 @@ Force = Annotated[bool, typer.Option("--force", help="Send what its inboxes hold
 
 
 def register(app: typer.Typer) -> None:
-    about = "The clients directory. `audit.log` beside its file (`directory.file`) has who changed what."
-    add_group(app, "clients", about, add, remove, block, unblock, list_, import_)
+    about = "Who is on the hub. `audit.log` beside its file (`directory.file`) has who changed what."
+    add_group(app, "clients", about, add, move, remove, block, unblock, list_, import_)
 
 
 def add(
@@ -67,23 +69,24 @@ def add(
     private authority (`hubex pki`) makes the certificate. With several vhosts, each has a folder.
 
     It may send as soon as the command ends. Repeated, the command changes nothing. A client that exists gets the
-    editor, the format and further vhosts; its naming stays.
+    editor, the format and further vhosts; its naming stays, and so do its routes (`hubex clients move`). Of several
+    vhosts of one perimeter, a new client receives on the first.
     """
     with _failing():
         settings = settings_of(config)
-        wanted = Wanted(id, _known(settings, vhost), editor, format, naming, test)
+        wanted = Wanted(id, tuple(dict.fromkeys(vhost)), editor, format, naming, test)
 
         def changed(before: Version | None) -> Content:
-            content = first_content(settings, before)
-            return Content(with_client(content.clients, wanted), content.sharing)
+            content = completed(first_content(settings, before), before)
+            _check_known(content, wanted.vhosts)
+            return with_client(content, wanted)
 
         options = {"vhosts": wanted.vhosts, "editor": editor, "format": format or "", "naming": naming or ""}
         facts: dict[str, AuditFact] = {"client": id, **options, "test": test}
-        done = change(settings, management_of(settings), changed, action="clients add", facts=facts, say=typer.echo)
+        done = change(settings, management_of(settings), changed, Options("clients add", facts), typer.echo)
         follow(settings, done, [id], tell)
-        packs = load_packs(settings)
-        everywhere = [Directory(done.version.clients, each.name) for each in settings.vhosts]
-        directories = [directory for directory in everywhere if id in directory.by_id]
+        directories = [each for each in done.version.directories(settings.hub.id).values() if id in each.by_id]
+        packs = {directory.vhost: pack_of(settings, directory) for directory in directories}
         if kit is not None:
             write_kit(settings, directories, id, packs, kit)
             return
@@ -91,6 +94,27 @@ def add(
             pack = packs[directory.vhost]
             typer.echo("\n" + sheet_with_sample(settings, directory, id, pack, str(uuid4()), _now()))
         typer.echo("")
+        for name in (each.vhost for each in directories if not each.by_id[id].receives_on(each.vhost)):
+            typer.echo(f"{id} may send on {name}, and receives there after `hubex clients move {id} --to {name}`")
+
+
+def move(
+    id: Id,
+    to: Annotated[str, typer.Option(metavar="VHOST", help="Where it shall receive; one of its vhosts.")],
+    away_from: Annotated[
+        str, typer.Option("--from", metavar="VHOST", help="Between 15-15 and 15-18: where it shall no longer receive.")
+    ] = "",
+    force: Annotated[bool, typer.Option("--force", help="Also while nobody reads its inboxes there.")] = False,
+    config: ConfigFile = None,
+) -> None:
+    """Let a client receive on another vhost: its messages, acknowledgements and error reports.
+
+    Its software must be subscribed to its three inboxes there. It can still read its old inboxes and send on its old
+    vhost. The same command goes back.
+    """
+    with _failing():
+        settings = settings_of(config)
+        move_client(settings, management_of(settings), id, to, away_from, force, typer.echo)
 
 
 def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
@@ -106,11 +130,11 @@ def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
         def changed(before: Version | None) -> Content:
             content = first_content(settings, before)
             gone = [each.name for each in (before.changes if before else ()) if each.did is Did.REMOVED]
-            return Content(without_clients(content.clients, ids, gone), content.sharing)
+            return replace(content, clients=without_clients(content.clients, ids, gone))
 
         facts: dict[str, AuditFact] = {"client": ids}
         api = management_of(settings)
-        done = change(settings, api, changed, action="clients remove", facts=facts, force=force, say=typer.echo)
+        done = change(settings, api, changed, Options("clients remove", facts, force), typer.echo)
         follow(settings, done, ids, tell)
         if done.kept:
             fail(f"{'; '.join(map(str, done.kept))}; `--force` sends them back")
@@ -140,8 +164,8 @@ def list_(config: ConfigFile = None) -> None:
     """List the clients with what the broker knows of them; figures are up to 10 s old."""
     with _failing():
         settings = settings_of(config)
-        clients = asyncio.run(directory_in_force(settings)).clients
-        for line in table(read_states(settings, management_of(settings), clients, _now())):
+        content = asyncio.run(directory_in_force(settings)).content
+        for line in table(read_states(management_of(settings), content, _now())):
             typer.echo(line)
 
 
@@ -159,14 +183,16 @@ def import_(file: Deployed, vhost: ImportVhosts = None, config: ConfigFile = Non
             fail(
                 "clients import: a clients.yaml names the vhosts itself" if is_yaml else "clients import: give --vhost"
             )
-        directory, vhosts = settings.directory, _known(settings, vhost or [])
-        before = read_directory(directory.file, settings.ids) if directory.file.exists() else ()
+        directory, vhosts = settings.directory, tuple(dict.fromkeys(vhost or ()))
+        content = read_directory_file(directory.file, settings.ids).content
+        _check_known(content, vhosts)
+        before = content.clients
         try:
             text = file.read_bytes().decode("utf-8-sig")
         except UnicodeDecodeError:
             fail(f"{file}: is not UTF-8")
-        perimeters = {each.name: each.perimeter for each in settings.vhosts}
-        fire_vhosts = tuple(name for name, perimeter in perimeters.items() if perimeter != "15-15")
+        perimeters = {each.name: each.perimeter for each in content.vhosts}
+        fire_vhosts = tuple(name for name, perimeter in perimeters.items() if perimeter == FIRE)
         if is_yaml:
             imported = import_clients_yaml(text, perimeters, settings.ids)
         else:
@@ -192,12 +218,11 @@ def _failing() -> AbstractContextManager[None]:
     return failing(NotPossible, ManagementError, ClientError, PkiError)
 
 
-def _known(settings: Config, vhosts: list[str]) -> tuple[str, ...]:
-    """These vhosts, each once. Raises NotPossible when the configuration does not have one."""
-    known = [vhost.name for vhost in settings.vhosts]
+def _check_known(content: Content, vhosts: Iterable[str]) -> None:
+    """Raise NotPossible for a vhost that the directory does not have."""
+    known = [vhost.name for vhost in content.vhosts]
     if unknown := [vhost for vhost in vhosts if vhost not in known]:
-        raise NotPossible(f"unknown vhost {unknown[0]!r}; the configuration has: {', '.join(known)}")
-    return tuple(dict.fromkeys(vhosts))
+        raise NotPossible(f"unknown vhost {unknown[0]!r}; the directory has: {', '.join(known) or 'none'}")
 
 
 def _now() -> datetime:

@@ -11,6 +11,7 @@ from typing import Annotated, Final, NoReturn
 
 import typer
 
+from admin.demo.files import VHOSTS
 from admin.demo.hub import DemoHub
 from admin.demo.log_tail import LogTail
 from admin.demo.mesh import linked_hubs
@@ -68,7 +69,7 @@ def demo(
 
 def _play(hub: DemoHub) -> None:
     broker = hub.config.broker
-    vhost = hub.config.vhosts[0].name
+    vhost = VHOSTS[0].name
     _say(f"{SDIS} → {SAMU}, RC-EDA, vhost {vhost}, broker {host_and_port(broker.host, broker.port)}")
     _say("")
     started = time.monotonic()

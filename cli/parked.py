@@ -17,6 +17,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from client.connect import ClientError, directory_in_force
 from client.messages import printable, printable_body
 from router.core.message_ids import redacted
+from router.core.version import Version
 from router.observe.audit import Audit
 from router.settings.config import Config
 
@@ -78,7 +79,7 @@ def show(
 
 
 async def _look(settings: Config, vhost: str) -> AsyncGenerator[Held, None]:
-    for name in _vhosts(settings, vhost):
+    for name in _vhosts(await directory_in_force(settings), vhost):
         async with opened(settings, name) as queue, aclosing(queue.look()) as messages:
             async for held in messages:
                 yield held
@@ -120,9 +121,9 @@ def replay_(
 async def _replay_all(settings: Config, vhost: str, chosen: Callable[[Parked], bool]) -> tuple[int, int]:
     version = await directory_in_force(settings)
     done = failed = 0
-    for name in _vhosts(settings, vhost):
+    for name in _vhosts(version, vhost):
         async with aclosing(
-            replay(settings, version.directory(name, settings.hub.id), version.shards, chosen)
+            replay(settings, version.directories(settings.hub.id)[name], version.content.shards, chosen)
         ) as results:
             async for result in results:
                 name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
@@ -146,7 +147,7 @@ def drop_(ids: Ids, vhost: Vhost = "", config: ConfigFile = None) -> None:
         return parked.id in wanted
 
     async def work(settings: Config) -> None:
-        for name in _vhosts(settings, vhost):
+        for name in _vhosts(await directory_in_force(settings), vhost):
             async with aclosing(drop(settings, name, chosen)) as dropped:
                 async for parked in dropped:
                     typer.echo(f"dropped {parked.id}  {printable(parked.reference)}")
@@ -161,10 +162,10 @@ def drop_(ids: Ids, vhost: Vhost = "", config: ConfigFile = None) -> None:
 # ---- what they share -----------------------------------------------------------------------------
 
 
-def _vhosts(settings: Config, vhost: str) -> list[str]:
-    names = [known.name for known in settings.vhosts if not vhost or known.name == vhost]
+def _vhosts(version: Version, vhost: str) -> list[str]:
+    names = [known.name for known in version.content.vhosts if not vhost or known.name == vhost]
     if not names:
-        raise ClientError(f"vhost {vhost!r} is not in the configuration")
+        raise ClientError(f"vhost {vhost!r} is not in the directory")
     return names
 
 

@@ -12,12 +12,12 @@ from router.broker.monitor import monitor_of
 from router.observe.logs import EventLog
 from router.observe.sink import check_target
 from router.process.child import supervision_of
-from router.process.machine import UNSETTLED_MAX_BYTES, given_bytes, needed_bytes, worker_count
+from router.process.machine import memory_faults
 from router.process.periodic_checks import SLOW_PERIOD_SECONDS, PeriodicChecks, ShippedLog, StuckDeadLetters
 from router.process.supervisor import Supervisor
 from router.process.supervisor_metrics import SupervisorMetrics, registry_of
 from router.settings.config import Config, find_config, load_config
-from router.settings.sections import MIB, host_and_port
+from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls
 from router.status.broker_reader import PERIOD_SECONDS, TIMEOUT_SECONDS, BrokerReader
@@ -50,20 +50,9 @@ def check(settings: Config) -> None:
     settings.broker.secret()
     broker_tls(settings.broker)
     settings.monitor.secret()
-    check_memory(settings)
-
-
-def check_memory(settings: Config) -> None:
-    """Raises typer.Exit after its line, when the workers may need more than `workers.memory_max_bytes`."""
-    most = settings.workers.memory_max_bytes or given_bytes()
-    workers, in_hand = worker_count(settings), settings.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
-    needed = needed_bytes(workers, len(settings.vhosts), in_hand)
-    if most is not None and needed > most:
-        fail(
-            f"workers: {workers} of them may need {needed // MIB} MiB together (each {in_hand // MIB} MiB of messages "
-            f"in hand in each of {len(settings.vhosts)} vhosts), and may have {most // MIB}: "
-            "fewer workers.count, less workers.undecided_max_bytes, or more memory"
-        )
+    # Health tells if the directory has more vhosts than fit.
+    for fault in memory_faults(settings, vhosts=1):
+        fail(fault)
 
 
 def serve(settings: Config, path: Path | None) -> int:
@@ -80,14 +69,14 @@ def serve(settings: Config, path: Path | None) -> int:
         fail(f"http: cannot listen on {host_and_port(host, port)} ({error.strerror})")
     monitor = monitor_of(settings, TIMEOUT_SECONDS)
     certificates = CertificateExpiry(settings.broker, monitor)
-    stuck = StuckDeadLetters(monitor, (vhost.name for vhost in settings.vhosts))
+    stuck = StuckDeadLetters(monitor, lambda: supervisor.status.layout)
     shipped = ShippedLog(settings.elasticsearch)
     log = EventLog(target)
-    checks = [PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, certificates.check, stuck.check, shipped.check)]
+    checks = [PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, certificates.check, shipped.check)]
     try:
         supervisor = Supervisor(supervision_of(settings), log)
-        broker = BrokerReader(settings, monitor, supervisor.status.replica)
-        checks.append(PeriodicChecks(log.event, PERIOD_SECONDS, broker.check))
+        broker = BrokerReader(settings, monitor, supervisor.status.replica, lambda: supervisor.status.layout)
+        checks.append(PeriodicChecks(log.event, PERIOD_SECONDS, broker.check, stuck.check))
         for each in checks:
             each.start()
         metrics = SupervisorMetrics(

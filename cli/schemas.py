@@ -17,10 +17,10 @@ from cli.parts.settings import ConfigFile, settings_of
 from ihm.specs.compare import compare
 from ihm.specs.text import as_json, comparison, details, markdown, tree
 from router.conversions.convert import GENERATIONS
+from router.core.vhosts import PACK_NAME
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
-from router.settings.sections import PACK_NAME
 from validators import Lang, PackError, load_pack
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest

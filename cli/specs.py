@@ -9,6 +9,7 @@ from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from ihm.specs.site import Site
+from router.settings.directory_file import listed_content
 from validators import PackError
 
 
@@ -21,7 +22,8 @@ def build(
 ) -> None:
     """Write the pages that `hubex ihm` serves at /specs/, with all files to download, for any web server."""
     with failing(PackError):
-        site = Site(settings_of(config))
+        settings = settings_of(config)
+        site = Site(settings, listed_content(settings).vhosts)
         if folder.exists() and any(folder.iterdir()):
             fail(f"{folder}: is not empty")
         names = list(site.names)

@@ -1,5 +1,6 @@
 """`hubex topology`: what the broker should have, compared with what it has, and made so."""
 
+import os
 from typing import Annotated
 
 import typer
@@ -7,12 +8,14 @@ import typer
 from admin.topology import apply as topology
 from admin.topology.file import Others, edit_of, read_file
 from admin.topology.file import apply as apply_file
+from admin.topology.migrate import migrate as migrate_files
 from admin.topology.reshard import reshard as reshard_hub
 from admin.topology.summary import listed, listed_clients, total
 from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from router.broker.management import ManagementError, management_of
+from router.settings.config import find_config
 
 Force = Annotated[
     bool, typer.Option("--force", help="Send what the inboxes of removed clients hold back to the senders.")
@@ -22,7 +25,9 @@ Replace = Annotated[bool, typer.Option("--replace", help="Undo what others chang
 
 
 def register(app: typer.Typer) -> None:
-    add_group(app, "topology", "Exchanges, queues, policies, users and rights on the broker.", plan, apply, reshard)
+    add_group(
+        app, "topology", "The directory, and its queues, users and rights on the broker.", plan, apply, reshard, migrate
+    )
 
 
 def plan(
@@ -42,6 +47,8 @@ def plan(
         typer.echo(line)
     for change in planned.changes if all_ else listed_clients(planned.changes):
         typer.echo(f"directory: {change}")
+    for route in planned.routes:
+        typer.echo(f"route of {route}")
     if not planned.plan.operations and not planned.is_new and not planned.plan.faults:
         typer.echo(topology.NOTHING_TO_CHANGE)
     for thing in planned.plan.left_alone:
@@ -55,7 +62,7 @@ def plan(
 
 
 def apply(force: Force = False, take: Take = False, replace: Replace = False, config: ConfigFile = None) -> None:
-    """Make the hub as the configuration and the clients directory's file want it. A second time changes nothing.
+    """Make the hub as the configuration and the directory's file want it. A second time changes nothing.
 
     A file that is older than the hub's directory is refused, with what others changed since. Clients that are gone from
     the file are removed (`hubex clients remove`); one whose inboxes hold messages is kept, and the command ends with
@@ -70,7 +77,7 @@ def apply(force: Force = False, take: Take = False, replace: Replace = False, co
 
 
 def reshard(config: ConfigFile = None) -> None:
-    """Spread the clients over another number of dispatch queues, `topology.shards`.
+    """Spread the clients over another number of dispatch queues: `shards` in the directory's file.
 
     The hub must be at rest: no router runs, and no dispatch or retry queue holds a message. The command says what it
     waits for. What clients publish meanwhile waits in dispatch.unknown and is delivered afterwards.
@@ -78,6 +85,19 @@ def reshard(config: ConfigFile = None) -> None:
     with failing(ManagementError):
         settings = settings_of(config)
         reshard_hub(settings, management_of(settings), typer.echo)
+
+
+def migrate(config: ConfigFile = None) -> None:
+    """Move vhosts, links and `topology.shards` from an older hubex.toml into the directory's file.
+
+    Each client's vhosts are written out. Comments stay. Nothing changes on the broker until `hubex topology apply`.
+    """
+    path = find_config(config, os.environ)
+    if path is None:
+        fail("there is no hubex.toml here: name it with --config")
+    with failing():
+        for line in migrate_files(path, os.environ):
+            typer.echo(line)
 
 
 def _others(take: bool, replace: bool) -> Others:

@@ -99,7 +99,7 @@ class Login(Struct, frozen=True):
 
 async def directory_in_force(config: Config) -> Version:
     """The newest version of the hub's directory, read as the router reads it. Raises BrokerRefusal, SettingsError."""
-    login = router_login(config, config.vhosts[0].name, "hubex directory")
+    login = router_login(config, config.hub.vhost, "hubex directory")
     try:
         async with connected(login) as connection, refusals(login):
             return await last_version(await connection.channel())
@@ -108,17 +108,18 @@ async def directory_in_force(config: Config) -> Version:
 
 
 async def client_in(config: Config, client_id: str, vhost: str = "") -> tuple[Client, Directory]:
-    """The client, and the directory of its vhost: `vhost`, or the first one of the configuration that the client is on.
-    Raises ClientError, SettingsError."""
-    vhosts = [known.name for known in config.vhosts if not vhost or known.name == vhost]
-    if not vhosts:
-        raise ClientError(f"vhost {vhost!r} is not in the configuration: {_listed(v.name for v in config.vhosts)}")
-    version = await directory_in_force(config)
-    for name in vhosts:
-        directory = version.directory(name, config.hub.id)
-        if client_id in directory.by_id:
-            return directory.by_id[client_id], directory
-    raise ClientError(f"client {client_id!r} is not on {_listed(vhosts)}: `hubex clients list`")
+    """Return the client, and the directory of `vhost`, or of the first vhost on which the client receives. Raises
+    ClientError, SettingsError."""
+    directories = (await directory_in_force(config)).directories(config.hub.id)
+    if vhost and vhost not in directories:
+        raise ClientError(f"vhost {vhost!r} is not in the directory: {_listed(directories)}")
+    for name, directory in directories.items():
+        client = directory.by_id.get(client_id)
+        if client is not None and (name == vhost if vhost else client.receives_on(name)):
+            return client, directory
+    raise ClientError(
+        f"client {client_id!r} is not on {_listed([vhost] if vhost else directories)}: `hubex clients list`"
+    )
 
 
 def _listed(names: Iterable[str]) -> str:

@@ -21,7 +21,7 @@ from client.send import publish
 from router import names
 from router.core.clients import Client
 from router.settings.config import Config
-from router.settings.packs import load_packs
+from router.settings.packs import pack_of
 from validators import Pack
 
 GHOST_HEARTBEATS: Final = 2.0
@@ -50,7 +50,7 @@ async def receive(
     deadline = None if timeout_seconds is None else asyncio.get_running_loop().time() + timeout_seconds
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost), deadline)
     login = client_login(config, client_id, directory.vhost)
-    pack = load_packs(config)[directory.vhost] if ack else None
+    pack = pack_of(config, directory) if ack else None
     retries.ghost_seconds = GHOST_HEARTBEATS * login.heartbeat_seconds
     settled = 0
 

@@ -11,7 +11,8 @@ from router.core.clients import Client
 from router.core.directory import Directory
 from router.core.version import Version
 from router.settings.config import Config
-from router.settings.packs import load_packs
+from router.settings.directory_file import listed_content
+from router.settings.packs import Packs
 from validators import Pack
 
 KEPT_SECONDS: Final = 5.0
@@ -36,31 +37,43 @@ class Parties:
     """The clients of the hub's directory. Belongs to the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        """Raises PacksError."""
+        """Raises DirectoryFileError."""
         self.config = config
-        self.packs: dict[str, Pack] = load_packs(config)
+        self.vhosts = listed_content(config).vhosts
+        """As they were when the directory was last read; before that, those of this machine's file."""
+        self.packs: dict[str, Pack] = {}
+        """By vhost, of all that were read."""
+        self._files = Packs(config.packs.folder)
         self._version: Version | None = None
+        self._directories: dict[str, Directory] = {}
         self._read_at = float("-inf")
         self._one = asyncio.Lock()
 
-    async def directory(self, vhost: str) -> Directory:
-        """That of a vhost, as it was at most five seconds ago. Raises ClientError, SettingsError."""
+    async def directories(self) -> dict[str, Directory]:
+        """Return the directory of each vhost, at most five seconds old. Raises ClientError, SettingsError."""
         async with self._one:
-            if self._version is None or time.monotonic() - self._read_at > KEPT_SECONDS:
-                self._version = await directory_in_force(self.config)
+            if time.monotonic() - self._read_at > KEPT_SECONDS:
+                version = await directory_in_force(self.config)
+                if version != self._version:
+                    for vhost in version.content.vhosts:
+                        _, self.packs[vhost.name] = await asyncio.to_thread(self._files.load, vhost.pack)
+                    self._version, self._directories = version, version.directories(self.config.hub.id)
+                    self.vhosts = version.content.vhosts
                 self._read_at = time.monotonic()
-            return self._version.directory(vhost, self.config.hub.id)
+            return self._directories
+
+    async def directory(self, vhost: str) -> Directory:
+        """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as `directories`."""
+        return (await self.directories()).get(vhost) or Directory((), vhost)
 
     async def of(self, client_id: str) -> list[Party]:
-        """A client in each vhost that it is on, the ones where it can be played first."""
-        found = []
-        for vhost in self.config.vhosts:
-            client = (await self.directory(vhost.name)).by_id.get(client_id)
-            if client is not None:
-                found.append(
-                    Party(client, vhost.name, vhost.pack, client.test and vhost.name in self.config.ihm.vhosts)
-                )
-        return sorted(found, key=lambda party: not party.playable)
+        """Return a client in each of its vhosts: first where it can be played, and of those where it receives."""
+        found = [
+            Party(client, vhost, directory.pack, client.test and vhost in self.config.ihm.vhosts)
+            for vhost, directory in (await self.directories()).items()
+            if (client := directory.by_id.get(client_id)) is not None
+        ]
+        return sorted(found, key=lambda party: (not party.playable, not party.client.receives_on(party.vhost)))
 
     async def named(self, name: str) -> Party | None:
         """By its name in an address: `CLIENT@VHOST`, or `CLIENT` for the first of `of`."""

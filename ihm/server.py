@@ -127,7 +127,7 @@ def application(config: Config) -> Starlette:
         exception_handlers={HTTPException: _wrong},
         lifespan=living,
     )
-    app.state.specifications = Site(config)
+    app.state.specifications = Site(config, parties.vhosts)
     app.state.hub = Hub(parties, history, access, mailboxes, following, by_name)
     return app
 

@@ -11,6 +11,7 @@ from msgspec import Struct
 
 # ---- the hub itself ------------------------------------------------------------------------------
 DEFAULT_HUB_ID: Final = "fr.health.hub"  # `hub.id`: the sender of error reports; no client may be called so
+HUB_VHOST: Final = "hubex"  # `hub.vhost`: it holds the directory; no client may enter it
 HEALTH_PREFIX: Final = "fr.health."  # with the dot, or `fr.healthy` would be one
 
 # ---- exchanges -----------------------------------------------------------------------------------
@@ -82,7 +83,6 @@ TRACE_HEADERS: Final = (
     "tracestate",
 )  # W3C Trace Context: the client's headers that are always forwarded
 HEADER_CLIENT: Final = "x-hub-client"  # str: the id of the client that published it
-HEADER_KEY: Final = "x-hub-key"  # str: its routing key; written by releases before 0.2 only
 HEADER_ATTEMPT: Final = "x-hub-attempt"  # int: retries so far; absent means 0
 HEADER_FIRST_SEEN: Final = "x-hub-first-seen"  # int: ms since the epoch
 HEADER_ORIGIN: Final = "x-hub-origin"  # str: ORIGIN_CLIENT or ORIGIN_REPLAY
@@ -92,6 +92,8 @@ HEADER_PUBLISH: Final = "x-hub-publish"  # int: the number of the publish on its
 HEADER_CONVERSION: Final = "x-hub-conversion"  # str: converted to what, fields lost and filled; absent: as it came
 HEADER_VHOST: Final = "x-hub-vhost"  # str: the vhost that its sender published it in; absent: this one
 HEADER_REASON: Final = "x-hub-reason"  # str: why it is parked
+HEADER_DEATH: Final = "x-hub-death"  # str: why and in which queue it was dead-lettered
+HEADER_UNREPORTED: Final = "x-hub-unreported"  # str: why it was parked; its report has found no room yet
 HEADER_HISTORY: Final = "x-hub-history"  # str: short, without payload
 HEADER_REFERENCE: Final = "x-hub-reference"  # str: distributionID, or its placeholder
 HEADER_PARKED_AT: Final = "x-hub-parked-at"  # int: ms since the epoch
@@ -107,11 +109,15 @@ REASON_POISON: Final = "poison"
 REASON_BUG: Final = "internal_error"
 REASONS_UNDECODED: Final = (REASON_POISON, REASON_BUG)
 """Messages parked for these reasons are never decoded, because that may be what failed."""
+REASON_PACK_MISSING: Final = "pack_missing"
+"""This worker lacks the model pack of the recipient's vhost."""
 REASON_STRICT_ORDER: Final = "strict_order"
 """It waited too long in strict order, or behind such a message."""
 
 # ---- reasons for discarding that the log and the metrics distinguish ------------------------------
 REASON_PARKED_EXPIRED: Final = "parked_expired"
+REASON_REPORT_RETRIED: Final = "report_retried"
+"""A copy of a parked message that only served to try its report again."""
 
 # ---- AMQP's bound on a name or a key (a short string), in bytes ----------------------------------
 NAME_MAX_BYTES: Final = 255

@@ -3,13 +3,14 @@
 Blocking a client is in `admin/topology/blocking.py`.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from router.core.clients import Client, Format, Naming
-from router.core.version import NotPossible
+from router.core.routes import served_perimeters
+from router.core.version import Content, NotPossible
 
 
 class Wanted(Struct, frozen=True):
@@ -23,26 +24,42 @@ class Wanted(Struct, frozen=True):
     test: bool = False
 
 
-def with_client(clients: Sequence[Client], wanted: Wanted) -> tuple[Client, ...]:
-    """The clients with this one added, or changed when it exists: editor, format, test mark, further vhosts.
+def with_client(content: Content, wanted: Wanted) -> Content:
+    """Return the content with this client added, or changed when it exists: editor, format, test mark, further vhosts.
 
     Raises NotPossible for another naming, with which its queues would go.
     """
+    clients = content.clients
     known = next((client for client in clients if client.id == wanted.id), None)
     if known is None:
         naming = wanted.naming or Naming.IN_OUT
-        return (*clients, Client(wanted.id, wanted.editor, naming, wanted.format, wanted.test, vhosts=wanted.vhosts))
+        new = Client(wanted.id, wanted.editor, naming, wanted.format, wanted.test)
+        return replace(content, clients=(*clients, _with_vhosts(new, wanted.vhosts, content)))
     if wanted.naming not in (None, known.naming):
         raise NotPossible(
             f"client {wanted.id} is there with naming {known.naming}, and its queues with it: remove it first, or"
             " change the directory by hand"
         )
-    # A client without vhosts is on all of them.
-    vhosts = known.vhosts and (*known.vhosts, *(vhost for vhost in wanted.vhosts if vhost not in known.vhosts))
     form = known.format if wanted.format in (None, known.wire_format) else wanted.format
     test = wanted.test or known.test
-    updated = replace(known, editor=wanted.editor or known.editor, format=form, test=test, vhosts=vhosts)
-    return tuple(updated if client is known else client for client in clients)
+    updated = replace(known, editor=wanted.editor or known.editor, format=form, test=test)
+    updated = _with_vhosts(updated, wanted.vhosts, content)
+    return replace(content, clients=tuple(updated if client is known else client for client in clients))
+
+
+def _with_vhosts(client: Client, vhosts: Iterable[str], content: Content) -> Client:
+    """Return the client with rights on these vhosts too. It receives on one only if that gives it a route it lacks.
+
+    A new client receives on the first one of each perimeter.
+    """
+    perimeters = {vhost.name: vhost.perimeter for vhost in content.vhosts}
+    receives = client.receives or client.vhosts
+    served = served_perimeters(receives, perimeters)
+    for name in vhosts:
+        if perimeters[name] not in served:
+            receives += (name,)
+            served.add(perimeters[name])
+    return replace(client, vhosts=tuple(dict.fromkeys((*client.vhosts, *vhosts))), receives=receives)
 
 
 def without_clients(clients: Sequence[Client], ids: Collection[str], gone: Collection[str]) -> tuple[Client, ...]:

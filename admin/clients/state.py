@@ -15,7 +15,7 @@ from client.messages import printable
 from router.broker.management import Management
 from router.broker.monitor import Monitor
 from router.core.clients import Client
-from router.settings.config import Config
+from router.core.version import Content
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
 
@@ -49,15 +49,15 @@ class State(Struct, frozen=True):
         return (self.client_id, self.vhost, since, *(each or UNKNOWN for each in told), waiting, days)
 
 
-def read_states(config: Config, api: Management, clients: Sequence[Client], now: datetime) -> list[State]:
+def read_states(api: Management, content: Content, now: datetime) -> list[State]:
     """The state of every client on every vhost that it is on, in their order. Raises ManagementError."""
-    links = tuple(link_states(config, Monitor(api)))
+    links = tuple(link_states(content.links, Monitor(api)))
     # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
     connections = api.get("connections")
     return [
         state
-        for vhost in (each.name for each in config.vhosts)
-        for state in states_of(vhost, clients, connections, api.get("queues", vhost), now, links)
+        for vhost in (each.name for each in content.vhosts)
+        for state in states_of(vhost, content.clients, connections, api.get("queues", vhost), now, links)
     ]
 
 

@@ -8,13 +8,14 @@ from admin.demo.play import SAMU, SDIS
 from client.messages import sample_case
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
+from router.core.vhosts import FIRE, HEALTH, Vhost
 from router.settings.directory_file import write_directory
 
 MIB: Final = 1024 * 1024
 MESSAGE: Final = "message.json"
 DIRECTORY: Final = "clients.toml"
 """The default of `directory.file`."""
-VHOSTS: Final = [{"name": "15-nexsis_v1.9", "pack": "v3"}, {"name": "15-15", "pack": "v2"}]
+VHOSTS: Final = (Vhost("15-nexsis_v1.9", "v3", FIRE), Vhost("15-15", "v2", HEALTH))
 """SAMU with fire services, which the demo plays, and SAMU among themselves; each with the models that it is deployed
 with."""
 _KEPT_FREE: Final = 256 * MIB
@@ -36,7 +37,8 @@ def small_topology(folder: Path) -> dict[str, int]:
     return _SMALL | {"disk_budget_bytes": budget}
 
 
-PAIR: Final = tuple(Client(id=each, editor="hubex demo", format=Format.JSON, test=True) for each in (SDIS, SAMU))
+_BOTH: Final = tuple(vhost.name for vhost in VHOSTS)
+PAIR: Final = tuple(Client(each, "hubex demo", format=Format.JSON, test=True, vhosts=_BOTH) for each in (SDIS, SAMU))
 """SDIS 50 and SAMU 50, both for tests."""
 
 
@@ -54,9 +56,11 @@ def furnish(cluster: LocalCluster) -> None:
     config = cluster.folder / "hubex.toml"
     if not config.exists():
         # A log file: `hubex trace` finds messages there.
-        cluster.write_config(config, vhosts=VHOSTS, topology=small_topology(cluster.folder), log={"target": "hub.log"})
+        cluster.write_config(
+            config, ihm={"vhosts": _BOTH}, topology=small_topology(cluster.folder), log={"target": "hub.log"}
+        )
     if not (cluster.folder / DIRECTORY).exists():
-        write_directory(cluster.folder / DIRECTORY, PAIR)
+        write_directory(cluster.folder / DIRECTORY, PAIR, vhosts=VHOSTS)
     write_message(cluster.folder)
     if cluster.certificates:
         for client_id in (SDIS, SAMU):

@@ -23,9 +23,10 @@ from deploy.local.hubex_process import HUBEX, HubexProcess
 from deploy.local.ports import taken
 from router.broker.management import management_of
 from router.core.clients import Client
+from router.core.vhosts import PartnerLink, Vhost
 from router.names import DEFAULT_HUB_ID
 from router.settings.config import Config, load_config
-from router.settings.directory_file import read_directory, write_directory
+from router.settings.directory_file import read_directory, read_directory_file, write_directory
 from router.settings.strict import SettingsError
 
 ADDRESS: Final = "127.0.0.1"
@@ -43,7 +44,7 @@ class Site(Struct, frozen=True):
     name: str = "demo"
     hub_id: str = DEFAULT_HUB_ID
     clients: tuple[Client, ...] = PAIR
-    vhosts: tuple[dict[str, str], ...] = tuple(VHOSTS)
+    vhosts: tuple[Vhost, ...] = VHOSTS
     workers: int = 0
 
 
@@ -169,41 +170,42 @@ class DemoHub:
         self.cluster.write_config(
             self.config_path,
             hub={"id": self._site.hub_id},
-            vhosts=self._site.vhosts,
-            links=[self._partner.link_for(self._site.hub_id)] if self._partner else [],
+            ihm={"vhosts": [vhost.name for vhost in self._site.vhosts]},
             log={"target": str(self.log_path)},
             workers={"count": self._site.workers, "drain_seconds": 5},
             topology=small_topology(self.folder),
         )
         # Variables of the shell do not change the demo.
         self.config = load_config(self.config_path, {})
-        if not self._has_its_clients():
-            write_directory(self.config.directory.file, self._site.clients, self.config.ids)
+        path, kept = self.config.directory.file, self._kept_clients()
+        if kept is None:
+            path.unlink(missing_ok=True)
+        links = (self._partner.link_for(self._site.hub_id),) if self._partner else ()
+        more = {"vhosts": self._site.vhosts} if kept is None else {}
+        write_directory(path, kept or self._site.clients, self.config.ids, links=links, **more)
         write_message(self.folder)
 
-    def link_for(self, hub_id: str) -> dict[str, object]:
-        """The `[[links]]` table with which the hub of this name connects to this one."""
-        assert self.cluster.certificates is not None
-        return {
-            "client": self._site.hub_id,
-            "host": "localhost",
-            "port": self.cluster.amqp_port,
-            "vhost": self.config.vhosts[0].name,
-            "ca_file": self.cluster.certificates.authority.bundle,
-            "certificate_file": self.cluster.certificates.client(hub_id),
-        }
+    def link_for(self, hub_id: str) -> PartnerLink:
+        """Return the link with which the hub of this name connects to this one."""
+        certificates = self.cluster.certificates
+        assert certificates is not None
+        files = str(certificates.authority.bundle), str(certificates.client(hub_id))
+        return PartnerLink(
+            self._site.hub_id, "localhost", self._site.vhosts[0].name, *files, port=self.cluster.amqp_port
+        )
 
-    def _has_its_clients(self) -> bool:
-        """Then the directory is kept, with the clients that people have added."""
+    def _kept_clients(self) -> tuple[Client, ...] | None:
+        """Return the file's clients, with those that people have added; None if it lacks what the demo needs."""
         try:
-            clients = read_directory(self.config.directory.file, self.config.ids)
+            content = read_directory_file(self.config.directory.file, self.config.ids).content
         except SettingsError:
-            return False
-        there = {client.id: (client.test, client.wire_format, client.speaks_for) for client in clients}
-        return all(
+            return None
+        there = {client.id: (client.test, client.wire_format, client.speaks_for) for client in content.clients}
+        is_whole = set(self._site.vhosts) <= set(content.vhosts) and all(
             there.get(client.id) == (client.test, client.wire_format, client.speaks_for)
             for client in self._site.clients
         )
+        return content.clients if is_whole else None
 
     def _end_processes(self) -> None:
         """SIGTERM to each but workers, which their supervisor drains; after 10 s SIGKILL to all that is left."""

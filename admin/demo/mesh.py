@@ -11,14 +11,14 @@ from admin.demo.files import VHOSTS
 from admin.demo.hub import DemoHub, Site
 from admin.demo.play import SAMU, SDIS, Party, joined
 from client.acknowledge import answer_to
-from client.connect import ClientError
+from client.connect import ClientError, client_in
 from client.inboxes import Received
 from client.messages import printable, sample_case, summary
 from client.send import fresh_body, publish
 from router import names
 from router.core.clients import Client, Format
 from router.settings.config import Config
-from router.settings.packs import load_packs
+from router.settings.packs import pack_of
 
 LATE_SECONDS: Final = 20.0
 """A link connects again within a second or two; the rest is a machine that is busy."""
@@ -32,7 +32,7 @@ def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> 
         Client(client_id, format=Format.JSON, test=True),
         Client(partner, format=Format.JSON, speaks_for=(behind,)),
     )
-    return Site(name, hub_id, clients, vhosts=tuple(VHOSTS[:1]), workers=1)
+    return Site(name, hub_id, clients, vhosts=VHOSTS[:1], workers=1)
 
 
 FIRE: Final = _site("demo-fire", FIRE_HUB, SDIS, HEALTH_HUB, "fr.health")
@@ -48,7 +48,7 @@ def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHu
 
 async def play(fire: Config, health: Config, show: Callable[[str], None]) -> None:
     """18 to 15 with its acknowledgement, 15 to 18, and a refusal by the far hub. Raises ClientError, SettingsError."""
-    pack = load_packs(health)[health.vhosts[0].name]
+    pack = pack_of(health, (await client_in(health, SAMU))[1])
     async with AsyncExitStack() as stack:
         sdis, samu = await joined(stack, fire, SDIS), await joined(stack, health, SAMU)
         case = fresh_body(sample_case(), SDIS, SAMU)

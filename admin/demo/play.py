@@ -33,7 +33,7 @@ from router.broker.connection import cancelled
 from router.core.clients import Client
 from router.observe.log_reader import LogLine
 from router.settings.config import Config
-from router.settings.packs import load_packs
+from router.settings.packs import pack_of
 
 SDIS: Final = "fr.fire.nexsis.sdis-50"
 SAMU: Final = "fr.health.hub.samu050"
@@ -87,7 +87,7 @@ async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], 
     Older messages in the two clients' inboxes are shown and acknowledged.
     """
     _, directory = await client_in(config, SAMU)
-    pack = load_packs(config)[directory.vhost]
+    pack = pack_of(config, directory)
     async with AsyncExitStack() as stack:
         sdis = await joined(stack, config, SDIS)
         samu = await joined(stack, config, SAMU)

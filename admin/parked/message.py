@@ -93,11 +93,12 @@ def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output |
     if properties is None:
         return "its properties cannot be read"
     client_id = delivery.publisher
-    if delivery.home:
-        return f"it is a converted copy: {client_id} must send the message again in vhost {delivery.home}"
-    if directory.owners.get(client_id) is None:
+    if delivery.died_in_inbox:
+        queue = names.DEAD_INBOX  # it was parked because its report found no room: that report is what is due
+    elif directory.owners.get(client_id) is None:
         return f"{client_id} is no client of the hub: `hubex clients add`, then replay"
-    queue = names.shard_queue(shard_of(client_id, shards))
+    else:
+        queue = names.shard_queue(shard_of(client_id, shards))
     headers = [publication(delivery)]
     if first_seen := properties.number(names.HEADER_FIRST_SEEN):
         headers.append(entry(names.HEADER_FIRST_SEEN, first_seen))

@@ -1,4 +1,4 @@
-"""The one way to change the clients directory, and the broker's objects with it.
+"""The one way to change the directory, and the broker's objects with it.
 
 Nothing is changed while there is a fault. A second time changes nothing. What the broker accepted and did not keep is
 an error. A command may die after any step: the hub goes on working, and the next command finishes (`diff` has the
@@ -7,26 +7,28 @@ order).
 
 import socket
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from admin.topology.broker_state import Actual, read_actual, read_depth, read_vhost
 from admin.topology.broker_version import version_faults
-from admin.topology.diff import Plan, is_open, plan
+from admin.topology.diff import Plan, has_directory, plan
+from admin.topology.directory_faults import directory_faults
 from admin.topology.operations import DeleteQueue, Operation
 from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
-from router.core.clients import Client, faults_of
-from router.core.sharing import policy_faults, use_case_faults
-from router.core.version import Content, Former, Version, changes, content_of, is_due, next_version
+from router.core.clients import Client
+from router.core.routes import changed_routes
+from router.core.sharing import use_case_faults
+from router.core.version import Content, Former, Version, changes, completed, content_of, is_due, next_version
 from router.observe.audit import Audit, AuditError, AuditFact, account
 from router.settings.config import Config
-from router.settings.packs import Packs
+from router.settings.packs import Packs, PacksError
 from router.settings.strict import SettingsError, SettingsFault
 
 DISK_FACTS_SECONDS: Final = 15.0
@@ -39,6 +41,7 @@ DEPTH_READINGS: Final = 8
 """A second apart: the API counts messages for some seconds after a client has acknowledged them."""
 NOTHING_TO_CHANGE: Final = "nothing to change"
 
+Say = Callable[[str], None]
 Edit = Callable[[Version | None], Content]
 """Makes the next content from the version in force (None before the first). It may raise to refuse."""
 
@@ -73,105 +76,141 @@ class KeptClient(Struct, frozen=True):
 
 
 class Applied(Struct, frozen=True):
-    """What was done. `before` and `version` are versions of the directory, equal when nothing in it changed."""
+    """What was done. `before` and `version` are versions of the directory, equal when nothing in it changed.
+    `wanted` is what the edit asked for, with each client's routes written out."""
 
     before: Version | None
     version: Version
+    wanted: Content
     operations: tuple[Operation, ...]
     kept: tuple[KeptClient, ...] = ()
 
 
 class Planned(Struct, frozen=True):
-    """What `change` will do."""
+    """What `change` will do. `wanted` is what the edit asked for; `version` differs from it by the `kept` clients, and
+    by the `leaving` ones, whose rights go in a second version."""
 
     before: Version | None
-    versions: dict[str, Version]
-    """By vhost; they differ only in the model pack."""
+    wanted: Content
+    version: Version
     plan: Plan
     kept: tuple[KeptClient, ...]
-    is_new: bool
+    leaving: tuple[Membership, ...]
+    routes: tuple[str, ...]
+    """A line for each route that changes."""
 
     @property
-    def version(self) -> Version:
-        return max(self.versions.values(), key=lambda version: version.number)
+    def is_new(self) -> bool:
+        return self.version is not self.before
 
     @property
     def changes(self) -> tuple[str, ...]:
         """What the new version changes; empty when there is none."""
         if not self.is_new:
             return ()
-        return changes(content_of(self.before), content_of(self.version)) or ("the clients as before",)
+        return changes(content_of(self.before), self.version.content) or ("the clients as before",)
+
+
+class Options(Struct, frozen=True):
+    """How a command changes the directory.
+
+    - `action` and `facts` go into the audit log.
+    - Removed clients with messages in their inboxes are kept. With `force` they are removed, and the messages go back
+      to their senders.
+    - `urgent`: also when the audit log cannot be written, when foreign policies overrule the hub's, and on a broker of
+      a refused version.
+    - `read_packs`: check this machine's model packs, and record their digests. The first version always does.
+    - `resharding`: the number of dispatch queues may change.
+    - `before_write` is called under the lock, before the version is written. It may raise to refuse.
+    """
+
+    action: str = "topology apply"
+    facts: Mapping[str, AuditFact] = field(default_factory=dict)
+    force: bool = False
+    urgent: bool = False
+    read_packs: bool = False
+    resharding: bool = False
+    before_write: Callable[[Writer], None] | None = None
+
+
+def version_in_force(config: Config, api: Management) -> Version | None:
+    """Read the directory as the administrator; None before its first version. Raises ManagementError."""
+    with Writer(config, print, alone=False) as writer:
+        return _lock_and_read(config, api, writer)
 
 
 def make_plan(config: Config, api: Management, edit: Edit) -> Planned:
-    """What `change` would do now; its faults are in `plan.faults`. Changes nothing. Raises as `change`."""
+    """Return what applying a file would do now; its faults are in `plan.faults`. Raises as `change`."""
     _check_broker_version(api)
     with Writer(config, print, alone=False) as writer:
-        return _planned(config, api, writer, edit, force=False)
+        return _planned(config, api, writer, edit, Options(read_packs=True), routes_first=False)
 
 
-def change(
-    config: Config,
-    api: Management,
-    edit: Edit,
-    *,
-    action: str = "topology apply",
-    facts: dict[str, AuditFact] | None = None,
-    force: bool = False,
-    urgent: bool = False,
-    shards: int = 0,
-    before_write: Callable[[Writer], None] = lambda _: None,
-    say: Callable[[str], None] = print,
-) -> Applied:
-    """Write the next version of the directory, and change the broker to fit the configuration and that version.
+def change(config: Config, api: Management, edit: Edit, options: Options, say: Say = print) -> Applied:
+    """Write the next version of the directory, and change the broker to fit it. `say` gets a line for each step.
 
-    - `action` and `facts` go into the audit log; `say` gets a line for each step.
-    - Removed clients with messages in their inboxes are kept, and returned. With `force` they are removed, and the
-      messages go back to their senders.
-    - `urgent`: also when the audit log cannot be written, when foreign policies overrule the hub's, and on a broker
-      of a refused version.
-    - `shards`: another number of dispatch queues. `before_write` makes sure that the hub is at rest (`reshard`).
-
-    Raises what `edit` does, TopologyRefused, PacksError, ConfigError or AuditError, when nothing was changed; and
-    ManagementError or NotKept, after which the command may be run again.
+    Raises what `edit` does, TopologyRefused, ConfigError or AuditError, when nothing was changed; and ManagementError
+    or NotKept, after which the command may be run again.
     """
-    if not urgent:
+    if not options.urgent:
         _check_broker_version(api)
     with Writer(config, say) as writer:
-        planned = _planned(config, api, writer, edit, force=force, shards=shards)
-        todo, before = planned.plan, planned.before
-        if todo.faults and not (urgent and set(todo.faults) <= set(todo.overruled)):
-            raise TopologyRefused(*todo.faults)
-        told = planned.changes
-        if todo.operations or planned.is_new:
-            done = [str(operation) for operation in todo.operations]
-            try:
-                Audit.of(config).note(action, **(facts or {}), force=force, changes=done, directory=told)
-            except AuditError as error:
-                if not urgent:
-                    raise
-                say(str(error))
-        _perform(config, api, writer, (*todo.lock_out, *todo.make), say)
-        _join_new_vhosts(config, api, writer)
-        before_write(writer)
-        if planned.is_new:
-            say(f"version {planned.version.number} of the clients directory: {', '.join(told)}")
-            writer.write(planned.versions)
-        if shards:
-            time.sleep(SETTLE_SECONDS)  # a router that was started meanwhile reads this version and ends
-        at_once = (each for each in todo.take_away if not _is_postponed(each))
-        _perform(config, api, writer, (*todo.let_in, *at_once), say)
-        for operation in todo.take_away:
-            if isinstance(operation, DeleteQueue) and _is_idle(writer, operation):
-                _perform(config, api, writer, [operation], say)
-        for fault in _read_back(config, api, planned):
-            say(str(fault))
-        # For all clients that have left a vhost, because an earlier command may have died before this step.
-        for member in _off(config, (former.client for former in planned.version.former), planned.version.clients):
-            _send_back(writer, member, say)
-    if not todo.operations and not planned.is_new:
+        first = last = _planned(config, api, writer, edit, options, routes_first=True)
+        _carry_out(config, api, writer, first, options, say)
+        operations = first.plan.operations
+        if first.leaving:
+            # Only now that no route leads to their old inboxes can these be found empty for good.
+            time.sleep(SETTLE_SECONDS)
+            last = _planned(config, api, writer, lambda _: first.wanted, options, routes_first=False)
+            _carry_out(config, api, writer, last, options, say)
+            operations += last.plan.operations
+    if not operations and not first.is_new and not last.is_new:
         say(NOTHING_TO_CHANGE)
-    return Applied(before, planned.version, todo.operations, planned.kept)
+    return Applied(first.before, last.version, first.wanted, operations, last.kept)
+
+
+def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned, options: Options, say: Say) -> None:
+    todo, version = planned.plan, planned.version
+    if todo.faults and not (options.urgent and set(todo.faults) <= set(todo.overruled)):
+        raise TopologyRefused(*todo.faults)
+    if todo.operations or planned.is_new:
+        _audit(config, planned, options, say)
+    _perform(config, api, writer, (*todo.lock_out, *todo.make), say)
+    if not writer.is_locked:
+        writer.lock()
+        if has_directory(read_vhost(api, config.hub.vhost)):
+            raise ManagementError("another command has made the directory meanwhile: run this one again")
+    if options.before_write is not None:
+        options.before_write(writer)
+    if planned.is_new:
+        say(f"version {version.number} of the directory: {', '.join(planned.changes)}")
+        writer.write(version)
+        for route in planned.routes:
+            say(f"route of {route}")
+    if options.resharding:
+        time.sleep(SETTLE_SECONDS)  # a router that was started meanwhile reads this version and ends
+    at_once = (each for each in todo.take_away if not _is_postponed(each))
+    _perform(config, api, writer, (*todo.let_in, *at_once), say)
+    for operation in todo.take_away:
+        if isinstance(operation, DeleteQueue) and _is_idle(writer, operation):
+            _perform(config, api, writer, [operation], say)
+    for fault in _read_back(config, api, version):
+        say(str(fault))
+    # For all clients that have left a vhost, because an earlier command may have died before this step.
+    for member in _off((former.client for former in version.former), version.content):
+        _send_back(writer, member, say)
+
+
+def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None:
+    done = [str(operation) for operation in planned.plan.operations]
+    try:
+        Audit.of(config).note(
+            options.action, **options.facts, force=options.force, changes=done, directory=planned.changes
+        )
+    except AuditError as error:
+        if not options.urgent:
+            raise
+        say(str(error))
 
 
 def _check_broker_version(api: Management) -> None:
@@ -181,107 +220,102 @@ def _check_broker_version(api: Management) -> None:
 
 
 def _planned(
-    config: Config,
-    api: Management,
-    writer: Writer,
-    edit: Edit,
-    *,
-    force: bool,
-    shards: int = 0,
+    config: Config, api: Management, writer: Writer, edit: Edit, options: Options, *, routes_first: bool
 ) -> Planned:
-    packs = Packs(config.packs.folder)
-    digests = {vhost.name: (vhost.pack, packs.load(vhost.pack)[0]) for vhost in config.vhosts}
-    for vhost in sorted(_entered(config, api)):
-        writer.join(vhost)
-    actual = _read(config, api)
-    in_use = {vhost.name for vhost in actual.vhosts.values() if is_open(vhost)}
-    if shut := sorted(in_use - writer.joined):
-        who = f"{config.management.user!r} may not enter the vhost {shut[0]!r}"
-        raise ManagementError(f"{who}: give it all rights there (rabbitmqctl set_permissions)")
-    now = writer.read(in_use)
-    before = max(now.values(), key=lambda version: version.number, default=None)
-    wanted = edit(before)
-    going = _off(config, before.clients if before else (), wanted.clients)
-    kept = () if force else tuple(_kept(api, writer, (member for member in going if member.vhost in now)))
-    wanted = _with_kept(wanted, kept)
+    """Plan the next version. `routes_first`: a client that leaves a vhost on which it receives keeps its rights."""
+    before = _lock_and_read(config, api, writer)
+    now, wanted = content_of(before), completed(edit(before), before)
+    digests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
+    if faults := (*directory_faults(config, wanted, before.former if before else ()), *pack_faults):
+        raise TopologyRefused(*faults)
+    actual = _read(config, api, (vhost.name for vhost in (*now.vhosts, *wanted.vhosts)))
+    going = [member for member in _off(now.clients, wanted) if actual.vhosts[member.vhost].exists]
+    staying = {client.id for client in wanted.clients}
+    leaving = tuple(
+        each for each in going if routes_first and each.client.id in staying and each.client.receives_on(each.vhost)
+    )
+    kept = () if options.force else tuple(_kept(api, writer, (each for each in going if each not in leaving)))
+    content = _with_kept(wanted, (*leaving, *(each.membership for each in kept)))
     at = datetime.now(UTC)
-    gone = _gone(before, wanted, actual, at)
-    number = shards or (before.shards if before else config.topology.shards)
     version = next_version(
         before,
-        wanted,
-        shards=number,
+        content,
         by=f"{account()}@{socket.gethostname()}",
         at=at,
-        gone=gone,
+        gone=_gone(before, content, actual, at),
         # So a file of another hub, or of a directory that was lost, has the number of no version of this one.
         first_number=int(at.timestamp()),
     )
-    versions = {name: replace(version, pack=pack, pack_sha256=sha) for name, (pack, sha) in digests.items()}
-    is_new = any(vhost not in now or _differ(now[vhost], each) for vhost, each in versions.items())
-    if before is not None and not is_new:
-        versions = now
-    todo = plan(config, version, before, actual, resharding=bool(shards))
-    models = {case.model for vhost in config.vhosts for case in packs.load(vhost.pack)[1].manifest.use_cases}
-    faults = (*_content_faults(config, version, models), *todo.faults)
-    return Planned(before, versions, replace(todo, faults=faults), kept, is_new)
+    version = replace(version, pack_digests=digests)
+    if before is not None and (before.content, before.former, before.pack_digests) == (
+        version.content, version.former, digests
+    ):  # fmt: skip
+        version = before
+    routes = changed_routes(
+        now.routes(config.hub.id),
+        content.routes(config.hub.id),
+        (vhost.perimeter for vhost in now.vhosts),
+        (vhost.perimeter for vhost in content.vhosts),
+    )
+    todo = plan(config, version, before, actual, resharding=options.resharding)
+    return Planned(before, wanted, version, todo, kept, leaving, tuple(routes))
 
 
-def _differ(now: Version, then: Version) -> bool:
-    """True when they differ in more than their author and time."""
-    return replace(now, number=0, by="", at=then.at, changes=()) != replace(then, number=0, by="", changes=())
+def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version | None:
+    """Return the version in force. The lock is taken now if the hub's own vhost exists."""
+    own, user = config.hub.vhost, config.management.user
+    if own not in {vhost["name"] for vhost in api.get("vhosts")}:
+        return None
+    if own in {right["vhost"] for right in api.get("users", user, "permissions")} and not writer.is_locked:
+        writer.lock()
+    if not has_directory(read_vhost(api, own)):
+        return None
+    if not writer.is_locked:
+        raise ManagementError(
+            f"{user!r} may not enter the vhost {own!r}: give it all rights (rabbitmqctl set_permissions)"
+        )
+    return writer.read()
 
 
-def _content_faults(config: Config, version: Version, models: set[str]) -> Iterable[object]:
-    """The faults of the clients and their policy. Former clients count too, because nobody may get their names yet."""
-    ids = {client.id for client in version.clients}
-    removed = {each.client.id: each.client for each in version.former if each.client.id not in ids}
-    there = (*version.clients, *(replace(client, speaks_for=()) for client in removed.values()))
-    yield from faults_of(there, config.ids)
-    yield from policy_faults(version.sharing, version.clients, config.hub.id)
-    yield from use_case_faults(version.sharing, models)
-
-
-# ---- vhosts ---------------------------------------------------------------------------------------
-
-
-def _entered(config: Config, api: Management) -> set[str]:
-    """The configured vhosts that the administrator already has rights in."""
-    rights = api.get("users", config.management.user, "permissions")
-    return {str(right["vhost"]) for right in rights} & {vhost.name for vhost in config.vhosts}
-
-
-def _join_new_vhosts(config: Config, api: Management, writer: Writer) -> None:
-    """Join the vhosts that this command has made. Raises ManagementError when another command made one at the same
-    time."""
-    for vhost in sorted({vhost.name for vhost in config.vhosts} - writer.joined):
-        writer.join(vhost)
-        if is_open(read_vhost(api, vhost)):
-            raise ManagementError(f"another command has made the vhost {vhost!r} meanwhile: run this one again")
+def _read_packs(
+    config: Config, wanted: Content, before: Version | None, read: bool
+) -> tuple[Mapping[str, str], list[object]]:
+    """Return the digest of each model pack, and the faults of the packs and of the use cases that the policy names."""
+    if before is not None and not read:
+        return before.pack_digests, []
+    packs, digests, faults, models = Packs(config.packs.folder), dict[str, str](), list[object](), set[str]()
+    for name in dict.fromkeys(vhost.pack for vhost in wanted.vhosts):
+        try:
+            digests[name], pack = packs.load(name)
+        except PacksError as error:
+            faults += error.faults
+        else:
+            models |= {case.model for case in pack.manifest.use_cases}
+    return digests, faults or list(use_case_faults(wanted.sharing, models))
 
 
 # ---- clients that go ------------------------------------------------------------------------------
 
 
-def _off(config: Config, were: Iterable[Client], are: Iterable[Client]) -> tuple[Membership, ...]:
-    """The clients that were on a vhost and are no longer."""
-    now = {client.id: client for client in are}
+def _off(were: Iterable[Client], content: Content) -> tuple[Membership, ...]:
+    """Return the clients that were on one of the content's vhosts and are no longer."""
+    now = {client.id: client for client in content.clients}
     return tuple(
         Membership(client, vhost.name)
         for client in were
-        for vhost in config.vhosts
+        for vhost in content.vhosts
         if client.is_on(vhost.name) and not (client.id in now and now[client.id].is_on(vhost.name))
     )
 
 
-def _with_kept(wanted: Content, kept: Iterable[KeptClient]) -> Content:
-    """`wanted`, but the kept clients stay on all vhosts that they are on."""
+def _with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
+    """Return `wanted`, with each kept client still on its vhost. It receives where `wanted` says."""
     clients = {client.id: client for client in wanted.clients}
-    for client in (each.membership.client for each in kept):
-        now = clients.get(client.id, client)
-        vhosts = client.vhosts and tuple(dict.fromkeys((*client.vhosts, *now.vhosts)))
-        clients[client.id] = replace(now, vhosts=vhosts)
-    return Content(tuple(clients.values()), wanted.sharing)
+    for member in kept:
+        now = clients.setdefault(member.client.id, member.client)
+        if member.vhost not in now.vhosts:
+            clients[now.id] = replace(now, vhosts=(member.vhost, *now.vhosts), receives=now.receives or now.vhosts)
+    return replace(wanted, clients=tuple(clients.values()))
 
 
 def _kept(api: Management, writer: Writer, going: Iterable[Membership]) -> Iterable[KeptClient]:
@@ -307,7 +341,7 @@ def _held(api: Management, writer: Writer, vhost: str, queue: str) -> int:
     return counted or 1
 
 
-def _send_back(writer: Writer, member: Membership, say: Callable[[str], None]) -> None:
+def _send_back(writer: Writer, member: Membership, say: Say) -> None:
     """Report the messages in the inboxes of a removed client to their senders. Its error reports stay, in case it comes
     back."""
     for kind in (names.MESSAGE, names.ACK):
@@ -341,9 +375,7 @@ def _gone(before: Version | None, wanted: Content, actual: Actual, now: datetime
 # ---- doing it -------------------------------------------------------------------------------------
 
 
-def _perform(
-    config: Config, api: Management, writer: Writer, operations: Iterable[Operation], say: Callable[[str], None]
-) -> None:
+def _perform(config: Config, api: Management, writer: Writer, operations: Iterable[Operation], say: Say) -> None:
     """Each only while no other command may change the directory: a process that was suspended has lost the lock."""
     for operation in operations:
         writer.check()
@@ -362,26 +394,27 @@ def _is_idle(writer: Writer, operation: DeleteQueue) -> bool:
     return depth is None or not (depth.ready or depth.consumers)
 
 
-def _read(config: Config, api: Management) -> Actual:
+def _read(config: Config, api: Management, vhosts: Iterable[str]) -> Actual:
     """Read the broker's state, again while the free disk is needed and no node has measured it."""
-    names = [vhost.name for vhost in config.vhosts]
-    actual = read_actual(api, names)
+    listed = dict.fromkeys((config.hub.vhost, *vhosts))
+    actual = read_actual(api, listed)
     waited = 0.0
     while actual.disk_free_bytes is None and not config.topology.disk_budget_bytes and waited < DISK_FACTS_SECONDS:
         time.sleep(1.0)
         waited += 1.0
-        actual = read_actual(api, names)
+        actual = read_actual(api, listed)
     return actual
 
 
-def _read_back(config: Config, api: Management, planned: Planned) -> tuple[SettingsFault, ...]:
+def _read_back(config: Config, api: Management, version: Version) -> tuple[SettingsFault, ...]:
     """Raise NotKept when something of the plan is missing on the broker after 10 s. Returns the foreign policies that
     overrule the hub's, because a broker may give a new vhost some of its own."""
     lost: tuple[Operation, ...] = ()
+    listed = (config.hub.vhost, *(vhost.name for vhost in version.content.vhosts))
     for attempt in range(READ_BACK_ATTEMPTS):
         if attempt:
             time.sleep(1.0)
-        left = plan(config, planned.version, planned.version, read_actual(api, [vhost.name for vhost in config.vhosts]))
+        left = plan(config, version, version, read_actual(api, listed))
         lost = tuple(operation for operation in left.operations if not _is_postponed(operation))
         if not lost:
             return left.overruled

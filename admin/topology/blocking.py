@@ -7,7 +7,9 @@ command has given them back meanwhile.
 
 from collections.abc import Callable
 
-from admin.topology.apply import Applied, change
+from msgspec.structs import replace
+
+from admin.topology.apply import Applied, Options, change
 from admin.topology.file import first_content, follow
 from admin.topology.lockout import lock_out
 from router.broker.management import Management, ManagementError, NotFound
@@ -50,10 +52,10 @@ def _mark(config: Config, api: Management, client_id: str, say: Callable[[str], 
 
     def edit(before: Version | None) -> Content:
         content = first_content(config, before)
-        return Content(with_blocked(content.clients, client_id, blocked), content.sharing)
+        return replace(content, clients=with_blocked(content.clients, client_id, blocked))
 
     action = "clients block" if blocked else "clients unblock"
-    return change(config, api, edit, action=action, facts={"client": client_id}, urgent=blocked, say=say)
+    return change(config, api, edit, Options(action, {"client": client_id}, urgent=blocked), say)
 
 
 def _check_client(config: Config, api: Management, user: str) -> None:

@@ -8,7 +8,7 @@ from msgspec import Struct
 from admin.topology.links import link_shovels
 from router import names
 from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights
-from router.broker.queues import hub_exchanges, hub_policies, hub_queues, partner_policies
+from router.broker.queues import DIRECTORY_STREAM, hub_exchanges, hub_policies, hub_queues, partner_policies
 from router.core.assignment import shard_of
 from router.core.clients import Client
 from router.core.version import Version
@@ -23,7 +23,8 @@ LISTENER: Final = r"^hub\.events\."
 LISTENER_READ: Final = r"^hub\.events($|\.)"
 EVERYTHING: Final = ".*"
 ROUTER_WRITE: Final = r"^hub\."
-ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|directory|cases|parked))$"
+ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|cases|parked))$"
+DIRECTORY_READ: Final = names.exactly(names.DIRECTORY)
 CLIENT_WRITE: Final = names.exactly(names.ENTRANCE)
 
 
@@ -41,8 +42,24 @@ class DesiredVhost(Struct, frozen=True):
     shovels: tuple[Shovel, ...]
 
 
+def desired_vhosts(config: Config, version: Version) -> list[DesiredVhost]:
+    """Return the hub's own vhost, then those of the directory."""
+    listed = dict.fromkeys(vhost.name for vhost in version.content.vhosts if vhost.name != config.hub.vhost)
+    return [_own_vhost(config), *(desired_vhost(config, name, version) for name in listed)]
+
+
+def _own_vhost(config: Config) -> DesiredVhost:
+    """Return the vhost of the directory. No client has rights in it."""
+    rights = (
+        Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
+        Rights(config.broker.user, NOTHING, NOTHING, DIRECTORY_READ),
+        *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
+    )
+    return DesiredVhost(config.hub.vhost, {}, (), (DIRECTORY_STREAM,), (), (), rights, (), ())
+
+
 def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
-    here = tuple(client for client in version.clients if client.is_on(name))
+    here = tuple(client for client in version.content.clients if client.is_on(name))
     ids = {client.id for client in here}
     former = [each.client for each in version.former if each.client.is_on(name)]
     renamed: dict[str, list[Client]] = {client.id: [] for client in here}
@@ -51,7 +68,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
             renamed[client.id].append(client)
     removed = tuple({client.id: client for client in former if client.id not in ids}.values())
     let_in = tuple(client for client in here if not client.blocked)
-    shards = tuple(names.shard_queue(shard) for shard in range(version.shards))
+    shards = tuple(names.shard_queue(shard) for shard in range(version.content.shards))
     inboxes = (inbox for client in (*here, *former) for inbox in client.inboxes)
     return DesiredVhost(
         name=name,
@@ -63,7 +80,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
                 (
                     *_hub_bindings(shards),
                     *_inbox_bindings((*here, *(client for each in renamed.values() for client in each)), removed),
-                    *_key_bindings(here, renamed, version.shards),
+                    *_key_bindings(here, renamed, version.content.shards),
                 )
             )
         ),
@@ -76,7 +93,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
             *(client_rights(client, *renamed[client.id]) for client in let_in),
         ),
         topic_rights=tuple(client_topic_rights(client, *renamed[client.id]) for client in let_in),
-        shovels=tuple(link_shovels(config, name, {client.id: client for client in here})),
+        shovels=tuple(link_shovels(config.hub.id, version.content.links, name, {client.id: client for client in here})),
     )
 
 

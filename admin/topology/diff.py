@@ -10,28 +10,30 @@ The order lets a command die after any step without stopping the hub:
 
 import re
 from collections.abc import Iterable, Mapping, Set
-from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from admin.topology import operations
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
-from admin.topology.desired import MONITORING, DesiredVhost, desired_vhost, is_clients
-from admin.topology.faults import budget_faults, client_faults, monitor_faults, shard_faults, vhost_faults
-from admin.topology.links import link_faults
+from admin.topology.desired import DIRECTORY_READ, MONITORING, DesiredVhost, desired_vhosts, is_clients
+from admin.topology.faults import (
+    budget_faults,
+    client_faults,
+    dropped_vhost_faults,
+    monitor_faults,
+    shard_faults,
+    vhost_faults,
+)
 from admin.topology.operations import Operation
 from router import names
 from router.broker.foreign_policies import overruled
 from router.broker.objects import Binding, Rights, UserLimits
 from router.broker.queues import INBOX_PATTERN, POLICY_PREFIX
 from router.core.assignment import shard_number
-from router.core.version import Did, Version
+from router.core.version import Did, Version, content_of
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
-
-RETIRED: Final = ("hub.moves",)
-"""Exchanges of releases before 0.2, with queues of the same names."""
 
 
 class Plan(Struct, frozen=True):
@@ -53,19 +55,19 @@ class Plan(Struct, frozen=True):
         return (*self.lock_out, *self.make, *self.let_in, *self.take_away)
 
 
-def is_open(vhost: ActualVhost) -> bool:
-    """True when the vhost's directory must have a version, because `hubsante` is made only after the first one. What an
-    older release left is deleted after that too."""
-    exchanges = {exchange.name for exchange in vhost.exchanges}
-    return names.ENTRANCE in exchanges and not exchanges & set(RETIRED)
+def has_directory(own: ActualVhost) -> bool:
+    """Return whether the hub's own vhost must have a version, because readers get their rights only after the first
+    one. To find an empty stream empty takes 30 s."""
+    return any(rights.read == DIRECTORY_READ for rights in own.rights)
 
 
 def plan(config: Config, version: Version, before: Version | None, actual: Actual, *, resharding: bool = False) -> Plan:
     """`version` is the next version of the directory, `before` the one in force, None before the first. `resharding`:
     the hub is at rest, and the bindings to its dispatch queues are gone when clients are let in."""
-    desired = [desired_vhost(config, vhost.name, version) for vhost in config.vhosts]
-    faults = [*client_faults(config, version.clients, actual), *monitor_faults(config, actual)]
-    faults += link_faults(config, version.clients)
+    desired, content = desired_vhosts(config, version), version.content
+    faults = [*client_faults(config, content.clients, actual), *monitor_faults(config, actual)]
+    for dropped in (each for each in content_of(before).vhosts if content.vhost(each.name) is None):
+        faults += dropped_vhost_faults(content_of(before), actual.vhosts[dropped.name])
     making: list[Operation] = []
     lock_out: list[Operation] = []
     take_away: list[Operation] = []
@@ -73,12 +75,11 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     overruling: list[SettingsFault] = []
     for vhost in desired:
         now = actual.vhosts[vhost.name]
-        is_first = before is None or not is_open(now)
-        faults += vhost_faults(vhost, now, is_first=is_first)
+        faults += vhost_faults(vhost, now, is_first=before is None)
         if resharding:
             now = replace(now, bindings=frozenset(each for each in now.bindings if not is_dispatching(each)))
-        elif is_first:
-            faults += shard_faults(vhost, now, version.shards)
+        elif content_of(before).vhost(vhost.name) is None:
+            faults += shard_faults(now, content.shards)
         making += _make(vhost, now, actual, config)
         lock_out += _lock_outs(vhost, now)
         take_away += _take(vhost, now)
@@ -86,8 +87,8 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
         overruling += overruled(vhost.name, vhost.policies, now.policies, now.operator_policies, vhost.queues)
     take_away += _users_to_delete(desired, actual, version)
     if any(_uses_disk(operation) for operation in making):
-        faults += budget_faults(config, actual)
-    known = {*config.own_users, *(client.id for client in (before.clients if before else ()))}
+        faults += budget_faults(config, content, actual)
+    known = {*config.own_users, *(client.id for client in content_of(before).clients)}
     making = list(_unique_users(making))
     return Plan(
         lock_out=tuple(lock_out),
@@ -111,6 +112,8 @@ def _lets_in(operation: Operation, known: Set[str]) -> bool:
             return binding.source == names.ENTRANCE
         case operations.CreateUser(user=user) | operations.SetUserLimits(user=user):
             return user not in known
+        case operations.SetRights(rights=rights) if rights.read == DIRECTORY_READ:
+            return True  # see `has_directory`
         case operations.SetTopicRights(rights=rights) | operations.SetRights(rights=rights):
             return rights.user not in known
     return False
@@ -214,13 +217,11 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
             yield operations.DeletePolicy(desired.name, policy.name)
     # Before the queues: then a router gets back what it publishes to one, and it is not deleted with the queue.
     for binding in sorted(actual.bindings, key=lambda binding: (binding.source, binding.queue, binding.key)):
-        if _is_stray(binding, desired) and not {binding.source, binding.queue} & set(RETIRED):
+        if _is_stray(binding, desired):
             yield operations.Unbind(desired.name, binding)
     for queue in _unwanted_queues(desired, actual):
         if not _in_use(queue):
             yield operations.DeleteQueue(desired.name, queue.name)
-    there = {exchange.name for exchange in actual.exchanges} | {queue.name for queue in actual.queues}
-    yield from (operations.DeleteExchange(desired.name, name) for name in RETIRED if name in there)
 
 
 def _is_stray(binding: Binding, desired: DesiredVhost) -> bool:
@@ -259,7 +260,7 @@ def _users_to_delete(desired: Iterable[DesiredVhost], actual: Actual, version: V
 
 
 def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
-    known = {*RETIRED, *(queue.name for queue in desired.queues)}
+    known = {queue.name for queue in desired.queues}
     unwanted = _unwanted_queues(desired, actual)
     for queue in unwanted:
         if _in_use(queue):

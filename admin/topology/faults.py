@@ -9,24 +9,21 @@ from router import names
 from router.broker.queues import CASES_MAX_BYTES, DIRECTORY_MAX_BYTES, PROBE_MAX_BYTES
 from router.core.assignment import shard_number
 from router.core.clients import Client
+from router.core.version import Content
 from router.settings.config import Config
 from router.settings.sections import MIB
 from router.settings.strict import SettingsFault
 
 
 def vhost_faults(desired: DesiredVhost, actual: ActualVhost, *, is_first: bool) -> Iterable[SettingsFault]:
-    """The faults of one vhost. `is_first`: its directory has no version yet."""
+    """The faults of one vhost. `is_first`: the directory has no version yet."""
     if is_first:
-        yield from _unknown_clients(desired, actual)
+        yield from _unknown_entries(desired, actual)
     yield from _immutable_faults(desired, actual)
 
 
 def client_faults(config: Config, clients: tuple[Client, ...], actual: Actual) -> Iterable[SettingsFault]:
-    vhosts = [vhost.name for vhost in config.vhosts]
     for client in clients:
-        for vhost in client.vhosts:
-            if vhost not in vhosts:
-                yield SettingsFault(f"client {client.id}", f"is on an unknown vhost {vhost!r}", ", ".join(vhosts))
         if client.id in config.own_users:
             yield SettingsFault(f"client {client.id}", "has the name of one of the hub's own users", "another id")
         elif tags := actual.users.get(client.id):
@@ -43,34 +40,32 @@ def monitor_faults(config: Config, actual: Actual) -> Iterable[SettingsFault]:
         yield SettingsFault("monitor.user", problem, f"a user with the tag {MONITORING} alone")
 
 
-def shard_faults(desired: DesiredVhost, actual: ActualVhost, shards: int) -> Iterable[SettingsFault]:
-    """For a hub of an older release: the dispatch queue of a client now follows from its id and the number of queues,
-    and its messages may still be in another one."""
-    if not any(exchange.name == names.ENTRANCE for exchange in actual.exchanges):
-        return
+def shard_faults(actual: ActualVhost, shards: int) -> Iterable[SettingsFault]:
+    """Refuse another number of dispatch queues for a vhost in use: its messages would be in the wrong queues."""
     there = {number for queue in actual.queues if (number := shard_number(queue.name)) is not None}
-    if len(there) != shards:
+    if len(there) != shards and any(exchange.name == names.ENTRANCE for exchange in actual.exchanges):
         problem = f"is {shards}, but [{actual.name}] has {len(there)} of them"
-        yield SettingsFault(
-            "topology.shards", problem, f"{len(there)}; or `hubex topology reshard`, with the hub at rest"
-        )
-        return
-    homes = {binding.key: binding.queue for binding in desired.bindings if binding.source == names.ENTRANCE}
-    for binding in actual.bindings:
-        if binding.source == names.ENTRANCE and homes.get(binding.key, binding.queue) != binding.queue:
-            problem = f"goes to {binding.queue}, not to {homes[binding.key]}: an older release has moved its client"
-            yield SettingsFault(
-                f"[{actual.name}] key {binding.key}", problem, "`hubex topology reshard`, with the hub at rest"
-            )
+        yield SettingsFault("shards", problem, f"{len(there)}; or `hubex topology reshard`, with the hub at rest")
 
 
-def _unknown_clients(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
-    """Clients that an older release made and that are missing in this file: it may be an old copy."""
-    for rights in actual.rights:
-        if is_clients(rights) and rights.user not in desired.clients:
-            problem = "is on the broker, and not in the clients directory here"
-            allowed = "`hubex topology apply` first, with the file that was applied last"
-            yield SettingsFault(f"[{actual.name}] client {rights.user}", problem, allowed)
+def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
+    """Yield the clients and links that the broker has and the first version lacks: its file may be an old copy."""
+    unknown = [f"client {each.user}" for each in actual.rights if is_clients(each) and each.user not in desired.clients]
+    if not desired.shovels and any(shovel.name.startswith(names.LINK_PREFIX) for shovel in actual.shovels):
+        unknown.append("a link")
+    for what in sorted(unknown):
+        allowed = "`hubex topology apply` first, with the file that was applied last"
+        yield SettingsFault(f"[{actual.name}] {what}", "is on the broker, and not in the directory here", allowed)
+
+
+def dropped_vhost_faults(before: Content, actual: ActualVhost) -> Iterable[SettingsFault]:
+    """Refuse to drop a vhost that has clients or messages: no worker would read it any more."""
+    place = f"vhost {actual.name}"
+    if clients := [client.id for client in before.clients if client.is_on(actual.name)]:
+        problem = f"is missing, but has clients ({', '.join(clients[:3])}{' …' * (len(clients) > 3)})"
+        yield SettingsFault(place, problem, "take its clients off it and apply; then remove the vhost")
+    elif held := [each.name for each in actual.queues if each.messages and each.name not in (names.CASES, names.PROBE)]:
+        yield SettingsFault(place, f"is missing, but {held[0]} holds messages", "remove it once its queues are empty")
 
 
 def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
@@ -106,34 +101,33 @@ def _shown(values: Mapping[str, object]) -> str:
 #   were, the broker's disk alarm would stop publishers before anything is lost.
 
 
-def own_max_bytes(config: Config) -> int:
+def own_max_bytes(config: Config, content: Content) -> int:
     """The limits of the hub's own queues, added up over all vhosts."""
     limits = config.topology
     one_vhost = (
-        limits.shards * limits.shard_max_bytes
+        content.shards * limits.shard_max_bytes
         + len(names.RETRY_QUEUES) * limits.rung_max_bytes
         + len((*names.DEAD_QUEUES, names.UNREADABLE)) * limits.dead_max_bytes
         + limits.parked_max_bytes
         + limits.unknown_max_bytes
         + PROBE_MAX_BYTES
-        + DIRECTORY_MAX_BYTES
         + CASES_MAX_BYTES
     )
-    return one_vhost * len(config.vhosts)
+    return one_vhost * len(content.vhosts) + DIRECTORY_MAX_BYTES
 
 
-def budget_faults(config: Config, actual: Actual) -> Iterable[SettingsFault]:
+def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[SettingsFault]:
     budget = config.topology.disk_budget_bytes
     if not budget:
         if actual.disk_free_bytes is None:
             yield SettingsFault("topology", "no broker node tells its free disk", "set topology.disk_budget_bytes")
             return
         budget = (actual.disk_free_bytes + _own_bytes_now(actual)) // 2
-    wanted = own_max_bytes(config)
+    wanted = own_max_bytes(config, content)
     if wanted > budget:
         yield SettingsFault(
             "topology",
-            f"the hub's own queues may hold {_mib(wanted)} in {len(config.vhosts)} vhosts, "
+            f"the hub's own queues may hold {_mib(wanted)} in {len(content.vhosts)} vhosts, "
             f"the disk budget is {_mib(budget)}",
             "fewer shards, smaller topology.*_max_bytes or more disk",
         )

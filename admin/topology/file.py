@@ -1,4 +1,4 @@
-"""Keeps the file of the clients directory and the directory in force in step.
+"""Keeps the file of the directory and the directory in force in step.
 
 An old file must not undo what others changed. So it has the number of the directory version that it last agreed with
 (`version`), and may be copied, kept in git, or be on several machines.
@@ -7,11 +7,17 @@ An old file must not undo what others changed. So it has the number of the direc
 from collections.abc import Callable, Collection
 from enum import Enum, auto
 
-from admin.topology.apply import Applied, Edit, change
+from admin.topology.apply import Applied, Edit, Options, change
 from router.broker.management import Management
-from router.core.version import Content, Version, changed_since, content_of, merged, with_those
+from router.core.version import Content, Version, changed_since, completed, content_of, merged, with_those
 from router.settings.config import Config
-from router.settings.directory_file import DirectoryFile, DirectoryFileError, read_directory_file, write_directory_file
+from router.settings.directory_file import (
+    DirectoryFile,
+    DirectoryFileError,
+    listed_content,
+    read_directory_file,
+    write_directory_file,
+)
 from router.settings.files import locked
 from router.settings.strict import SettingsError, SettingsFault
 
@@ -32,21 +38,20 @@ class Outdated(SettingsError):
 
 
 def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
-    """The edit that applies the file. It raises Outdated, and SettingsError when the configuration wants another number
-    of dispatch queues."""
+    """Return the edit that applies the file. It raises Outdated, and SettingsError when the file has another number of
+    dispatch queues."""
 
     def edit(before: Version | None) -> Content:
-        wanted = config.topology.shards
-        if before is not None and before.shards != wanted:
-            problem, allowed = f"is {wanted}, and the hub has {before.shards}", "or `hubex topology reshard`"
-            raise SettingsError(SettingsFault("topology.shards", problem, f"{before.shards}; {allowed}"))
-        found = changed_since(before, file.version, file.content)
-        if before is None or not found or others is Others.REPLACE:
-            return file.content
-        if others is Others.TAKE:
-            return merged(before, file.version, file.content)
-        advice = "--take puts that into the file, --replace applies the file as it is"
-        raise Outdated(*found, advice, source=f"{config.directory.file} is older than the hub's directory")
+        found, wanted = changed_since(before, file.version, file.content), file.content
+        if before is not None and found and others is Others.TAKE:
+            wanted = merged(before, file.version, wanted)
+        elif found and others is Others.REFUSE:
+            advice = "--take puts that into the file, --replace applies the file as it is"
+            raise Outdated(*found, advice, source=f"{config.directory.file} is older than the hub's directory")
+        if before is not None and (shards := before.content.shards) != wanted.shards:
+            problem = f"is {wanted.shards}, and the hub has {shards}"
+            raise SettingsError(SettingsFault("shards", problem, f"{shards}; or `hubex topology reshard`"))
+        return wanted
 
     return edit
 
@@ -60,7 +65,7 @@ def read_file(config: Config, others: Others) -> DirectoryFile:
         raise DirectoryFileError(
             SettingsFault(str(path), "is not there", "--take writes it, as the hub's directory is")
         )
-    return read_directory_file(path, config.ids)
+    return read_directory_file(path, None)  # the plan names its faults, together with those that only it can see
 
 
 def apply(
@@ -71,24 +76,21 @@ def apply(
     force: bool = False,
     say: Callable[[str], None] = print,
 ) -> Applied:
-    """Make the file's clients and policy the next version, change the broker to fit, and write the version's number
+    """Make the file's content the next version, change the broker to fit, and write the version's number
     into the file. Raises DirectoryFileError, Outdated, and what `change` does."""
+    options = Options(force=force, read_packs=True)
     with locked(config.directory.file.parent):
-        done = change(config, api, edit_of(config, read_file(config, others), others), force=force, say=say)
+        done = change(config, api, edit_of(config, read_file(config, others), others), options, say)
         # Read again, because somebody may have edited it meanwhile. Clients that were kept stay out of the file, so
         # that the next apply tries again to remove them.
-        content = edit_of(config, read_file(config, others), others)(done.before)
-        file = DirectoryFile(done.version.number, content.clients, content.sharing)
-        write_directory_file(config.directory.file, file, config.ids)
+        content = completed(edit_of(config, read_file(config, others), others)(done.before), done.before)
+        write_directory_file(config.directory.file, DirectoryFile(done.version.number, content), config.ids)
     return done
 
 
 def first_content(config: Config, before: Version | None) -> Content:
-    """The clients in force; before the first version, those of the file."""
-    path = config.directory.file
-    if before is None and path.exists():
-        return read_directory_file(path, config.ids).content
-    return content_of(before)
+    """Return the content in force; before the first version, that of the file."""
+    return listed_content(config) if before is None else before.content
 
 
 def follow(config: Config, done: Applied, ids: Collection[str], tell: Callable[[str], None]) -> None:
@@ -103,7 +105,7 @@ def follow(config: Config, done: Applied, ids: Collection[str], tell: Callable[[
             else:
                 is_current = done.before is None or file.version == done.before.number
                 number = done.version.number if is_current else file.version
-                content = with_those(file.content, ids, done.version)
-            write_directory_file(path, DirectoryFile(number, content.clients, content.sharing), rules)
+                content = with_those(file.content if done.before else done.wanted, ids, done.version)
+            write_directory_file(path, DirectoryFile(number, content), rules)
     except (SettingsError, OSError) as error:
         tell(f"{path} does not say so yet ({error}): once that is mended, `hubex topology apply --take` writes it")

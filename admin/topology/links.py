@@ -12,24 +12,25 @@ from urllib.parse import quote, urlencode
 from router import names
 from router.broker.objects import Shovel
 from router.core.clients import Client, Ordering
-from router.settings.config import Config
-from router.settings.sections import LinkConfig, host_and_port
-from router.settings.strict import SettingsFault
+from router.core.vhosts import PartnerLink
+from router.settings.sections import host_and_port
 
 PREFETCH: Final = 100
 """Messages under way. What the far side refuses is given back to the queue, and others overtake it; with 1, none do."""
 RECONNECT_SECONDS: Final = 1
 
 
-def link_shovels(config: Config, vhost: str, clients: Mapping[str, Client]) -> Iterable[Shovel]:
+def link_shovels(
+    hub_id: str, links: Iterable[PartnerLink], vhost: str, clients: Mapping[str, Client]
+) -> Iterable[Shovel]:
     """Those of a vhost; none for a blocked client, which could not log in."""
-    for link in config.links:
+    for link in links:
         client = clients.get(link.client)
         if link.vhost == vhost and client is not None and not client.blocked:
-            yield from _shovels(link, client, Client(config.hub.id))
+            yield from _shovels(link, client, Client(hub_id))
 
 
-def _shovels(link: LinkConfig, client: Client, there: Client) -> Iterable[Shovel]:
+def _shovels(link: PartnerLink, client: Client, there: Client) -> Iterable[Shovel]:
     """`there` is this hub, as the partner's directory has it."""
     here_uri = f"amqp://{quote(client.id, safe='')}@/{quote(link.vhost, safe='')}"
     there_uri = _uri(link)
@@ -56,7 +57,7 @@ def _shovels(link: LinkConfig, client: Client, there: Client) -> Iterable[Shovel
             )
 
 
-def _uri(link: LinkConfig) -> str:
+def _uri(link: PartnerLink) -> str:
     options = {
         "cacertfile": link.ca_file,
         "certfile": link.certificate_file,
@@ -67,16 +68,3 @@ def _uri(link: LinkConfig) -> str:
         "heartbeat": 10,
     }
     return f"amqps://{host_and_port(link.host, link.port)}/{quote(link.vhost, safe='')}?{urlencode(options, safe='/')}"
-
-
-def link_faults(config: Config, clients: Iterable[Client]) -> Iterable[SettingsFault]:
-    """Links to hubs that are no clients here."""
-    known = {client.id: client for client in clients}
-    for index, link in enumerate(config.links):
-        client = known.get(link.client)
-        if client is None or not client.is_on(link.vhost):
-            problem = f"is {link.client!r}, and no such client is on {link.vhost}"
-            yield SettingsFault(f"links[{index}].client", problem, "`hubex clients add` first, with speaks_for")
-        elif not client.speaks_for:
-            problem = f"is {link.client!r}, who speaks for nobody"
-            yield SettingsFault(f"links[{index}].client", problem, 'speaks_for in the clients directory (["fr.fire"])')

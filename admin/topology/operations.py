@@ -111,12 +111,6 @@ class DeleteQueue(_Delete, frozen=True):
     kind, paths = "queue", ("queues",)
 
 
-class DeleteExchange(_Delete, frozen=True):
-    """An exchange of an older release, with the queue of the same name."""
-
-    kind, paths = "exchange", ("exchanges", "queues")
-
-
 class Bind(Operation, frozen=True):
     plural = "bindings"
     vhost: str

@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final
 
-from admin.topology.apply import SETTLE_SECONDS, Applied, change
+from msgspec.structs import replace
+
+from admin.topology.apply import SETTLE_SECONDS, Applied, Options, change, version_in_force
 from admin.topology.broker_state import ActualQueue, read_vhost
 from admin.topology.diff import is_dispatching
 from admin.topology.file import first_content, follow
@@ -19,42 +21,44 @@ from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
 from router.core.assignment import shard_number
+from router.core.version import SHARDS, Content, Version
 from router.settings.config import Config
+from router.settings.directory_file import read_directory_file
 
 POLL_SECONDS: Final = 1.0
 _RETRY: Final = frozenset(delay.name for delay in names.RETRY_QUEUES)
 
 
 def reshard(config: Config, api: Management, say: Callable[[str], None]) -> Applied:
-    """Wait until the hub is at rest, then spread its clients over `topology.shards` queues. `say` gets the reasons for
-    the wait. Nothing has changed if the command is ended meanwhile. Raises as `change`."""
-    said = ""
-    while waits := "; ".join(_unrest(config, api)):
+    """Wait until the hub is at rest, then spread its clients over the file's `shards` queues. `say` gets the reasons
+    for the wait. Nothing has changed if the command is ended meanwhile. Raises as `change`."""
+    wanted = read_directory_file(config.directory.file, config.ids).content
+    vhosts, said = [vhost.name for vhost in first_content(config, version_in_force(config, api)).vhosts], ""
+    while waits := "; ".join(_unrest(api, vhosts)):
         if waits != said:
             say(f"waiting: {waits}")
             said = waits
         time.sleep(POLL_SECONDS)
-    done = change(
-        config,
-        api,
-        partial(first_content, config),
-        action="topology reshard",
-        shards=config.topology.shards,
-        before_write=lambda writer: _close_entrance(config, api, writer),
-        say=say,
-    )
-    follow(config, done, (), say)
+
+    def edit(before: Version | None) -> Content:
+        content = first_content(config, before)
+        vhosts[:] = (vhost.name for vhost in content.vhosts)
+        return replace(content, shards=wanted.shards)
+
+    close = partial(_close_entrance, config, api, vhosts)
+    done = change(config, api, edit, Options("topology reshard", resharding=True, before_write=close), say)
+    follow(config, done, [SHARDS], say)
     return done
 
 
-def _unrest(config: Config, api: Management) -> Iterable[str]:
+def _unrest(api: Management, vhosts: Iterable[str]) -> Iterable[str]:
     """The reasons why the hub is not at rest. The API's figures are some seconds old."""
-    for vhost in config.vhosts:
-        queues = [queue for queue in read_vhost(api, vhost.name).queues if _matters(queue.name)]
+    for vhost in vhosts:
+        queues = [queue for queue in read_vhost(api, vhost).queues if _matters(queue.name)]
         if readers := [queue.name for queue in queues if queue.consumers]:
-            yield f"[{vhost.name}] a router reads {readers[0]}: stop all routers"
+            yield f"[{vhost}] a router reads {readers[0]}: stop all routers"
         elif full := [queue for queue in queues if queue.messages != 0]:
-            yield f"[{vhost.name}] {_waiting(full)}: start a router until they are delivered, then stop it"
+            yield f"[{vhost}] {_waiting(full)}: start a router until they are delivered, then stop it"
 
 
 def _matters(queue: str) -> bool:
@@ -65,10 +69,10 @@ def _waiting(queues: Iterable[ActualQueue]) -> str:
     return ", ".join(f"{queue.name} holds {queue.messages or 'uncounted'} messages" for queue in queues)
 
 
-def _close_entrance(config: Config, api: Management, writer: Writer) -> None:
+def _close_entrance(config: Config, api: Management, listed: Iterable[str], writer: Writer) -> None:
     """Remove the bindings from `hubsante` to the dispatch queues. Raises ManagementError when the hub is not at rest
     after all; then the bindings are back."""
-    vhosts = [read_vhost(api, vhost.name) for vhost in config.vhosts]
+    vhosts = [read_vhost(api, name) for name in listed]
     closed = [(vhost.name, binding) for vhost in vhosts for binding in vhost.bindings if is_dispatching(binding)]
     for name, binding in closed:
         Unbind(name, binding).perform(api, config)

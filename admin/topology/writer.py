@@ -1,4 +1,4 @@
-"""Reads and writes the clients directory for commands: the stream `hub.directory` of each vhost.
+"""Reads and writes the directory for commands, and counts the messages in queues.
 
 One command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`, which the broker frees with
 the connection, however the command ends.
@@ -7,7 +7,7 @@ the connection, however the command ends.
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+from collections.abc import Callable, Coroutine
 from typing import Any, Final, Self, TypeVar
 
 import msgspec
@@ -41,7 +41,7 @@ class Depth(Struct, frozen=True):
 
 
 class Writer:
-    """A context manager. From `join` to its end no other command changes the vhost's directory. Methods block, and
+    """A context manager. From `lock` to its end no other command changes the directory. Methods block, and
     raise ManagementError; the command may then be run again."""
 
     def __init__(self, config: Config, say: Callable[[str], None], *, alone: bool = True) -> None:
@@ -63,29 +63,26 @@ class Writer:
         self._end()
 
     @property
-    def joined(self) -> set[str]:
-        return set(self._channels)
+    def is_locked(self) -> bool:
+        return self._config.hub.vhost in self._channels
 
-    def join(self, vhost: str) -> None:
-        """Connect to a vhost, and wait for the lock of its directory. Join vhosts in the order of their names, or two
-        commands may wait for each other."""
-        self._do(self._join(vhost))
+    def lock(self) -> None:
+        """Connect to the hub's own vhost, and wait for the lock of its directory."""
+        self._do(self._join(self._config.hub.vhost, lock=self._alone))
 
-    def read(self, vhosts: Iterable[str]) -> dict[str, Version]:
-        """The version in force of each vhost that has one. An empty stream, as after a restore of the broker's
-        definitions, takes 30 s to detect."""
-        found = {vhost: self._do(self._last(vhost)) for vhost in vhosts}
-        return {vhost: version for vhost, version in found.items() if version is not None}
+    def read(self) -> Version | None:
+        """Return the version in force, or None. An empty stream, as after a restore of the broker's definitions, takes
+        30 s to detect."""
+        return self._do(self._last(self._config.hub.vhost))
 
-    def write(self, versions: Mapping[str, Version]) -> None:
-        """Returns when a majority of each stream's replicas has stored the version."""
-        for vhost, version in versions.items():
-            self._do(self._publish(vhost, msgspec.json.encode(version)))
+    def write(self, version: Version) -> None:
+        """Write a version; return when a majority of the stream's replicas has stored it."""
+        self._do(self._publish(self._config.hub.vhost, msgspec.json.encode(version)))
 
     def check(self) -> None:
-        """Raises ManagementError when a lock is lost, because the broker has ended its connection."""
-        for vhost in self._channels:
-            self._do(self._depth(vhost, DIRECTORY_LOCK))
+        """Raise ManagementError when the lock is lost, because the broker has ended its connection."""
+        if self.is_locked:
+            self.depth(self._config.hub.vhost, DIRECTORY_LOCK)
 
     def depth(self, vhost: str, queue: str) -> Depth | None:
         """The figures of this moment; None when there is no such queue. A queue without a majority answers 0, so ask
@@ -103,7 +100,7 @@ class Writer:
             return asyncio.run_coroutine_threadsafe(work, self._loop).result()
         except BrokerError as error:
             what = "the broker does not answer" if isinstance(error.__cause__, TimeoutError) else error.what
-            raise ManagementError(f"the clients directory: {what}") from None
+            raise ManagementError(f"the directory: {what}") from None
 
     def _end(self) -> None:
         async def close() -> None:
@@ -114,19 +111,19 @@ class Writer:
         self._thread.join()
         self._loop.close()
 
-    async def _join(self, vhost: str) -> None:
+    async def _join(self, vhost: str, *, lock: bool = False) -> None:
         url = own_url(self._config.broker, vhost, self._config.management.user, self._secret, NAME)
         link = self._links[vhost] = Link(url, 0, lambda _: None, ignore, lambda _: None, self._tls)
         await link.open()
         started = time.monotonic()
         said = False
-        while self._alone and not await self._locked(link):
+        while lock and not await self._locked(link):
             waited = time.monotonic() - started
             if waited > LOCK_SECONDS:
                 raise BrokerError(f"another command has been changing it for {LOCK_SECONDS:.0f} s")
             if waited > SAY_AFTER_SECONDS and not said:
                 said = True
-                self._say("waiting for another command that changes the clients directory")
+                self._say("waiting for another command that changes the directory")
             await asyncio.sleep(LOCK_POLL_SECONDS)
         self._channels[vhost] = await link.plain_channel()
 
@@ -163,6 +160,8 @@ class Writer:
             )
 
     async def _depth(self, vhost: str, queue: str) -> Depth | None:
+        if vhost not in self._channels:
+            await self._join(vhost)
         async with broker_errors():
             channel = self._channels[vhost]
             try:
@@ -173,6 +172,8 @@ class Writer:
             return Depth(found.message_count or 0, found.consumer_count or 0)
 
     async def _reject_all(self, vhost: str, queue: str) -> int:
+        if vhost not in self._channels:
+            await self._join(vhost)
         channel, count = self._channels[vhost], 0
         async with broker_errors():
             while isinstance(got := (await channel.basic_get(queue, timeout=ANSWER_SECONDS)).delivery, Basic.GetOk):

@@ -19,6 +19,7 @@ from router.observe.log_reader import LogLine, Logs
 from router.observe.stages import StageEvent
 from router.observe.stream import ASK_SECONDS
 from router.settings.config import Config
+from router.settings.directory_file import listed_content
 
 NOTICED_SECONDS: Final = ASK_SECONDS + 0.5
 """Each worker looks for subscribers once a second; half a second is for the answer and for its line in the log."""
@@ -76,7 +77,7 @@ async def follow(
         except asyncio.QueueFull:
             raise ClientError("events come faster than they can be shown") from None
 
-    subscriptions = [_Subscription(config, vhost.name, take, say) for vhost in config.vhosts]
+    subscriptions = [_Subscription(config, vhost.name, take, say) for vhost in listed_content(config).vhosts]
     listening = [asyncio.create_task(each.listener.run()) for each in subscriptions]
     telling = asyncio.create_task(_tell(subscriptions, arrived, logs, identifier, show_history, show))
     try:

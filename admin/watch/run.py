@@ -19,6 +19,7 @@ from admin.watch.store import Store
 from client.connect import watch_login
 from router.broker.connection import cancelled
 from router.settings.config import Config
+from router.settings.directory_file import listed_content
 from router.status.http import HealthServer
 
 TRIM_SECONDS: Final = 10.0
@@ -30,7 +31,7 @@ async def watch(config: Config, server: HealthServer) -> None:
     try:
         Index(store.database).create(time.time())
         news = News()
-        tallies = {vhost.name: _tally(config, vhost.name, store, news) for vhost in config.vhosts}
+        tallies = {vhost.name: _tally(config, vhost.name, store, news) for vhost in listed_content(config).vhosts}
         stop = asyncio.Event()
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):

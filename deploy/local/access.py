@@ -62,8 +62,7 @@ class Access:
     def write_config(self, path: Path, **overrides: Any) -> Path:
         """Writes a hubex.toml that fits this cluster, and returns its path.
 
-        Each override is a section: a table merged over what fits (`workers={"count": 2}`), or a list of
-        tables that replaces it (`vhosts=[{"name": "v", "pack": "v3"}]`). Secrets stay in their files.
+        Each override is a section, merged over what fits (`workers={"count": 2}`). Secrets stay in their files.
         """
         # The bridge of a cluster in namespaces exists on this machine only, so its traffic needs no TLS.
         plain_bridge = bool(self.layout.host) and not self.certificates
@@ -80,12 +79,12 @@ class Access:
             "directory": {},
             "http": {"port": self.ports.hub_http},
             "watch": {"password_file": self._secrets.file(WATCH), "port": self.ports.watch_http},
-            "ihm": {"port": self.ports.ihm_http, "vhosts": [each["name"] for each in overrides.get("vhosts", ())]},
+            "ihm": {"port": self.ports.ihm_http},
         }
         for section, keys in self._logins().items():
             fitting[section] |= keys
         for section, value in overrides.items():
-            fitting[section] = {**fitting.get(section, {}), **value} if isinstance(value, dict) else value
+            fitting[section] = {**fitting.get(section, {}), **value}
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(settings_toml(fitting), encoding="utf-8")
         return path

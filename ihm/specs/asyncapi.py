@@ -1,6 +1,6 @@
 """The hub's protocol as an AsyncAPI 3 document, from the packs, the configuration and the directory of the hub."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from importlib.metadata import version
 from typing import Any, Final
 
@@ -15,6 +15,7 @@ from router import names
 from router.core.clients import Client, Format, Naming
 from router.core.formats import JSON_TYPE
 from router.core.perimeter import MAY_LEAVE
+from router.core.vhosts import Vhost
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from validators.loading import OPAQUE
@@ -45,14 +46,14 @@ def sendable(models: Models, client: Client) -> list[UseCase]:
     return [case for case in models.manifest.use_cases if client.is_health or case.model in MAY_LEAVE]
 
 
-def document(models: Models, config: Config, client: Client | None) -> dict[str, Any]:
+def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client: Client | None) -> dict[str, Any]:
     """Names are those of `client`; None: with the parameter `client`, in the default naming."""
     who = client or ANYBODY
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     cases = sendable(models, who) if client else list(models.manifest.use_cases)
     bundle = Bundle(models.folder, _SCHEMAS)
     messages = {case.model: _message(models, case, bundle, who) for case in cases}
-    vhosts = [vhost.name for vhost in config.vhosts if vhost.pack == models.manifest.pack and who.is_on(vhost.name)]
+    vhosts = [vhost.name for vhost in all_vhosts if vhost.pack == models.manifest.pack and who.is_on(vhost.name)]
     told = facts(config, address)
     notes = [f"**{each.title[1]}.** {_told(each.parts, 1, told)}" for each in STEPS]
     if client and client.wire_format is Format.XML:

@@ -32,6 +32,9 @@ async def _to_folder(_: Request) -> Response:
 def _file(request: Request) -> Response:
     """No coroutine, so that it runs in a thread: some files take a second to make."""
     site: Site = request.app.state.specifications
+    parties = hub_of(request).parties
+    if site.vhosts != parties.vhosts:
+        site = request.app.state.specifications = Site(parties.config, parties.vhosts)
     name = request.path_params["name"] or "index.html"
     try:
         content = site.read(name)

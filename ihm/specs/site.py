@@ -21,7 +21,9 @@ from ihm.specs.compare import compare
 from ihm.specs.examples import example, text_for
 from ihm.specs.fields import Field, Models
 from ihm.specs.text import as_json
+from router.conversions.convert import PIVOT
 from router.core.perimeter import MAY_LEAVE
+from router.core.vhosts import Vhost
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from validators import Pack, load_pack
@@ -42,8 +44,8 @@ File = Callable[[], bytes]
 class Site:
     """`names` are those of all files. May be used by several threads."""
 
-    def __init__(self, config: Config) -> None:
-        self._config = config
+    def __init__(self, config: Config, vhosts: tuple[Vhost, ...]) -> None:
+        self._config, self.vhosts = config, vhosts
         self._models = {name: Models(folder) for name, folder in pack_folders(config.packs.folder).items()}
         self._files: dict[str, File] = dict(self._all())
         self.read: Callable[[str], bytes] = cache(lambda name: self._files[name]())
@@ -71,7 +73,7 @@ class Site:
         yield f"{place}/models.json", partial(_json, partial(self._fields, models))
         yield f"{place}/codes.json", partial(_json, lambda: dict(_lists(models)))
         yield f"{place}/codes.csv", partial(_csv, lambda: _codes_table(models))
-        yield f"{place}/asyncapi.json", partial(_readable, partial(document, models, self._config, None))
+        yield f"{place}/asyncapi.json", partial(_readable, partial(document, models, self._config, self.vhosts, None))
         yield f"{place}/messages.schema.json", partial(_readable, partial(schema.one_file, models, envelope))
         yield f"{place}/messages-xsd.zip", lambda: _zip(xsd.files(_pack(models.folder)))
         for case in models.manifest.use_cases:
@@ -90,8 +92,8 @@ class Site:
             {
                 "name": name,
                 "version": models.manifest.version,
-                "is_default": name == self._config.vhosts[0].pack,
-                "vhosts": [vhost.name for vhost in self._config.vhosts if vhost.pack == name],
+                "is_default": name == (self.vhosts[0].pack if self.vhosts else PIVOT),
+                "vhosts": [vhost.name for vhost in self.vhosts if vhost.pack == name],
                 "models": [self._model(models, root) for root in models.entries],
             }
             for name, models in self._models.items()

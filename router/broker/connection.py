@@ -22,7 +22,7 @@ from pamqp.commands import Basic
 from yarl import URL
 
 from router.amqp.reader import OFFERED_FRAME_BYTES, Event, Inbound
-from router.broker.backoff import Backoff
+from router.broker.backoff import MOST_SECONDS, Backoff
 from router.broker.transport import FrameTransport
 from router.errors import BrokerError
 from router.settings.sections import BrokerConfig, host_and_port
@@ -224,6 +224,7 @@ class PersistentLink:
 
     max_body_bytes = 0
     tick_seconds = 1.0
+    pause_max_seconds = MOST_SECONDS
 
     def __init__(self, url: URL, tls: Callable[[], ssl.SSLContext | None]) -> None:
         self._url, self._tls = url, tls
@@ -231,7 +232,7 @@ class PersistentLink:
 
     async def run(self) -> None:
         """Keep the connection open until cancelled; then close it."""
-        backoff = Backoff()
+        backoff = Backoff(self.pause_max_seconds)
         while True:
             self._lost.clear()
             link = Link(self._url, self.max_body_bytes, self._events, ignore, lambda _: self._lost.set(), self._tls())

@@ -1,10 +1,9 @@
-"""Reads the clients directory: the stream `hub.directory` of one vhost (docs/delivery.md#the-directory).
+"""Reads the directory: the stream `hub.directory` in the hub's own vhost (docs/delivery.md#the-directory).
 
 The last version is in force. It stays in force while the broker is away, and when a newer one cannot be read.
 """
 
 import asyncio
-import re
 import ssl
 from collections.abc import Callable
 from typing import Final
@@ -22,19 +21,12 @@ from router.names import DIRECTORY
 
 PREFETCH: Final = 16
 """A stream delivers nothing to a consumer without a prefetch limit."""
-MISSING: Final = "the broker has no clients directory yet: run `hubex topology apply`"
-UNREADABLE: Final = "a newer release of hubex wrote the clients directory: use that one"
+MISSING: Final = "the broker has no directory: run `hubex topology apply`"
+UNREADABLE: Final = "a newer release of hubex wrote the directory: use that one"
 ANSWER_SECONDS: Final = 30.0
 """A stream without a majority of its replicas answers nothing; an election takes less than a second."""
 
-_decode: Final = msgspec.json.Decoder(Version).decode
-_FORMER_FIELD: Final = re.compile(rb',"direct_cisu":(?:true|false)')
-"""Of clients, in versions that a release before 0.2 wrote."""
-
-
-def decode(body: bytes) -> Version:
-    """A version from a message's body. Raises msgspec.DecodeError."""
-    return _decode(_FORMER_FIELD.sub(b"", body))
+decode: Final = msgspec.json.Decoder(Version).decode
 
 
 async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None]) -> None:
@@ -75,6 +67,9 @@ class DirectoryLink(PersistentLink):
     """Calls `take` with each version, beginning with the last one, and `failed` with the reason when newer ones cannot
     be read."""
 
+    pause_max_seconds = 2.0
+    """Short, because messages are routed by an older version meanwhile."""
+
     def __init__(
         self,
         url: URL,
@@ -96,7 +91,7 @@ class DirectoryLink(PersistentLink):
         return channel
 
     def _failed(self, why: str) -> None:
-        self._tell_failure(why or "the connection to the clients directory was lost")
+        self._tell_failure(why or "the connection to the directory was lost")
 
     def _received(self, body: bytes) -> None:
         try:

@@ -26,6 +26,7 @@ PROBE_TTL_MS: Final = 1_000
 PROBE_MAX_BYTES: Final = MIB
 DIRECTORY_MAX_BYTES: Final = 16 * MIB
 """Some hundred versions of a directory with a thousand clients."""
+DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
 CASES_MAX_BYTES: Final = 16 * MIB
 """What some twenty thousand messages told of vehicles."""
 
@@ -55,7 +56,6 @@ def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
     yield Queue(names.UNKNOWN_QUEUE)
     for name in names.DEAD_QUEUES:
         yield Queue(name, single_active=True)
-    yield Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
     yield Queue(names.CASES, stream_max_bytes=CASES_MAX_BYTES, stream_max_age="1D")
     for name in (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES)):
         yield Queue(name)

@@ -150,7 +150,7 @@ def _steps(source: Side, target: Side) -> list[str]:
     if source.generation not in GENERATIONS or target.generation not in GENERATIONS:
         return []
     if source.perimeter == target.perimeter:
-        return _versions(source.generation, target.generation) if source.perimeter == HEALTH_PERIMETER else []
+        return _versions(source.generation, target.generation)
     if source.perimeter == HEALTH_PERIMETER:
         change = [f"{source.perimeter}_{target.perimeter}"] if target.generation == PIVOT else []
         return [*_versions(source.generation, PIVOT), *change] if change else []

@@ -1,8 +1,4 @@
-"""Who is on the hub: the clients, their names on the broker, and who owns a routing key.
-
-A directory is built whole or not at all: every fault of every client is found and listed before anything
-uses it. It is immutable; a reload builds another one.
-"""
+"""A client of the hub, its names on the broker, and the rules for a list of clients."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -47,7 +43,9 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """True: `hubex recv` may read its inboxes. Never true for a client with a real consumer."""
     ordering: Ordering = Ordering.RELAXED
     vhosts: tuple[str, ...] = ()
-    """The vhosts it is on; empty means all."""
+    """Where it may connect and send. A file may leave them out (`routes.with_routes_kept`)."""
+    receives: tuple[str, ...] = ()
+    """Where it receives: one of `vhosts` for each perimeter. Empty: on all of them."""
     groups: tuple[str, ...] = ()
     """What the sharing policy may call it by (`group:<name>`)."""
     blocked: bool = False
@@ -56,8 +54,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """The largest body that it can receive; 0: the hub's own limit. A larger one goes back to its sender."""
     speaks_for: tuple[str, ...] = ()
     """Of a partner hub, who is behind it: ids, and prefixes (`fr.fire` is each `fr.fire.…` too). It publishes for them,
-    and receives for those that the directory does not list. Empty: it publishes for its force, whose ids share the
-    first two words of its own, and receives for itself."""
+    and receives for them, unless they are clients themselves. Empty: it speaks only for itself."""
 
     @property
     def wire_format(self) -> Format:
@@ -68,11 +65,6 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     @property
     def is_health(self) -> bool:
         return self.id.startswith(names.HEALTH_PREFIX)
-
-    @property
-    def carried(self) -> str:
-        """The senders that it speaks for, in words."""
-        return ", ".join(self.speaks_for) or f"{force_of(self.id)}*"
 
     @property
     def publish_keys(self) -> tuple[str, ...]:
@@ -93,6 +85,9 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
 
     def is_on(self, vhost: str) -> bool:
         return not self.vhosts or vhost in self.vhosts
+
+    def receives_on(self, vhost: str) -> bool:
+        return vhost in self.receives if self.receives else self.is_on(vhost)
 
 
 def force_of(party: str) -> str:
@@ -228,8 +223,8 @@ def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
                 yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
 
 
-def collisions(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Over the inboxes of both namings: a client may change its own, and what it had stays for a while."""
+def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
+    """Yield a fault for each id or inbox that two clients share. Both namings count, since a client may change its."""
     seen: set[str] = set()
     inboxes: dict[str, str] = {}
     for client in clients:

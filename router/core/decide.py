@@ -1,4 +1,4 @@
-"""The decision: `(delivery, rules, now) -> Forward | Convert | Refuse | Wait | Park | Discard`.
+"""The decision: `(delivery, rules, now) -> Forward | Convert | Refuse | Wait | Retry | Park | Discard`.
 
 Pure; the checks of docs/protocol.md#checks in their order.
 
@@ -7,7 +7,9 @@ format if its recipient reads that one.
 """
 
 from collections.abc import Callable, Sequence
-from typing import Final
+from typing import Final, NamedTuple
+
+from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
@@ -23,6 +25,7 @@ from router.core.decisions import (
     Park,
     Refuse,
     Relay,
+    Retry,
     Rules,
     Wait,
 )
@@ -38,7 +41,7 @@ from router.core.envelope import (
     reference_id,
     scan_reference,
 )
-from router.core.error_codes import MAX_ID_CHARACTERS, Code, cause, conversion_code, cut
+from router.core.error_codes import MAX_ID_CHARACTERS, Code, cause, cut
 from router.core.formats import CONTENT_TYPE, FORMATS, converted, readable, written_in
 from router.core.message_ids import (
     ABOUT_ANOTHER,
@@ -52,7 +55,9 @@ from router.core.message_ids import (
     referenced,
 )
 from router.core.perimeter import kept_inside
-from router.core.sharing import EXERCISE, Refused
+from router.core.routes import Route
+from router.core.sharing import EXERCISE, Sharing
+from router.core.vhosts import IN_ALL_PERIMETERS
 from validators import LEFT_OUT
 
 _NOTHING: Final = Facts()
@@ -83,6 +88,15 @@ def unroutable(forward: Forward | Relay) -> Refuse:
     return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, client, forward.client_id, facts)
 
 
+def parked_cause(delivery: Delivery, reason: str) -> str:
+    """Return what a sender is told of a message that is parked for `reason`, or with "" of one that expired there. A
+    dead letter is only parked because its report found no room, so its sender is told how it died."""
+    if delivery.died_in_inbox:
+        why, queue = delivery.death()
+        return cause("dead_letter", reason=why, queue=queue)
+    return cause("parked", reason=reason) if reason else cause("parked_expired")
+
+
 def not_stored(parked: Park) -> Refuse:
     """There is no room to park it: its sender has to know that nobody keeps it."""
     text = cause("unkept", reason=parked.reason)
@@ -106,10 +120,8 @@ def _reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
 def _owner(delivery: Delivery, rules: Rules) -> KeyOwner | None:
     """The client that published it, by its key, also if the directory does not know it. None where no client can have
     this key."""
-    directory = rules.directory
-    if (home := rules.other_vhost(delivery.home)) is not None:
-        directory = home.directory
-    return directory.owners.get(delivery.publish_key) or owner_by_key(delivery.publish_key)
+    owners = rules.home_directory(delivery.home).owners
+    return owners.get(delivery.publish_key) or owner_by_key(delivery.publish_key)
 
 
 # ---- a client's message in its dispatch queue ----------------------------------------------------
@@ -140,74 +152,79 @@ def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) 
     return _refuse_unread(code, text, reference_id(delivery.body), owner.client, delivery, _NOTHING)
 
 
+class _Message(Struct, gc=False):
+    """A valid message, as the checks see it. `kind` is its inbox kind, `life_ms` the time until `dateTimeExpires`."""
+
+    delivery: Delivery
+    owner: KeyOwner
+    reading: Reading
+    recipient: str
+    kind: str
+    life_ms: float
+    route: Route | None
+    now: float
+
+
+class Refusal(NamedTuple):
+    """Why a check refuses a message. `rule` names the rule of the sharing policy, if that refuses it."""
+
+    code: Code
+    cause: str
+    rule: str = ""
+
+
 def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: KeyOwner) -> Decision:
-    """Parse, validate, then the checks on what was read."""
+    """Parse and validate a message, run the checks in their order, and route it."""
     found = (read_xml if form is _XML else read_json)(delivery.body, rules.pack)
     if not isinstance(found, Reading):
         facts = _facts(found.envelope, rules)
         return _refuse_unread(found.code, found.cause, found.reference, owner.client, delivery, facts)
-    envelope, use_cases = found.envelope, found.use_cases
+    envelope = found.envelope
     about = referenced(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ABOUT_NONE
-    facts = _facts(envelope, rules, use_cases[0], about)
+    facts = _facts(envelope, rules, found.use_cases[0], about)
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
-    kind = names.KIND_OF_DISTRIBUTION[envelope.distributionKind]
-    reader, reads, other = recipient, rules.directory.formats.get(recipient), None
-    if reads is None:
-        other, reader = rules.way_to(recipient)
-        reads = None if other is not None else rules.directory.formats.get(reader)
-    life_ms = (found.expires - now) * 1000.0
-    rule = ""
-    refused = _refused_sender(envelope, recipient, delivery, owner, rules)
-    if refused is None and (owner.kind != kind or envelope.distributionKind == ERROR_KIND):
-        refused = _refused_kind(envelope, kind, owner, use_cases)
-    if refused is None and life_ms <= 0.0:
-        refused = Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("expired")
-    if delivery.believed:  # back from a retry or from parking
-        life_ms = min(life_ms, delivery.left_ms(now))
-        if refused is None and life_ms <= 0.0:
-            refused = Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("kept_too_long")
-    # The inbox of another force's hub is outside too, whoever is behind it.
-    if refused is None and other is None and not (recipient.startswith(_HEALTH) and reader.startswith(_HEALTH)):
-        kept = kept_inside(found, delivery.body, rules.pack)
-        refused = None if kept is None else (Code.UNROUTABLE_MESSAGE, kept)
-    if refused is None:
-        # After the checks of the sender, so that nobody learns another's rights by taking its name. Before those of
-        # the recipient, so that a refusal does not tell who is on the hub.
-        exercise = envelope.distributionStatus == "Exercise"
-        unshared = rules.sharing.refused(owner.client.id, envelope.senderID, reader, recipient, use_cases, exercise)
-        if unshared is not None:
-            rule, refused = unshared.rule, refused_sharing(unshared, envelope, recipient)
-        elif reads is None and other is None:
-            refused = _refused_recipient(recipient, rules, kind)
-    converted_to = reads if reads is not form else None
-    body = delivery.body
+    kind, life_ms = names.KIND_OF_DISTRIBUTION[envelope.distributionKind], (found.expires - now) * 1000.0
+    message = _Message(delivery, owner, found, recipient, kind, life_ms, rules.directory.route(recipient), now)
+    for check in _CHECKS:
+        if (refusal := check(message, rules)) is not None:
+            return _refuse(message, refusal, facts)
+    return _send(message, form, rules, facts)
+
+
+def _refuse(message: _Message, refusal: Refusal, facts: Facts) -> Refuse:
+    client, reading = message.owner.client, message.reading
+    reported_to = None if _is_report(reading.envelope, reading.use_cases) else client
+    reference = facts.reference or names.NO_REFERENCE
+    return Refuse(refusal.code, refusal.cause, reference, reported_to, client.id, facts, refusal.rule)
+
+
+def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decision:
+    """Forward a message that passed the checks, in its reader's format, or have it converted for another vhost."""
+    delivery, client, found, route = message.delivery, message.owner.client, message.reading, message.route
+    assert route is not None  # `_check_recipient`
+    life_ms = min(message.life_ms, delivery.left_ms(message.now)) if delivery.believed else message.life_ms
+    expiration_ms = (int(life_ms) or 1) if life_ms < rules.inbox_ttl_ms else None
+    queue = route.inboxes[message.kind]
+    if route.vhost != rules.vhost:
+        other = rules.other_vhosts.get(route.vhost)
+        if other is None:
+            return Retry(names.REASON_PACK_MISSING, client.id, facts)
+        return Convert(other, route.reader, found, queue, expiration_ms, client, client.id, facts)
+    converted_to, warnings = route.format if route.format is not form else None, found.warnings
     lost: tuple[str, ...] = ()
-    if refused is None and converted_to is not None:
+    if converted_to is None:
+        body = readable(delivery.body) if form is _XML else delivery.body
+        if warnings:  # a reader of XML gets what JSON has no place for
+            warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
+    else:
         try:
             body, lost = converted(found.text, converted_to, rules.pack, rules.max_message_bytes)
         except NotConvertible as error:
-            refused = conversion_code(rules.pack), error.cause
-    elif form is _XML:
-        body = readable(body)
-    if refused is None and reader in rules.directory.size_limits:
-        refused = refused_size(body, rules.directory, reader)
-    if refused is not None:
-        reference = facts.reference or names.NO_REFERENCE
-        client = None if _is_report(envelope, use_cases) else owner.client
-        return Refuse(*refused, reference, client, owner.client.id, facts, rule)
-    expiration_ms = (int(life_ms) or 1) if life_ms < rules.inbox_ttl_ms else None
-    if other is not None:
-        queue = other.directory.inboxes[reader, kind]
-        return Convert(other, reader, found, queue, expiration_ms, owner.client, owner.client.id, facts)
-    # A recipient that the directory does not know gets a queue name that no queue has: the publish is returned.
-    queue = rules.directory.inboxes.get((reader, kind)) or names.in_out_inbox(recipient, kind)
-    warnings = found.warnings
-    if warnings and converted_to is None:  # who reads XML gets what JSON has no place for
-        warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
-    content_type = CONTENT_TYPE[converted_to or form]
-    return Forward(
-        queue, expiration_ms, body, content_type, converted_to, warnings, owner.client, owner.client.id, facts, lost
-    )
+            return _refuse(message, Refusal(rules.conversion_code(client), error.cause), facts)
+    if route.reader.max_message_bytes and (refusal := refused_size(body, route.reader)) is not None:
+        return _refuse(message, refusal, facts)
+    content_type = CONTENT_TYPE[route.format]
+    return Forward(queue, expiration_ms, body, content_type, converted_to, warnings, client, client.id, facts, lost)
 
 
 def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:
@@ -221,7 +238,7 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
         message_id = ""
     if not look_like_ids(identifier + about):
         identifier, about = redacted(identifier), redacted(about)
-    known = rules.directory.by_id  # some of its ids may have characters that others have not
+    known = rules.directory.routes.clients  # some of its ids may have characters that others have not
     return Facts(
         identifier,
         sender if sender in known else redacted(sender),
@@ -237,67 +254,136 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
     )
 
 
-def _refused_sender(
-    envelope: Envelope, recipient: str, delivery: Delivery, owner: KeyOwner, rules: Rules
-) -> tuple[Code, str] | None:
+# ---- the checks of a valid message (docs/protocol.md#checks) --------------------------------------
+
+
+def _check_sender(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse a message that its client may not send in this name, or in this way."""
+    envelope, owner, directory = message.reading.envelope, message.owner, rules.directory
     sender, client = envelope.senderID, owner.client
-    force = rules.directory.force
-    if not (sender.startswith(force) or recipient.startswith(force)):
-        return Code.UNROUTABLE_MESSAGE, cause("no_own_actor", force=force)
-    if owner.is_own:
-        if sender != client.id:
-            return Code.SENDER_INCONSISTENCY, cause("sender", client=client.id)
-        if delivery.transient:
-            return Code.DELIVERY_MODE_INCONSISTENCY, cause("not_persistent")
+    if not (sender.startswith(directory.force) or message.recipient.startswith(directory.force)):
+        return Refusal(Code.UNROUTABLE_MESSAGE, cause("no_own_actor", force=directory.force))
+    if sender != client.id:
+        if not client.speaks_for:
+            return Refusal(Code.SENDER_INCONSISTENCY, cause("sender", client=client.id))
+        if sender in directory.routes.clients and not sender.startswith(directory.force):
+            return Refusal(Code.SENDER_INCONSISTENCY, cause("sender_taken", sender=cut(sender)))
+        if not directory.routes.speaks_for(client, sender):
+            return Refusal(Code.SENDER_INCONSISTENCY, cause("sender_carried", senders=", ".join(client.speaks_for)))
+    elif owner.is_own:
+        if message.delivery.transient:
+            return Refusal(Code.DELIVERY_MODE_INCONSISTENCY, cause("not_persistent"))
         if not envelope.distributionID.startswith(f"{sender}_"):
-            return Code.INVALID_MESSAGE, cause("id_prefix", prefix=f"{client.id}_")
-    elif sender != client.id:
-        if not rules.directory.carries(client, sender):
-            return Code.SENDER_INCONSISTENCY, cause("sender_carried", senders=client.carried)
-        if sender in rules.directory.by_id or any(sender in other.directory.by_id for other in rules.other_vhosts):
-            return Code.SENDER_INCONSISTENCY, cause("sender_taken", sender=cut(sender))
+            return Refusal(Code.INVALID_MESSAGE, cause("id_prefix", prefix=f"{sender}_"))
     return None
 
 
-def _refused_kind(envelope: Envelope, kind: str, owner: KeyOwner, use_cases: Sequence[str]) -> tuple[Code, str] | None:
-    if owner.kind and owner.kind != kind:
-        text = cause("kind_of_key", kind=envelope.distributionKind, used=owner.kind, wanted=kind)
-        return Code.INVALID_MESSAGE, text
+def _check_kind(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse a distributionKind that does not fit the routing key or the content."""
+    envelope, use_cases, used = message.reading.envelope, message.reading.use_cases, message.owner.kind
+    if used and used != message.kind:
+        text = cause("kind_of_key", kind=envelope.distributionKind, used=used, wanted=message.kind)
+        return Refusal(Code.INVALID_MESSAGE, text)
     if envelope.distributionKind == ERROR_KIND and not _is_report(envelope, use_cases):
-        return Code.INVALID_MESSAGE, cause("error_kind", use_case=next(c for c in use_cases if c != ERROR_REPORT))
+        use_case = next(each for each in use_cases if each != ERROR_REPORT)
+        return Refusal(Code.INVALID_MESSAGE, cause("error_kind", use_case=use_case))
     return None
+
+
+def _check_expiry(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse a message that has expired, or that comes back from a retry or from parking after a day."""
+    if message.life_ms <= 0.0:
+        return Refusal(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("expired"))
+    if message.delivery.believed and message.delivery.left_ms(message.now) <= 0:
+        return Refusal(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("kept_too_long"))
+    return None
+
+
+def _check_force(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse what may not leave the health force. The inbox of another force's hub is outside, whoever is behind it.
+
+    A message for another vhost is checked after its conversion (`relay`).
+    """
+    route = message.route
+    if message.recipient.startswith(_HEALTH) and (route is None or route.reader.id.startswith(_HEALTH)):
+        return None
+    if route is not None and route.vhost != rules.vhost:
+        return None
+    kept = kept_inside(message.reading, message.delivery.body, rules.pack)
+    return None if kept is None else Refusal(Code.UNROUTABLE_MESSAGE, kept)
+
+
+def _check_perimeter(message: _Message, rules: Rules) -> Refusal | None:
+    return refused_use_case(message.reading.use_cases, rules.directory)
+
+
+def _check_sharing(message: _Message, rules: Rules) -> Refusal | None:
+    reader = message.recipient if message.route is None else message.route.reader.id
+    return refused_sharing(message.reading, message.owner.client.id, reader, rules.sharing)
+
+
+def _check_recipient(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse a message that has no route."""
+    if message.route is not None:
+        return None
+    directory, recipient = rules.directory, message.recipient
+    if recipient in directory.routes.clients or directory.routes.partner_of(recipient) is not None:
+        text = cause("no_route", recipient=cut(recipient), perimeter=directory.perimeter.name)
+    elif recipient in directory.removed:
+        text = cause("removed", recipient=recipient)
+    else:
+        text = cause("no_inbox", queue=names.in_out_inbox(cut(recipient), message.kind))
+    return Refusal(Code.UNROUTABLE_MESSAGE, text)
+
+
+_CHECKS: Final = (
+    _check_sender,
+    _check_kind,
+    _check_expiry,
+    _check_force,
+    _check_perimeter,
+    _check_sharing,  # after the sender's checks, so that nobody learns another's rights by taking its name
+    _check_recipient,  # last, so that a refusal by the policy does not tell who is on the hub
+)
 
 
 def _is_report(envelope: Envelope, use_cases: Sequence[str]) -> bool:
-    """Of a valid message; `is_error_report` is for all others."""
+    """Return whether a valid message is an error report. `is_error_report` is for all other messages."""
     return envelope.distributionKind == ERROR_KIND and all(case == ERROR_REPORT for case in use_cases)
 
 
-def refused_sharing(unshared: Refused, envelope: Envelope, recipient: str) -> tuple[Code, str]:
-    """The code and the cause for what the sharing policy refuses."""
-    sender, recipient = cut(envelope.senderID), cut(recipient)
-    if unshared.rule == EXERCISE:
-        return Code.UNROUTABLE_MESSAGE, cause("exercise", sender=sender, recipient=recipient)
-    text = cause("sharing", rule=unshared.rule, use_case=unshared.use_case, sender=sender, recipient=recipient)
-    return Code.UNROUTABLE_MESSAGE, text
-
-
-def refused_size(body: bytes, directory: Directory, reader: str) -> tuple[Code, str] | None:
-    """Return the code and the cause for a body above the limit of the client that would read it; None if it fits."""
-    limit_bytes = directory.size_limits.get(reader)
-    if limit_bytes is None or len(body) <= limit_bytes:
-        return None
-    return Code.UNROUTABLE_MESSAGE, cause("too_large_for", reader=reader, size=len(body), limit=limit_bytes)
-
-
-def _refused_recipient(recipient: str, rules: Rules, kind: str) -> tuple[Code, str] | None:
-    """Of a recipient that is not in the directory: the publish will come back, if its key can be written at all. Who
-    was removed lately still has queues, but nobody reads them."""
-    if recipient in rules.directory.removed:
-        return Code.UNROUTABLE_MESSAGE, cause("removed", recipient=recipient)
-    if len(names.in_out_inbox(recipient, kind).encode("utf-8", "replace")) > names.NAME_MAX_BYTES:
-        return Code.UNROUTABLE_MESSAGE, cause("recipient_name")
+def refused_use_case(use_cases: Sequence[str], directory: Directory) -> Refusal | None:
+    """Refuse a use case that the vhost's perimeter does not carry."""
+    for use_case in use_cases:
+        if not directory.carries(use_case):
+            perimeter = directory.perimeter
+            carried = ", ".join((*perimeter.use_cases, *IN_ALL_PERIMETERS))
+            text = cause("not_carried", use_case=use_case, perimeter=perimeter.name, carried=carried)
+            return Refusal(Code.UNROUTABLE_MESSAGE, text)
     return None
+
+
+def refused_sharing(reading: Reading, client_id: str, reader_id: str, sharing: Sharing) -> Refusal | None:
+    """Refuse what the sharing policy forbids. `client_id` published the message, and `reader_id` would read it."""
+    envelope = reading.envelope
+    sender, recipient = envelope.senderID, envelope.descriptor.explicitAddress.explicitAddressValue
+    exercise = envelope.distributionStatus == "Exercise"
+    unshared = sharing.refused(client_id, sender, reader_id, recipient, reading.use_cases, exercise)
+    if unshared is None:
+        return None
+    parties = {"sender": cut(sender), "recipient": cut(recipient)}
+    if unshared.rule == EXERCISE:
+        return Refusal(Code.UNROUTABLE_MESSAGE, cause("exercise", **parties), EXERCISE)
+    text = cause("sharing", rule=unshared.rule, use_case=unshared.use_case, **parties)
+    return Refusal(Code.UNROUTABLE_MESSAGE, text, unshared.rule)
+
+
+def refused_size(body: bytes, reader: Client) -> Refusal | None:
+    """Refuse a body above the limit of the client that would read it."""
+    if not reader.max_message_bytes or len(body) <= reader.max_message_bytes:
+        return None
+    text = cause("too_large_for", reader=reader.id, size=len(body), limit=reader.max_message_bytes)
+    return Refusal(Code.UNROUTABLE_MESSAGE, text)
 
 
 # ---- the other queues ----------------------------------------------------------------------------
@@ -343,18 +429,21 @@ def _from_dead_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def _from_dead_parked(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """A parked message expired: count it, and report that to its sender, who was told that it might still be delivered.
-    For two days only: a sender whose inbox stayed full that long reads nothing."""
+    """Report that a parked message has expired, or try again the report that it is parked.
+
+    Both are tried for two days only: a sender whose inbox stayed full that long reads nothing.
+    """
     client, client_id = _reported_to(delivery, rules)
     properties = delivery.properties
     reference = properties.text(names.HEADER_REFERENCE) if properties is not None else ""
     reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
     facts = Facts(distribution_id=redacted(reference))
+    unreported = properties.text(names.HEADER_UNREPORTED) if properties is not None else ""
+    reason = names.REASON_REPORT_RETRIED if unreported else names.REASON_PARKED_EXPIRED
     if client is None or delivery.left_ms(now) < -KEPT_MAX_MS:
-        return Discard(names.REASON_PARKED_EXPIRED, client_id, facts)
-    text = cause("parked_expired")
-    report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts)
-    return Discard(names.REASON_PARKED_EXPIRED, client_id, facts, report)
+        return Discard(reason, client_id, facts)
+    text = parked_cause(delivery, unreported)
+    return Discard(reason, client_id, facts, Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts))
 
 
 _BY_ROLE: Final[dict[Role, Callable[[Delivery, Rules, float], Decision]]] = {

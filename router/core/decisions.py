@@ -3,16 +3,17 @@
 Each decision has `client_id`, the client that published the message, and `facts` for its log lines.
 """
 
+from collections.abc import Mapping
 from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from router.conversions.convert import Conversion
 from router.conversions.vehicles import Fleet
 from router.core.clients import Client, Format
 from router.core.directory import Directory
 from router.core.envelope import Reading
-from router.core.error_codes import Code
+from router.core.error_codes import Code, conversion_code
 from router.core.sharing import Sharing
 from router.names import TRACE_HEADERS
 from validators import Fault, Pack
@@ -42,27 +43,24 @@ class Rules(Struct, frozen=True):
     max_message_bytes: int
     inbox_ttl_ms: int
     sharing: Sharing
-    other_vhosts: tuple[OtherVhost, ...] = ()
-    """Where a recipient is looked for that is not on this vhost, in this order."""
+    other_vhosts: Mapping[str, OtherVhost] = field(default_factory=dict)
+    """By name. A vhost whose pack this worker lacks is missing."""
     forwarded_headers: tuple[str, ...] = TRACE_HEADERS
     """The names of a client's headers that reach the recipient."""
 
-    def other_vhost(self, name: str) -> OtherVhost | None:
-        """By its name; None for "" too."""
-        return next((other for other in self.other_vhosts if other.name == name), None) if name else None
+    def home_directory(self, home: str) -> Directory:
+        """Return the directory of the vhost in which a message was published (`Delivery.home`)."""
+        other = self.other_vhosts.get(home)
+        return self.directory if other is None else other.directory
 
-    def way_to(self, recipient: str) -> tuple[OtherVhost | None, str]:
-        """Where somebody who is no client of this vhost is written to, None for here, and who reads it: itself, or the
-        partner hub that it is behind."""
-        for other in self.other_vhosts:
-            if recipient in other.directory.by_id:
-                return other, recipient
-        if (hub := self.directory.hub_of(recipient)) is not None:
-            return None, hub.id
-        for other in self.other_vhosts:
-            if (hub := other.directory.hub_of(recipient)) is not None:
-                return other, hub.id
-        return None, recipient
+    def pack_in(self, vhost: str) -> Pack:
+        """Return the pack of a vhost; this vhost's if the worker lacks that one."""
+        other = self.other_vhosts.get(vhost)
+        return self.pack if other is None else other.pack
+
+    def conversion_code(self, client: Client) -> Code:
+        """Return the code for a failed conversion, in the models in which this client reads its reports."""
+        return conversion_code(self.pack_in(self.directory.report_route(client).vhost))
 
 
 class Facts(Struct, frozen=True, gc=False):
@@ -107,7 +105,7 @@ class Convert(Struct, frozen=True):
     """For a client of another vhost: convert it, which may need what that client knows of the case's vehicles."""
 
     other: OtherVhost
-    reader: str
+    reader: Client
     """Its recipient, or the partner hub that this one is behind."""
     reading: Reading
     queue: str

@@ -128,7 +128,6 @@ class Delivery(Struct, eq=False):
         published, client_id = properties.text(names.HEADER_PUBLISHED).split(), properties.text(names.HEADER_CLIENT)
         kind = next((word for word in published if word in names.KINDS), "")
         self.publish_key = names.in_out_key(client_id, kind) if client_id and kind else client_id
-        self.publish_key = self.publish_key or properties.text(names.HEADER_KEY)
         self.has_copies |= names.PUBLISHED_COPIES in published
         self.transient |= names.PUBLISHED_TRANSIENT in published
         self.home = properties.text(names.HEADER_VHOST)
@@ -164,13 +163,20 @@ class Delivery(Struct, eq=False):
         now_ms = int(now * 1000)
         return KEPT_MAX_MS - max(0, now_ms - (self.first_seen_ms or now_ms))
 
+    @property
+    def died_in_inbox(self) -> bool:
+        """Whether it is the dead letter of an inbox, or the parked copy of one."""
+        if self.role is Role.DEAD_PARKED and self.properties is not None:
+            return bool(self.properties.text(names.HEADER_DEATH))
+        return self.role is Role.DEAD_INBOX
+
     def death(self) -> tuple[str, str]:
         """Why and in which queue it was dead-lettered. The hub's own headers tell it once the message was retried."""
         properties = self.properties
         queue = self.routing_key.encode(errors="replace").decode()  # a dead letter's key is its queue's name
         if properties is None:
             return "unknown", queue
-        kept = properties.text(names.HEADER_REASON)
+        kept = properties.text(names.HEADER_DEATH)
         if kept and self.believed:
             reason, _, queue = kept.partition(" ")
             return reason, queue

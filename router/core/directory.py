@@ -1,33 +1,33 @@
-"""The clients of one vhost, and who owns a routing key."""
+"""The directory as one vhost sees it: who publishes there, and where their messages and reports go."""
 
-from collections.abc import Iterable, Mapping
-from types import MappingProxyType
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
 
 from router import names
-from router.core.clients import Client, DirectoryError, Format, KeyOwner, Ordering, collisions, force_of
+from router.core.clients import Client, DirectoryError, KeyOwner, Ordering, collisions, force_of
+from router.core.routes import Route, Routes
+from router.core.vhosts import SHIPPED_PERIMETERS, Perimeter, Vhost
 
 
 class Directory:
-    """The clients of one vhost. Raises DirectoryError when two of them would share a name.
+    """Immutable: a new version of the directory makes another one. Raises DirectoryError when two clients share a name.
 
-    `removed` are clients that were on the hub lately: what they sent is still delivered and reported, and nothing new
-    is sent to them. Ids are not checked here (the reader of the file does, it knows the allowed exceptions:
-    `faults_of`).
+    `clients` are all clients of the hub. `former` are clients as they were until lately: what they sent is still
+    delivered and reported. Without `routes` the hub has this one vhost.
     """
 
     __slots__ = (
-        "_deepest",
-        "_hubs",
         "by_id",
+        "carries",
         "clients",
         "force",
-        "formats",
         "hub_id",
-        "inboxes",
         "owners",
+        "pack",
+        "perimeter",
         "removed",
+        "routes",
         "senders",
-        "size_limits",
         "strict_ids",
         "vhost",
     )
@@ -36,33 +36,34 @@ class Directory:
         self,
         clients: Iterable[Client],
         vhost: str,
-        removed: Iterable[Client] = (),
+        former: Iterable[Client] = (),
         hub_id: str = names.DEFAULT_HUB_ID,
+        perimeter: Perimeter = SHIPPED_PERIMETERS[0],
+        routes: Routes | None = None,
+        pack: str = "v3",
     ) -> None:
-        self.vhost = vhost
-        self.hub_id = hub_id
+        everybody, former = tuple(clients), tuple(former)
+        self.vhost, self.hub_id, self.perimeter = vhost, hub_id, perimeter
+        self.carries: Callable[[str], bool] = cache(perimeter.carries)
+        """Whether the perimeter carries a use case."""
+        self.pack = pack
+        """The name of the vhost's model pack."""
         self.force = force_of(hub_id)
         """How the ids of the hub's own force begin."""
-        self.clients = tuple(client for client in clients if client.is_on(vhost))
+        self.routes = routes or Routes(everybody, [Vhost(vhost, pack, perimeter.name)], self.force)
+        self.clients = tuple(client for client in everybody if client.is_on(vhost))
         if faults := tuple(collisions(self.clients)):
             raise DirectoryError(faults)
-        self.by_id: Mapping[str, Client] = MappingProxyType({client.id: client for client in self.clients})
-        gone = {client.id: client for client in removed if client.is_on(vhost) and client.id not in self.by_id}
-        self.senders = (*self.clients, *gone.values())
-        """All whose messages are under way."""
-        self.removed = frozenset(gone)
-        self.formats: Mapping[str, Format] = {client.id: client.wire_format for client in self.clients}
-        """What each client reads and writes, by its id."""
+        self.by_id: Mapping[str, Client] = {client.id: client for client in self.clients}
+        # A client that has only left this vhost is judged as it is now, not as it was.
+        now = self.routes.clients
+        left = {each.id: now.get(each.id, each) for each in former if each.is_on(vhost) and each.id not in self.by_id}
+        self.senders = (*self.clients, *left.values())
+        """All whose messages may be in this vhost's queues."""
+        self.removed = frozenset(client.id for client in former if client.id not in now)
         self.owners = {key: owner for client in self.senders for key, owner in self._owned_keys(client)}
-        """By routing key: the client of this vhost that publishes with it, or did so lately."""
+        """By routing key: the client that publishes with it here, or did so lately."""
         self.strict_ids = frozenset(client.id for client in self.senders if client.ordering is Ordering.STRICT)
-        """Of clients in strict order; usually empty."""
-        self.size_limits = {client.id: client.max_message_bytes for client in self.clients if client.max_message_bytes}
-        """In bytes, of the clients that receive less than the hub allows."""
-        self.inboxes = {(client.id, kind): client.inbox(kind) for client in self.clients for kind in names.KINDS}
-        """The queue of each client and kind."""
-        self._hubs = {party: client for client in self.clients for party in client.speaks_for}
-        self._deepest = max((party.count(".") + 1 for party in self._hubs), default=0)
 
     def __len__(self) -> int:
         return len(self.clients)
@@ -70,30 +71,23 @@ class Directory:
     def __contains__(self, client_id: object) -> bool:
         return client_id in self.by_id
 
-    def hub_of(self, party: str) -> Client | None:
-        """The partner hub that speaks for somebody whom the directory does not list: that with the longest prefix.
-        Nobody of the hub's own force is behind another hub."""
-        if not self._hubs or party in self.by_id or party.startswith(self.force):
-            return None
-        found, at = None, -1
-        for _ in range(self._deepest):
-            at = party.find(".", at + 1)
-            if at < 0:
-                break
-            found = self._hubs.get(party[:at], found)
-        return self._hubs.get(party, found)
+    def route(self, party: str) -> Route | None:
+        """Return the route of what is sent to a party in this vhost; None if it has none."""
+        return self.routes.find(self.perimeter.name, party)
 
-    def carries(self, client: Client, sender: str) -> bool:
-        """Whether a partner hub may publish for this sender, another than itself. Who that is in the directory is not
-        asked."""
-        if client.id.startswith(self.force) or sender.startswith(self.force):
-            return False
-        return sender in client.speaks_for or sender.startswith(
-            tuple(f"{party}." for party in client.speaks_for) or force_of(client.id)
-        )
+    def report_route(self, client: Client) -> Route:
+        """Return the route of a report about a message that a client published in this vhost.
+
+        A client that has left the perimeter gets it where it still receives. A removed one gets it here, in case it
+        comes back.
+        """
+        now = self.routes.clients.get(client.id)
+        if now is None:
+            return Route.to(client, self.vhost)
+        return self.route(client.id) or Route.to(now, (now.receives or now.vhosts)[0])
 
     def _owned_keys(self, client: Client) -> Iterable[tuple[str, KeyOwner]]:
-        """Those of both namings: a message may have been published before its client's was changed."""
+        """Yield the keys of both namings: a message may have been published before its client's naming changed."""
         is_own = client.id.startswith(self.force)
         yield client.id, KeyOwner(client, "", is_own)
         for kind in names.KINDS:

@@ -134,9 +134,13 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Le destinataire {recipient} a été retiré de ce hub.",
         "The recipient {recipient} has been removed from this hub.",
     ),
-    "recipient_name": (
-        "L'identifiant du destinataire ne peut nommer une file.",
-        "The recipient's id cannot name a queue.",
+    "no_route": (
+        "Le destinataire {recipient} ne reçoit pas dans le périmètre {perimeter} : envoyez sur un autre vhost.",
+        "The recipient {recipient} does not receive in the perimeter {perimeter}: send on another vhost.",
+    ),
+    "not_carried": (
+        "Le périmètre {perimeter} ne transporte pas {use_case}, seulement : {carried}.",
+        "The perimeter {perimeter} does not carry {use_case}, only: {carried}.",
     ),
     "converted_too_large": (
         "Converti au format de son destinataire, le message dépasse la taille permise ({limit} octets).",

@@ -20,8 +20,10 @@ class OutputKind(StrEnum):
     REPORT = "report"
     """An RS-ERROR to the sender's info inbox."""
     PARKED_REPORT = "parked_report"
-    """The RS-ERROR about a parked message, sent after the copy is confirmed. The input does not depend on it: if it is
-    not stored, it is only counted."""
+    """The RS-ERROR about a parked message, sent after the copy is confirmed."""
+    REPORT_RETRY = "report_retry"
+    """The input to a retry queue, because the report about its parked copy found no room. The input does not depend on
+    it: if it is not stored either, the sender is told when the parked copy is replayed or expires."""
     RELAY = "relay"
     """A forward to an inbox of another vhost, on a connection of its own. No answer there means a retry:
     the connections of this vhost work on."""
@@ -58,6 +60,8 @@ class Step(Enum):
     """The recipient has no inbox: replace the output by a 501 report."""
     RETRY = auto()
     """Replace the output by the input to the next retry queue, or to the parking queue after the last."""
+    RETRY_REPORT = auto()
+    """Replace the report about a parked message by a REPORT_RETRY."""
     PARK = auto()
     """Replace the output by the input to the parking queue."""
     RETURN_TO_SENDER = auto()
@@ -79,7 +83,9 @@ _AFTER: Final[dict[OutputKind, tuple[Step, Step, Step, Step, Step]]] = {
     OutputKind.REPORT:
         (Step.DONE, Step.DONE_UNREPORTED, Step.RETRY, Step.OPEN_BREAKER, Step.LEAVE),
     OutputKind.PARKED_REPORT:
-        (Step.DONE, Step.DONE_UNREPORTED, Step.DONE_UNREPORTED, Step.OPEN_BREAKER, Step.LEAVE),
+        (Step.DONE, Step.DONE_UNREPORTED, Step.RETRY_REPORT, Step.OPEN_BREAKER, Step.LEAVE),
+    OutputKind.REPORT_RETRY:
+        (Step.DONE, Step.RECONNECT, Step.DONE_UNREPORTED, Step.RECONNECT, Step.LEAVE),
     OutputKind.RELAY:
         (Step.PUBLISH_NEXT, Step.REFUSE, Step.RETRY, Step.RETRY, Step.RETRY),
     OutputKind.RECORD:

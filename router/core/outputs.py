@@ -13,10 +13,11 @@ from router.amqp.headers import entry
 from router.amqp.properties import CONVERSION_MAX_BYTES, numbered, own, pack_number, retyped
 from router.conversions.context import own_id
 from router.core.clients import Client
+from router.core.decide import parked_cause
 from router.core.decisions import POISON_PARK_COUNT, Forward, Park, Refuse, Relay, Rules
-from router.core.delivery import KEPT_MAX_MS, Delivery
+from router.core.delivery import KEPT_MAX_MS, Delivery, Role
 from router.core.envelope import read_envelope, scan_sender
-from router.core.error_codes import Code, cause
+from router.core.error_codes import Code
 from router.core.formats import CONTENT_TYPE, written_in
 from router.core.outcomes import Outcome, OutputKind
 from router.core.report import Report, report, report_id
@@ -142,8 +143,7 @@ def parking(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Out
     halves = numbered(properties, headers, _parked_ms(delivery, decision, rules.pack, now))
     copy = Output(OutputKind.PARK, delivery, names.PARKED, names.PARKED, *halves, delivery.body)
     if decision.client is not None:
-        text = cause("parked", reason=decision.reason)
-        said = (Code.DEAD_LETTER_QUEUED, text, decision.reference)
+        said = (Code.DEAD_LETTER_QUEUED, parked_cause(delivery, decision.reason), decision.reference)
         copy.then = _report(OutputKind.PARKED_REPORT, delivery, decision.client, said, rules, now)
     return copy
 
@@ -165,13 +165,29 @@ def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
     if delay is None or delivery.properties is None or delivery.delivery_count >= POISON_PARK_COUNT:
         return None
     headers = _history(delivery, reason, now) + entry(names.HEADER_ATTEMPT, attempt + 1)
-    kept = delivery.properties.text(names.HEADER_REASON) if delivery.believed else ""
-    if delivery.exchange in (names.DEAD_INBOX, names.DEAD_SHARD):
-        kept = " ".join(delivery.death())
-    if kept:
-        headers += entry(names.HEADER_REASON, kept)
+    if delivery.role is Role.DEAD_SHARD:
+        headers += entry(names.HEADER_DEATH, " ".join(delivery.death()))
+    elif delivery.role is Role.DEAD_PARKED and (unreported := delivery.properties.text(names.HEADER_UNREPORTED)):
+        headers += entry(names.HEADER_UNREPORTED, unreported)
     halves = numbered(delivery.properties, headers, None)
     return Output(OutputKind.RETRY, delivery, delay.name, delivery.queue, *halves, delivery.body)
+
+
+def report_retry(delivery: Delivery, now: float) -> Output:
+    """Return the publish by which the report about a parked message is tried again: a copy of the input, which waits in
+    the first retry queue and then comes to `hub.dead.parked` (docs/delivery.md#dead-letters-and-parking)."""
+    assert isinstance(delivery.decision, Park)
+    parked_reason = delivery.decision.reason
+    headers = b"".join(
+        (
+            _history(delivery, parked_reason, now),
+            entry(names.HEADER_ATTEMPT, 1),
+            entry(names.HEADER_UNREPORTED, parked_reason),
+        )
+    )
+    halves = numbered(delivery.properties or _NO_PROPERTIES, headers, None)
+    delay = names.RETRY_QUEUES[0].name
+    return Output(OutputKind.REPORT_RETRY, delivery, delay, names.DEAD_PARKED, *halves, delivery.body)
 
 
 def _history(delivery: Delivery, reason: str, now: float) -> bytes:
@@ -200,6 +216,8 @@ def publication(delivery: Delivery) -> bytes:
     client = entry(names.HEADER_CLIENT, client_id) + (delivery.properties or _NO_PROPERTIES).all_client_headers()
     if delivery.home:
         client += entry(names.HEADER_VHOST, delivery.home)
+    if delivery.died_in_inbox:
+        client += entry(names.HEADER_DEATH, " ".join(delivery.death()))
     return client + entry(names.HEADER_PUBLISHED, " ".join(said)) if said else client
 
 
@@ -218,17 +236,19 @@ def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> in
 def _report(
     kind: OutputKind, delivery: Delivery, client: Client, said: tuple[Code, str, str], rules: Rules, now: float
 ) -> Output:
-    """Into the inbox of the client whose key was used. Where that is a partner hub, it is for the sender behind it."""
+    """Return the publish of a report, by the route of the client whose key was used. Where that is a partner hub, the
+    report is addressed to the sender behind it."""
     code, cause, reference = said
-    directory, pack, recipient = rules.directory, rules.pack, client.id
-    if (home := rules.other_vhost(delivery.home)) is not None:
-        directory, pack, reference = home.directory, home.pack, own_id(reference)
-    if not recipient.startswith(directory.force) and directory.carries(client, sender := scan_sender(delivery.body)):
+    directory = rules.home_directory(delivery.home)
+    route, recipient = directory.report_route(client), client.id
+    if delivery.home:
+        reference = own_id(reference)
+    if client.speaks_for and directory.routes.speaks_for(client, sender := scan_sender(delivery.body)):
         recipient = sender
     identifier = report_id(directory.hub_id, delivery.body, delivery.publish_key, now)
-    content_type, body = report(Report(client, recipient, code, cause, reference), identifier, pack, now)
-    headers = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
-    inbox = client.inbox(names.INFO)
-    made = Output(kind, delivery, names.INBOX_EXCHANGE, inbox, *numbered(own(content_type), headers, None), body)
-    made.vhost = delivery.home
+    about = Report(route.reader, recipient, code, cause, reference)
+    content_type, body = report(about, identifier, rules.pack_in(route.vhost), now)
+    halves = numbered(own(content_type), _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"", None)
+    made = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)
+    made.vhost = "" if route.vhost == rules.vhost else route.vhost
     return made

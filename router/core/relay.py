@@ -11,7 +11,7 @@ import orjson
 
 from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import Fleet
-from router.core.decide import ERROR_KIND, refused_sharing, refused_size
+from router.core.decide import ERROR_KIND, refused_sharing, refused_size, refused_use_case
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted, conversion_code
@@ -53,7 +53,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
     """Return the messages for the other vhost, or the refusal. `fleet` is what is known under `build_fleet_key`."""
     other, facts = convert.other, convert.facts
     refused = None
-    wanted = other.directory.formats[convert.reader]
+    wanted = convert.reader.wire_format
     bodies = []
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
@@ -68,11 +68,11 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
             body, changed = converted(text, wanted, other.pack, rules.max_message_bytes)
             bodies.append(body)
             lost += [field for field in changed if field not in lost]
-            if (too_large := refused_size(bodies[-1], other.directory, convert.reader)) is not None:
+            if (too_large := refused_size(body, convert.reader)) is not None:
                 refused = too_large[0]
                 raise NotConvertible(too_large[1])
     except NotConvertible as error:
-        return _refuse(convert, refused or conversion_code(rules.pack), error.cause)
+        return _refuse(convert, refused or rules.conversion_code(convert.client), error.cause)
     return Relay(
         other.name,
         convert.queue,
@@ -101,11 +101,11 @@ def _refuse(convert: Convert, code: Code, why: str) -> Refuse:
 def _kept(found: Reading, convert: Convert, rules: Rules) -> str | None:
     """Return why a converted message may not reach its recipient, or None."""
     envelope = found.envelope
-    recipient, reader = envelope.recipient, convert.reader
+    recipient, reader = envelope.recipient, convert.reader.id
     is_inside = recipient.startswith(HEALTH_PREFIX) and reader.startswith(HEALTH_PREFIX)
     kept = None if is_inside else kept_inside(found, found.text, convert.other.pack)
     if kept is not None:
         return kept
-    exercise = envelope.distributionStatus == "Exercise"
-    unshared = rules.sharing.refused(convert.client_id, envelope.senderID, reader, recipient, found.use_cases, exercise)
-    return None if unshared is None else refused_sharing(unshared, envelope, recipient)[1]
+    refusal = refused_use_case(found.use_cases, convert.other.directory)
+    refusal = refusal or refused_sharing(found, convert.client_id, reader, rules.sharing)
+    return None if refusal is None else refusal.cause

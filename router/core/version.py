@@ -1,31 +1,84 @@
-"""One version of the hub's directory: who is on the hub, what they may share, and how messages are spread. Pure.
+"""One version of the hub's directory: its vhosts, links, clients, sharing policy and number of dispatch queues. Pure.
 
-The stream `hub.directory` of each vhost holds the versions, and the last one is in force: for every router, and as the
-base of the next one. Everything but the model pack is the same in all vhosts.
+The stream `hub.directory` in the hub's own vhost holds the versions. The last one is in force: for every router, and as
+the base of the next one (docs/delivery.md#the-directory).
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 from enum import StrEnum
-from typing import Any, Final
+from typing import Annotated, Any, Final
 
-from msgspec import Struct
+from msgspec import Meta, Struct, field
 from msgspec.structs import fields, replace
 
-from router.core.clients import Client
+from router.core.assignment import SHARDS_MAX
+from router.core.clients import Client, force_of
 from router.core.directory import Directory
+from router.core.routes import Routes, with_routes_kept
 from router.core.sharing import Policy
+from router.core.vhosts import PartnerLink, Perimeter, Vhost, perimeters_by_name
 
 SHARING: Final = "the sharing policy"
-"""Stands where the id of a client is due; no id has a blank."""
+SHARDS: Final = "the number of shards"
 FORMER_SECONDS: Final = 24 * 3600
-"""No message lives longer: by then nothing is left that a removed client has sent. One that was given another naming
-has so long to change over."""
+"""No message lives longer: by then nothing is left that a removed client has sent. A client that was given another
+naming has so long to change over."""
 REMOVALS_KEPT: Final = 1000
+
+Entry = Client | Vhost | Perimeter | PartnerLink | Policy | int
+
+
+def name_of(entry: Entry) -> str:
+    """Return the name under which changes of an entry are recorded: a client's id, else words with a blank."""
+    match entry:
+        case Client():
+            return entry.id
+        case Vhost():
+            return f"vhost {entry.name}"
+        case Perimeter():
+            return f"perimeter {entry.name}"
+        case PartnerLink():
+            return f"link {entry.client} ({entry.vhost})"
+    return SHARING if isinstance(entry, Policy) else SHARDS
+
+
+class Content(Struct, frozen=True, forbid_unknown_fields=True):
+    """What operators decide on. The encoded names are the tables and keys of the file."""
+
+    clients: tuple[Client, ...] = field(default=(), name="client")
+    sharing: Policy = Policy()
+    vhosts: tuple[Vhost, ...] = field(default=(), name="vhost")
+    perimeters: tuple[Perimeter, ...] = field(default=(), name="perimeter")
+    """Beside the shipped ones."""
+    links: tuple[PartnerLink, ...] = field(default=(), name="link")
+    # One queue keeps about one core of the broker busy; eight suit a small cluster.
+    shards: Annotated[int, Meta(ge=1, le=SHARDS_MAX)] = 8
+    """Dispatch queues in each vhost."""
+
+    @classmethod
+    def of(cls, entries: Iterable[Entry]) -> "Content":
+        """Make the content that has these entries. They include one policy and one number of shards."""
+        found: dict[type, list[Any]] = {kind: [] for kind in (Client, Vhost, Perimeter, PartnerLink, Policy, int)}
+        for entry in entries:
+            found[type(entry)].append(entry)
+        clients, vhosts, perimeters, links, (sharing,), (shards,) = map(tuple, found.values())
+        return cls(clients, sharing, vhosts, perimeters, links, shards)
+
+    def entries(self) -> dict[str, Entry]:
+        """Return all entries, by `name_of`."""
+        entries: tuple[Entry, ...] = (*self.vhosts, *self.perimeters, *self.links, *self.clients, self.sharing)
+        return {name_of(entry): entry for entry in (self.shards, *entries)}
+
+    def vhost(self, name: str) -> Vhost | None:
+        return next((vhost for vhost in self.vhosts if vhost.name == name), None)
+
+    def routes(self, hub_id: str) -> Routes:
+        return Routes(self.clients, self.vhosts, force_of(hub_id))
 
 
 class Did(StrEnum):
-    """What became of a client."""
+    """What became of an entry."""
 
     ADDED = "added"
     CHANGED = "changed"
@@ -33,7 +86,7 @@ class Did(StrEnum):
 
 
 class Change(Struct, frozen=True, forbid_unknown_fields=True):
-    """The last change of one client (or of `SHARING`): in which version, by whom and when."""
+    """The last change of one entry: in which version, by whom and when."""
 
     name: str
     did: Did
@@ -47,105 +100,110 @@ class Change(Struct, frozen=True, forbid_unknown_fields=True):
 
 class Former(Struct, frozen=True, forbid_unknown_fields=True):
     """A client as it was until `until`, when it was removed, taken off a vhost, or given another naming. What it had
-    sent is delivered and reported as before; its queues stay until they are empty and nothing can come any more."""
+    sent is still delivered and reported; its queues stay until they are empty and nothing can come any more."""
 
     client: Client
     until: datetime
 
 
 class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """The whole of it. `by` and `at` say who wrote it and when (UTC); `changes` has one line a client.
+    """`by` and `at` say who wrote it and when (UTC); `changes` has one line for each entry.
 
-    What a newer release adds cannot be read: a command of this one would write the next version without it."""
+    A field that a newer release adds makes it unreadable: a command of this release would drop that field."""
 
     number: int
     by: str
     at: datetime
-    shards: int
-    pack: str
-    pack_sha256: str
-    clients: tuple[Client, ...] = ()
-    sharing: Policy = Policy()
+    content: Content
+    pack_digests: Mapping[str, str] = field(default_factory=dict)
+    """The SHA-256 of each model pack, as it was where the directory was applied."""
     former: tuple[Former, ...] = ()
     changes: tuple[Change, ...] = ()
 
-    def directory(self, vhost: str, hub_id: str) -> Directory:
-        """The clients of a vhost, and who was one lately. Raises DirectoryError."""
-        return Directory(self.clients, vhost, (former.client for former in self.former), hub_id)
-
-
-class Content(Struct, frozen=True):
-    """What people decide on: the clients and their sharing policy."""
-
-    clients: tuple[Client, ...] = ()
-    sharing: Policy = Policy()
-
-    def get(self, name: str) -> Client | Policy | None:
-        """A client by its id, or the policy."""
-        return self.sharing if name == SHARING else next((each for each in self.clients if each.id == name), None)
+    def directories(self, hub_id: str) -> dict[str, Directory]:
+        """Return the directory as each vhost sees it. Raises DirectoryError."""
+        content, former = self.content, [each.client for each in self.former]
+        routes, perimeters = content.routes(hub_id), perimeters_by_name(content.perimeters)
+        return {
+            vhost.name: Directory(
+                content.clients, vhost.name, former, hub_id, perimeters[vhost.perimeter], routes, vhost.pack
+            )
+            for vhost in content.vhosts
+        }
 
 
 class NotPossible(Exception):
-    """The directory has something else to say about this client; one line."""
+    """The directory does not allow what a command asks for; one line."""
 
 
 def content_of(version: Version | None) -> Content:
-    """Nobody's where there is no version yet."""
-    return Content(version.clients, version.sharing) if version else Content()
+    """Return a version's content, or an empty one before the first version."""
+    return version.content if version else Content()
+
+
+def completed(wanted: Content, before: Version | None) -> Content:
+    """Return `wanted` with each client's vhosts and routes written out (`with_routes_kept`)."""
+    known = {client.id: client for client in content_of(before).clients}
+    clients = (with_routes_kept(client, known.get(client.id), wanted.vhosts) for client in wanted.clients)
+    return replace(wanted, clients=tuple(clients))
 
 
 def changed_since(version: Version | None, base: int, wanted: Content) -> tuple[Change, ...]:
-    """What others changed after version `base` and `wanted`, which was made from it, would undo. A base that is newer
-    than the version is another hub's, or that of a directory that was lost: nothing is known of it."""
+    """Return the changes after version `base` that `wanted`, which was made from it, would undo.
+
+    A base that is newer than the version is another hub's, or that of a lost directory: then all changes count.
+    """
     if version is None:
         return ()
     if base > version.number:
         base = 0
-    now = content_of(version)
-    return tuple(
-        change for change in version.changes if change.number > base and now.get(change.name) != wanted.get(change.name)
-    )
+    now, then = version.content.entries(), completed(wanted, version).entries()
+    return tuple(each for each in version.changes if each.number > base and now.get(each.name) != then.get(each.name))
 
 
 def merged(version: Version, base: int, wanted: Content) -> Content:
-    """`wanted` with all that others changed since its base."""
+    """Return `wanted` with all that others changed since its base."""
     return with_those(wanted, {change.name for change in changed_since(version, base, wanted)}, version)
 
 
 def with_those(wanted: Content, theirs: Collection[str], version: Version) -> Content:
-    """`wanted`, but of these clients (and of `SHARING`) what the version says."""
-    now = content_of(version)
-    kept = [now.get(client.id) if client.id in theirs else client for client in wanted.clients]
-    known = {client.id for client in wanted.clients}
-    added = [client for client in now.clients if client.id in theirs and client.id not in known]
-    clients = tuple(client for client in (*kept, *added) if isinstance(client, Client))
-    return Content(clients, now.sharing if SHARING in theirs else wanted.sharing)
+    """Return `wanted`, with the entries named in `theirs` as the version has them."""
+    now, then = version.content.entries(), wanted.entries()
+    chosen = (now.get(name) if name in theirs else then.get(name) for name in then | now)
+    return Content.of(entry for entry in chosen if entry is not None)
 
 
 def changes(before: Content, after: Content) -> tuple[str, ...]:
-    """What differs, by name: `+`, `-`, or `~` with the keys that say something else; clients, rules, then what is not
-    in any rule."""
+    """List what differs: `+`, `-`, or `~` with the keys that changed."""
     old, new = before.sharing, after.sharing
-    found = [
-        *_changed("client", {each.id: each for each in before.clients}, {each.id: each for each in after.clients}),
-        *_changed("rule", {each.name: each for each in old.rule}, {each.name: each for each in new.rule}),
-    ]
+    found = list(_changed(_tables(before), _tables(after)))
     kept = {rule.name for rule in old.rule} & {rule.name for rule in new.rule}
     if len({tuple(rule.name for rule in policy.rule if rule.name in kept) for policy in (old, new)}) > 1:
         found.append("~ order of the rules")
     if old.exercise != new.exercise:
         found.append("~ sharing.exercise")
+    if before.shards != after.shards and before.vhosts:
+        found.append("~ shards")
     return tuple(found)
 
 
-def _changed(what: str, before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterable[str]:
-    for name in dict.fromkeys((*before, *after)):
+def _tables(content: Content) -> dict[str, Struct]:
+    others: tuple[Vhost | Perimeter | PartnerLink, ...] = (*content.vhosts, *content.perimeters, *content.links)
+    return {
+        **{name_of(entry): entry for entry in others},
+        **{f"client {client.id}": client for client in content.clients},
+        **{f"rule {rule.name}": rule for rule in content.sharing.rule},
+    }
+
+
+def _changed(before: Mapping[str, Struct], after: Mapping[str, Struct]) -> Iterable[str]:
+    for name in {**before, **after}:
         old, new = before.get(name), after.get(name)
         if old is None or new is None:
-            yield f"{'+' if old is None else '-'} {what} {name}"
+            yield f"{'+' if old is None else '-'} {name}"
         elif old != new:
-            keys = (field for field in fields(new) if getattr(old, field.name) != getattr(new, field.name))
-            yield f"~ {what} {name} ({', '.join(field.encode_name for field in keys)})"
+            keys = (key for key in fields(new) if getattr(old, key.name) != getattr(new, key.name))
+            yield f"~ {name} ({', '.join(key.encode_name for key in keys)})"
 
 
 def with_blocked(clients: Sequence[Client], client_id: str, blocked: bool) -> tuple[Client, ...]:
@@ -159,61 +217,49 @@ def next_version(
     before: Version | None,
     wanted: Content,
     *,
-    shards: int,
     by: str,
     at: datetime,
     gone: Collection[Former] = (),
     first_number: int = 1,
 ) -> Version:
-    """The version that follows with this content, without a pack; `gone` are those of before that have nothing left."""
+    """Return the version that follows with this content. `gone` are former clients that have nothing left."""
     number = before.number + 1 if before else first_number
-    now = content_of(before)
+    now, then = content_of(before).entries(), wanted.entries()
     fresh = {
         name: Change(name, did, number, by, at)
-        for name in _names(now, wanted)
-        if (did := _did(now.get(name), wanted.get(name))) is not None
+        for name in now | then
+        if (did := _did(now.get(name), then.get(name))) is not None
     }
-    # Who was there keeps its place: a file in another order is no other directory.
-    place = {client.id: at for at, client in enumerate(now.clients)}
-    changes = [change for change in (before.changes if before else ()) if change.name not in fresh]
-    removals = [change for change in changes if change.did is Did.REMOVED]
+    older = [change for change in (before.changes if before else ()) if change.name not in fresh]
+    removals = [change for change in older if change.did is Did.REMOVED]
     forgotten = {change.name for change in removals[:-REMOVALS_KEPT]}
     former = [each for each in (before.former if before else ()) if each not in gone]
-    former += [Former(client, at) for client in now.clients if _leaves_queues(client, wanted.get(client.id))]
+    former += [Former(each, at) for each in content_of(before).clients if _leaves_queues(each, then.get(each.id))]
     return Version(
         number=number,
         by=by,
         at=at,
-        shards=shards,
-        pack="",
-        pack_sha256="",
-        clients=tuple(sorted(wanted.clients, key=lambda client: place.get(client.id, len(place)))),
-        sharing=wanted.sharing,
+        # An entry keeps its place: a file in another order is no other directory.
+        content=Content.of(then[name] for name in now | then if name in then),
+        pack_digests=before.pack_digests if before else {},
         former=tuple(former),
-        changes=(*(change for change in changes if change.name not in forgotten), *fresh.values()),
+        changes=(*(change for change in older if change.name not in forgotten), *fresh.values()),
     )
 
 
 def is_due(former: Former, now: datetime) -> bool:
-    """Whether nothing can come to its queues any more, and nothing that it sent is on its way."""
+    """Return whether nothing can come to its queues any more, and nothing that it sent is on its way."""
     return (now - former.until).total_seconds() >= FORMER_SECONDS
 
 
-def _names(now: Content, wanted: Content) -> Iterable[str]:
-    return dict.fromkeys((SHARING, *(client.id for client in (*now.clients, *wanted.clients))))
-
-
-def _did(before: Client | Policy | None, after: Client | Policy | None) -> Did | None:
+def _did(before: Entry | None, after: Entry | None) -> Did | None:
     if before == after:
         return None
     return Did.ADDED if before is None else Did.REMOVED if after is None else Did.CHANGED
 
 
-def _leaves_queues(before: Client, after: Client | Policy | None) -> bool:
-    """Whether the broker has queues of the client that it will not have any more."""
-    return not isinstance(after, Client) or after.naming is not before.naming or not _is_on_all(before, after)
-
-
-def _is_on_all(before: Client, after: Client) -> bool:
-    """Whether it is on every vhost that it was on; none named means all."""
-    return not after.vhosts or (bool(before.vhosts) and set(before.vhosts) <= set(after.vhosts))
+def _leaves_queues(before: Client, after: Entry | None) -> bool:
+    """Return whether the broker has queues of the client that it will not have any more."""
+    return (
+        not isinstance(after, Client) or after.naming is not before.naming or bool({*before.vhosts} - {*after.vhosts})
+    )

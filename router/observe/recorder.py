@@ -232,6 +232,8 @@ class Recorder:
 
     def _discarded(self, decision: Discard, common: dict[str, Any]) -> None:
         self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
+        if decision.reason == names.REASON_REPORT_RETRIED:
+            return  # the message itself is still parked
         if decision.reason == names.REASON_PARKED_EXPIRED:
             self._expired.n += 1
             self._unreported.n += decision.report is None

@@ -25,7 +25,7 @@ from router.process.heartbeat import (
 from router.process.machine import worker_count
 from router.process.supervisor_metrics import WorkerMetrics
 from router.settings.config import Config, as_bytes
-from router.status.health import Cause, WorkerStatus
+from router.status.health import Cause, Layout, WorkerStatus
 
 WORKER_MODULE = "router.process.worker"
 LONGEST_WHY_CHARACTERS = 200
@@ -115,6 +115,8 @@ class Child:
         self._ready = False
         self.why = "is starting"
         """Why it is not ready."""
+        self._layout = Layout()
+        self._faults: tuple[str, ...] = ()
         self._buffer = b""
         self._after_crash = False
 
@@ -179,6 +181,7 @@ class Child:
             self.beaten = True
         if said.ready is not None:
             self._ready, self.why = said.ready, said.why
+            self._layout, self._faults = said.layout or self._layout, said.faults
         if said.changes:
             self._metrics.take(self.index, said.changes)
 
@@ -237,4 +240,6 @@ class Child:
             why=self.why[:LONGEST_WHY_CHARACTERS],
             last_beat_at=self._last_beat_at,
             restarts=dict(self.restarts),
+            layout=self._layout,
+            faults=self._faults if self.process is not None else (),
         )

@@ -19,6 +19,7 @@ from contextlib import suppress
 import msgspec
 
 from router.observe.metrics import Change
+from router.status.health import Layout
 
 FD_VARIABLE = "HUBEX_SUPERVISOR_FD"
 WORKERS_VARIABLE = "HUBEX_WORKERS"
@@ -37,6 +38,9 @@ class Message(msgspec.Struct, omit_defaults=True):
     beat: int | None = None
     ready: bool | None = None
     why: str = ""
+    layout: Layout | None = None
+    faults: tuple[str, ...] = ()
+    """With `ready`: the directory that the worker uses, and what it cannot serve of it."""
     changes: tuple[Change, ...] = ()
 
 
@@ -78,9 +82,9 @@ class SupervisorLink:
         self._loop.add_reader(self._socket, self._read)
         self._beat(self._loop.time())
 
-    def ready(self, ready: bool, why: str = "") -> None:
+    def ready(self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()) -> None:
         """Send whether the worker is ready, and if not why, when that has changed."""
-        said = Message(ready=ready, why=why)
+        said = Message(ready=ready, why=why, layout=layout, faults=faults)
         if said != self._ready:
             self._ready = said
             self._send()

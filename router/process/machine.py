@@ -33,6 +33,19 @@ def worker_count(config: Config, proc: Path = PROC) -> int:
     return config.workers.count or max(1, int(min((len(os.sched_getaffinity(0)), *cpu_limits(proc)))))
 
 
+def memory_faults(config: Config, vhosts: int) -> list[str]:
+    """Return a fault if the workers may need more memory for so many vhosts than they have."""
+    most = config.workers.memory_max_bytes or given_bytes()
+    workers, in_hand = worker_count(config), config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
+    needed = needed_bytes(workers, vhosts, in_hand)
+    if most is None or needed <= most:
+        return []
+    return [
+        f"{workers} workers need up to {needed // MIB} MiB ({in_hand // MIB} MiB each in each of {vhosts} vhosts), but "
+        f"the limit is {most // MIB} MiB: lower workers.count or workers.undecided_max_bytes, or add memory"
+    ]
+
+
 def needed_bytes(workers: int, vhosts: int, in_hand_max_bytes: int) -> int:
     """The most memory that the hub may need: `in_hand_max_bytes` is the limit of all bodies in one vhost of a
     worker."""

@@ -5,7 +5,8 @@ A check only reads. What it cannot read keeps its last value, so that an alert o
 
 import socket
 import threading
-from collections.abc import Callable, Iterable, Mapping
+import time
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Final
 
@@ -16,6 +17,7 @@ from router.observe.events import Fact, Notice
 from router.observe.log_reader import ElasticLogs, LogsError
 from router.settings.sections import ElasticsearchConfig
 from router.settings.strict import SettingsError
+from router.status.health import Layout
 
 SLOW_PERIOD_SECONDS: Final = 60.0
 """For what changes slowly, or costs the broker much."""
@@ -82,8 +84,9 @@ class StuckDeadLetters:
     """Dead letters that the broker could not bring to the hub. They stay in the queue where they died, and only the
     management API shows them (`messages_dlx`). `messages` may be called from any thread. `monitor` None: not known."""
 
-    def __init__(self, monitor: Monitor | None, vhosts: Iterable[str]) -> None:
-        self._monitor, self._vhosts = monitor, tuple(vhosts)
+    def __init__(self, monitor: Monitor | None, layout: Callable[[], Layout]) -> None:
+        self._monitor, self._layout = monitor, layout
+        self._asked_at: dict[str, float] = {}
         self._messages: dict[str, int] = {}
 
     def messages(self) -> Mapping[str, int]:
@@ -91,9 +94,13 @@ class StuckDeadLetters:
         return self._messages
 
     def check(self) -> None:
+        """Ask about each vhost that was not asked about in the last minute."""
         if self._monitor is None:
             return
-        for vhost in self._vhosts:
+        for vhost in (each.name for each in self._layout().vhosts):
+            if time.monotonic() - self._asked_at.get(vhost, float("-inf")) < SLOW_PERIOD_SECONDS:
+                continue
+            self._asked_at[vhost] = time.monotonic()
             try:
                 queues = self._monitor.all_queues(vhost)
             except ManagementError:

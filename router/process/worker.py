@@ -1,8 +1,8 @@
 """A worker process: one event loop, and one session for each vhost.
 
-SIGTERM, SIGINT and the end of the supervisor start a drain with a deadline; a second signal closes at once. A session
-begins with the first version of the clients directory. Each newer version replaces the rules between two decisions;
-when it cannot be used, the old rules stay and the log says why.
+SIGTERM, SIGINT and the end of the supervisor start a drain with a deadline; a second signal closes at once. Sessions
+begin with the first version of the directory. Each newer version replaces the rules between two decisions, and starts
+a session for each new vhost.
 """
 
 import argparse
@@ -11,7 +11,8 @@ import gc
 import os
 import signal
 import sys
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -26,28 +27,28 @@ from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, nobod
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.clients import DirectoryError
 from router.core.decisions import Rules
-from router.core.version import Version, changes, content_of
+from router.core.version import content_of
 from router.observe.crash_output import hide_values, report_unawaited, traceback_of
 from router.observe.event_publisher import EventStreams
-from router.observe.events import Fact, Level
+from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
 from router.observe.spans import SpanExport, TracingRecorder
-from router.process.all_rules import AllRules, rules_of
+from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import AFTER_CRASH_VARIABLE, SupervisorLink, refuse, replica_name, supervised_workers
-from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections
+from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
 from router.session.connections import Settings
 from router.session.other_vhosts import OtherVhosts
 from router.session.shared import groups_of, sources_of
 from router.session.vhost import VhostSession
 from router.settings.config import Config, from_bytes, load_config
-from router.settings.packs import Packs, PacksError
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls, next_context
-from validators import Pack
+from router.status.health import Layout
 
-WAITS: Final = "waits for the clients directory (`hubex topology apply` writes its first version)"
+WAITS: Final = "waits for the directory (`hubex topology apply` writes its first version)"
+STARTING: Final = "its session is starting"
 ORPHAN_DRAIN_SECONDS: Final = 8.0
 """A worker without supervisor ends within 10 s, because nobody else would stop it."""
 
@@ -62,26 +63,21 @@ class Worker:
         self._streams = EventStreams()
         self._log = EventLog(config.log.target, worker=index, tee=self._streams.take)
         self._counts = Counts()
-        self._packs = Packs(config.packs.folder)
-        for vhost in config.vhosts:
-            self._packs.load(vhost.pack)
-        self._tls = broker_tls(config.broker, self._certificates_read)
-        self._all_rules = AllRules(config)
-        self._versions: dict[str, Version] = {}
-        self._using: dict[str, Version] = {}
-        """The version from which the rules of each vhost were made."""
-        self._use_lock = asyncio.Lock()
-        self._tasks: set[asyncio.Task[None]] = set()
         self._sessions: dict[str, VhostSession] = {}
         self._running: list[asyncio.Task[None]] = []
-        self._why = {vhost.name: WAITS for vhost in config.vhosts}
+        self._why: dict[str, str] = {}
+        """Why each session is not ready; "" when it is."""
+        self._joining: set[str] = set()
+        """Vhosts that were added while others ran, until their session is ready. The worker stays ready meanwhile."""
         self._link = SupervisorLink.from_environment(os.environ)
         self._stop = asyncio.Event()
         self._drain_seconds = config.workers.drain_seconds
         self._stop_now = asyncio.Event()
         self._spans = SpanExport(config.otlp.url, index, config.otlp.proxy) if config.otlp.url else None
-        recorder = partial(TracingRecorder, self._spans) if self._spans is not None else Recorder
-        self._recorders = {vhost.name: recorder(self._log, self._counts, index, vhost.name) for vhost in config.vhosts}
+        self._new_recorder = partial(TracingRecorder, self._spans) if self._spans is not None else Recorder
+        self._recorders: dict[str, Recorder] = {}
+        self._tls = broker_tls(config.broker, self._certificates_read)
+        self._directory = DirectoryFollower(config, self._replace_rules, self._report_state, self._notice)
 
     async def run(self) -> int:
         """Work until told to stop, then drain."""
@@ -89,11 +85,14 @@ class Worker:
         report_unawaited(loop, self._callback_failed)
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._asked_to_stop)
-        loop.add_signal_handler(signal.SIGHUP, self._read_packs)
+        loop.add_signal_handler(signal.SIGHUP, self._directory.read_packs)
         self._link.start(self._orphaned)
         self._link.ready(False, WAITS)
-        links = [self._directory_link(vhost.name) for vhost in self._config.vhosts]
-        others = [loop.create_task(work) for work in (self._flush_often(), *(link.run() for link in links))]
+        url, follower = self._url(self._config.hub.vhost, "directory"), self._directory
+        link = DirectoryLink(url, lambda: next_context(self._tls), follower.take, follower.failed)
+        following = loop.create_task(follower.run())
+        following.add_done_callback(self._session_ended)
+        others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often())]
         await self._stop.wait()
         tasks = self._running
         stops = [loop.create_task(session.stop(self._drain_seconds)) for session in self._sessions.values()]
@@ -109,104 +108,48 @@ class Worker:
         self._log.close(2.0)
         if self._spans is not None:
             self._spans.close()
-        failed = any(not task.cancelled() and task.exception() is not None for task in tasks)
+        failed = any(not task.cancelled() and task.exception() is not None for task in (*tasks, following))
         return 1 if failed else 0
 
-    # ---- the clients directory -------------------------------------------------------------------
+    # ---- the directory ---------------------------------------------------------------------------
 
-    def _directory_link(self, vhost: str) -> DirectoryLink:
-        def take(version: Version) -> None:
-            self._versions[vhost] = version
-            self._spawn(self._use(vhost))
-
-        def failed(why: str) -> None:
-            self._all_rules.failed(vhost)
-            self._replace_all()
-            if vhost in self._sessions:
-                self._recorders[vhost].notice("warning", "directory_unread", f"{why}; the last version stays in force")
-            else:
-                self._session_status(vhost, False, why)
-
-        return DirectoryLink(self._url(vhost, "directory"), lambda: next_context(self._tls), take, failed)
-
-    def _read_packs(self) -> None:
-        """SIGHUP: read the files of the model packs again."""
-        for vhost in self._versions:
-            self._spawn(self._use(vhost, read_pack=True))
-
-    async def _use(self, vhost: str, *, read_pack: bool = False) -> None:
-        """Make new rules from a vhost's newest version. If it cannot be used, the old rules stay and the log says
-        why."""
-        async with self._use_lock:
-            version, before = self._versions[vhost], self._using.get(vhost)
-            if version is before and not read_pack:
-                return
-            session = self._sessions.get(vhost)
-            if session is not None and session.rules.shards != version.shards:
-                self._notice("info", "shards_changed", "the number of shards has changed: starting again")
-                self._stop.set()
-                return
-            try:
-                pack = None if read_pack else self._packs.loaded(version.pack, version.pack_sha256)
-                rules = rules_of(self._config, vhost, version, pack or await self._pack(vhost, version))
-            except (SettingsError, DirectoryError) as error:
-                self._refused(vhost, str(error))
-                return
-            except Exception as error:  # our bug
-                self._refused(vhost, f"internal error: {type(error).__name__}")
-                return
-            self._using[vhost] = version
-            self._all_rules.put(vhost, rules)
-            self._replace_all()
-            changed = ", ".join(changes(content_of(before), content_of(version))) or "the clients as they were"
-            text = f"version {version.number} of the clients directory, by {version.by}: {changed}"
-            self._recorders[vhost].notice("info", "directory_used", text, pack=rules.pack.name)
-
-    async def _pack(self, vhost: str, version: Version) -> Pack:
-        """Read the pack's files in a thread, because that takes 0.1 s. When they cannot be used, the pack in use stays.
-
-        Raises PacksError when none is in use."""
-        try:
-            digest, pack = await asyncio.to_thread(self._packs.load, version.pack)
-        except PacksError as error:
-            if vhost not in self._sessions:
-                raise
-            self._refused(vhost, str(error))
-            return self._sessions[vhost].rules.pack
-        if digest != version.pack_sha256:
-            text = f"model pack {version.pack!r} is another here than the one that was applied: install the same"
-            self._recorders[vhost].notice("warning", "pack_differs", f"{text}, or run `hubex topology apply`")
-        return pack
-
-    def _refused(self, vhost: str, why: str) -> None:
-        self._recorders[vhost].notice("error", "directory_refused", why)
-        if vhost not in self._sessions:
-            self._session_status(vhost, False, why)
-        self._all_rules.failed(vhost, for_good=True)
-        self._replace_all()
-
-    def _replace_all(self) -> None:
-        """Each vhost's rules name the clients of the others."""
-        for vhost, rules in self._all_rules.ready().items():
-            self._replace(vhost, rules)
-
-    def _replace(self, vhost: str, rules: Rules) -> None:
-        self._recorders[vhost].know(rules.directory.clients)
-        session = self._sessions.get(vhost)
-        if session is None:
-            self._start_session(vhost, rules)
-            exclude_from_collections()
-        else:
-            pack = session.rules.pack
-            session.replace_rules(rules)
-            if rules.pack is not pack:
-                self._counts.cell("hubex_pack_info", vhost, pack.name, pack.version).n = 0
+    def _replace_rules(self, rules: dict[str, Rules]) -> None:
+        """Give each session its new rules, and start one for each new vhost."""
+        if self._stop.is_set():
+            return
+        content = content_of(self._directory.version)
+        if any(each.rules.shards != content.shards or not content.vhost(name) for name, each in self._sessions.items()):
+            self._notice("info", "shards_changed", "the dispatch queues have changed: starting again")
+            self._stop.set()
+            return
+        is_running = bool(self._sessions)
+        for vhost, session in self._sessions.items():
+            before = session.rules.pack
+            session.replace_rules(rules[vhost])
+            if session.rules.pack is not before:
+                self._counts.cell("hubex_pack_info", vhost, before.name, before.version).n = 0
                 collect_everything()
+        for vhost in [name for name in rules if name not in self._sessions]:
+            self._recorders[vhost] = self._new_recorder(self._log, self._counts, self._index, vhost)
+            self._why[vhost] = STARTING
+            if is_running:
+                self._joining.add(vhost)
+            self._start_session(vhost, rules[vhost])
+            exclude_from_collections()
+        for vhost, session in self._sessions.items():
+            self._recorders[vhost].know(session.rules.directory.clients)
 
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+    def _report_state(self) -> None:
+        """Tell the supervisor whether this worker is ready, and what it serves of the directory."""
+        version, faults = self._directory.version, list(self._directory.faults())
+        waiting = [f"{name}: {why}" for name, why in self._why.items() if why and name not in self._joining]
+        if not self._sessions:
+            waiting = faults[:1] or [WAITS]
+        faults += [f"vhost {name} is not served yet: {self._why[name]}" for name in sorted(self._joining)]
+        content = content_of(version)
+        faults += memory_faults(self._config, len(content.vhosts))
+        layout = Layout(version.number if version else 0, content.vhosts, content.links, content.shards)
+        self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------
 
@@ -238,7 +181,6 @@ class Worker:
             lambda: next_context(self._tls),
             OtherVhosts(
                 vhost,
-                [other.name for other in config.vhosts if other.name != vhost],
                 self._url,
                 lambda: next_context(self._tls),
                 max_body_bytes,
@@ -281,8 +223,9 @@ class Worker:
             self._recorders[vhost].notice("info", "session_ready", "consuming")
         elif not ready and why != "stopped":
             self._recorders[vhost].notice("warning", "session_down", why)
-        waiting = [f"{name}: {reason}" for name, reason in self._why.items() if reason]
-        self._link.ready(not waiting, "; ".join(waiting))
+        if ready:
+            self._joining.discard(vhost)
+        self._report_state()
 
     def _session_ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
@@ -354,7 +297,8 @@ class Worker:
             self._notice("info", "certificates_read", "the certificate files can be used again")
 
     def _notice(self, level: Level, name: str, text: str, **facts: Fact) -> None:
-        next(iter(self._recorders.values())).notice(level, name, text, **facts)
+        at = datetime.now(UTC)
+        self._log.event(Notice(at=at, worker=self._index, level=level, action=name, text=text, facts=facts))
 
 
 def main(arguments: list[str] | None = None) -> int:

@@ -5,7 +5,8 @@ Nothing is connected before the first message needs it.
 
 import asyncio
 import ssl
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
+from functools import partial
 
 from yarl import URL
 
@@ -13,7 +14,6 @@ from router.broker.cases_link import CasesLink
 from router.broker.connection import cancelled
 from router.broker.relay_link import Answered, RelayLink
 from router.core.fleets import Fleets
-from router.core.outcomes import Outcome
 from router.core.outputs import Output
 
 
@@ -23,7 +23,6 @@ class OtherVhosts:
     def __init__(
         self,
         vhost: str,
-        others: Iterable[str],
         url: Callable[[str, str], URL],
         tls: Callable[[], ssl.SSLContext | None],
         max_body_bytes: int,
@@ -33,28 +32,24 @@ class OtherVhosts:
         """`url(vhost, role)`; `failed(why)` when another vhost, or what is known of vehicles, cannot be reached."""
         self.answered: Answered = _unheard
         self.fleets = Fleets()
-        self._links = {
-            other: RelayLink(
-                lambda role, other=other: url(other, role),  # type: ignore[misc]
-                tls,
-                max_body_bytes,
-                confirm_timeout_seconds,
-                lambda answers: self.answered(answers),
-                lambda why, other=other: failed(f"vhost {other}: {why}"),  # type: ignore[misc]
-            )
-            for other in others
-        }
+        self._links: dict[str, RelayLink] = {}
+        self._new_link: Callable[[str], RelayLink] = lambda other: RelayLink(
+            partial(url, other),
+            tls,
+            max_body_bytes,
+            confirm_timeout_seconds,
+            lambda answers: self.answered(answers),
+            lambda why: failed(f"vhost {other}: {why}"),
+        )
         self._cases = CasesLink(url(vhost, "cases"), tls, self.fleets, failed)
         self._reading: asyncio.Task[None] | None = None
 
     def relay(self, outputs: list[Output]) -> None:
-        """Publish each in its vhost, in their order. A vhost that is not configured any more counts as a nack."""
+        """Publish each output in its vhost, in their order."""
         for vhost in {output.vhost for output in outputs}:
-            batch = [output for output in outputs if output.vhost == vhost]
-            if vhost in self._links:
-                self._links[vhost].publish(batch)
-            else:
-                asyncio.get_running_loop().call_soon(self.answered, [(output, Outcome.NACKED) for output in batch])
+            if vhost not in self._links:
+                self._links[vhost] = self._new_link(vhost)
+            self._links[vhost].publish(output for output in outputs if output.vhost == vhost)
 
     async def catch_up(self, timeout_seconds: float) -> bool:
         """Read all that is known of vehicles. False when that was not possible in time."""

@@ -200,6 +200,8 @@ class Pipeline:
                 self._publish(outputs.forward(delivery, decision, shared.rules, wall), wall)
         elif isinstance(decision, Refuse):
             self._report(delivery, decision, wall)
+        elif isinstance(decision, Retry):
+            self._retry(delivery, decision.reason, wall)
         elif isinstance(decision, Park):
             self._publish(outputs.parking(delivery, decision, shared.rules, wall), wall)
         elif isinstance(decision, Discard):
@@ -226,7 +228,7 @@ class Pipeline:
                 output.own_bytes = len(output.body)
                 shared.unsettled_bytes += output.own_bytes
         elif output.kind is OutputKind.PARKED_REPORT:
-            self._leave_unreported(output, Outcome.NACKED)
+            self._publish(outputs.report_retry(output.delivery, wall), wall)
         elif shared.breaker.may_probe():
             output.kind, output.published_at = OutputKind.HALF_OPEN_PROBE, shared.clock()
             shared.outbox.requests.append(Probe(output))
@@ -369,6 +371,8 @@ class Pipeline:
             self._retry_in_case(delivery, HeldFor(f"publish_{outcome.name.lower()}", by_inbox), wall)
         elif step is Step.RETRY:
             self._retry(delivery, f"publish_{outcome.name.lower()}", wall)
+        elif step is Step.RETRY_REPORT:
+            self._publish(outputs.report_retry(delivery, wall), wall)
         elif step is Step.PARK:
             self._park(delivery, "retry_queue_full", wall)
         elif step is Step.RETURN_TO_SENDER:

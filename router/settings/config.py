@@ -1,8 +1,8 @@
 """The configuration: one TOML file, read strictly, each key overridable by the environment.
 
-`HUBEX_<SECTION>__<KEY>` (`HUBEX_BROKER__PORT=5700`) overrides the file. Lists and tables are JSON; `HUBEX_VHOSTS` is a
-list of tables. Unknown variables are an error only with a double underscore, because platforms set others (Kubernetes
-sets `HUBEX_PORT` in every pod when a service has the name hubex).
+`HUBEX_<SECTION>__<KEY>` (`HUBEX_BROKER__PORT=5700`) overrides the file. Lists and tables are JSON. Unknown variables
+are an error only with a double underscore, because platforms set others (Kubernetes sets `HUBEX_PORT` in every pod when
+a service has the name hubex).
 """
 
 import ipaddress
@@ -46,6 +46,19 @@ def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
     fault.
     """
     table = {} if path is None else read_toml(path, ConfigError)
+    if moved := moved_keys(table):
+        raise ConfigError(SettingsFault(", ".join(moved), "now in the directory's file", "`hubex topology migrate`"))
+    return config_of(table, Path.cwd() if path is None else path.absolute().parent, environ)
+
+
+def moved_keys(table: Mapping[str, Any]) -> list[str]:
+    """Return the keys of a file that belong to the directory since it holds the vhosts."""
+    has_shards = isinstance(table.get("topology"), Mapping) and "shards" in table["topology"]
+    return [key for key in ("vhosts", "links") if key in table] + ["topology.shards"] * has_shards
+
+
+def config_of(table: dict[str, Any], base: Path, environ: Mapping[str, str]) -> Config:
+    """Check a file's table, with the environment's overrides. Relative paths begin at `base`. Raises ConfigError."""
     faults: list[SettingsFault] = []
     _override(table, environ, faults)
     config = read_struct(Config, table, "", faults)
@@ -53,7 +66,6 @@ def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
         faults.extend(_contradictions(config))
     if faults or config is None:
         raise ConfigError(*faults)
-    base = Path.cwd() if path is None else path.absolute().parent
     return _with_absolute_paths(config, base)
 
 
@@ -101,20 +113,14 @@ def _lay(table: dict[str, Any], value: Any, name: str, key: str | None = None) -
 def _nearest(variable: str) -> Iterable[str]:
     """Suggestions for a mistyped variable: those of its section, else the sections."""
     section = variable.partition("__")[0] + "__"
-    return [known for known in _VARIABLES if known.startswith(section)] or ["HUBEX_VHOSTS", *_SECTION_VARIABLES]
-
-
-def _keys_of(section: FieldInfo) -> tuple[FieldInfo, ...]:
-    """The keys of a section; none for a list of tables."""
-    info = inspect.type_info(section.type)
-    return fields(info.cls) if isinstance(info, inspect.StructType) else ()
+    return [known for known in _VARIABLES if known.startswith(section)] or _SECTION_VARIABLES
 
 
 def _variables() -> Iterable[tuple[str, tuple[str, FieldInfo]]]:
     for section in fields(Config):
         name = f"{ENV_PREFIX}{section.name.upper()}"
         yield name, ("", section)
-        for field in _keys_of(section):
+        for field in fields(section.type):
             yield f"{name}__{field.name.upper()}", (section.name, field)
 
 
@@ -128,22 +134,6 @@ _SECTION_VARIABLES: Final = tuple(
 
 def _contradictions(config: Config) -> Iterable[SettingsFault]:
     """Faults of values that are valid each by itself, but not together."""
-    if not config.vhosts:
-        yield SettingsFault("vhosts", "is empty", "at least one table with name and pack")
-    seen: set[str] = set()
-    for index, vhost in enumerate(config.vhosts):
-        if vhost.name in seen:
-            yield SettingsFault(f"vhosts[{index}].name", "is that of another vhost", "a name of its own")
-        seen.add(vhost.name)
-    linked: set[tuple[str, str]] = set()
-    for index, link in enumerate(config.links):
-        if (link.client, link.vhost) in linked:
-            yield SettingsFault(f"links[{index}]", "links the same client and vhost as another", "one link for both")
-        linked.add((link.client, link.vhost))
-        if link.vhost not in seen:
-            yield SettingsFault(f"links[{index}].vhost", "is no vhost of this hub", ", ".join(sorted(seen)))
-        if not _is_host(link.host):
-            yield SettingsFault(f"links[{index}].host", "is neither a name nor an address", "a name, or an address")
     for name, section in (
         ("broker", config.broker),
         ("management", config.management),
@@ -231,14 +221,7 @@ def config_reference() -> list[tuple[str, str, str]]:
     """Every key with its default and meaning, for the table in the documentation."""
     rows: list[tuple[str, str, str]] = []
     for section in fields(Config):
-        default = getattr(Config(), section.name)
-        info = inspect.type_info(section.type)
-        path, sample = section.name, default
-        if isinstance(info, inspect.VarTupleType):
-            path, sample, info = f"{section.name}[]", next(iter(default), None), info.item_type
-        assert isinstance(info, inspect.StructType)
-        for field in fields(info.cls):
-            value = getattr(sample, field.name, field.default)
-            shown = msgspec.json.encode("" if value is msgspec.NODEFAULT else value, enc_hook=str).decode()
-            rows.append((f"{path}.{field.name}", shown, description(field)))
+        for field in fields(section.type):
+            shown = msgspec.json.encode(getattr(section.default, field.name), enc_hook=str).decode()
+            rows.append((f"{section.name}.{field.name}", shown, description(field)))
     return rows

@@ -1,4 +1,4 @@
-"""The file of the clients directory: `[[client]]` and `[sharing]` tables in TOML.
+"""The directory's file: vhosts, links, clients and the sharing policy in TOML (docs/configuration.md#clientstoml).
 
 Operators edit the file and `hubex topology apply` reads it. The directory in force is on the broker. Errors list every
 fault, not only the first.
@@ -7,14 +7,16 @@ fault, not only the first.
 import tomllib
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from router.core.clients import USUAL_IDS, Client, IdRules, faults_of
-from router.core.sharing import Policy, policy_faults
+from router.core.sharing import policy_faults
 from router.core.version import Content
-from router.settings.directory_text import edited, with_version
+from router.settings.config import Config
+from router.settings.directory_text import edited
 from router.settings.files import read_toml, write_atomically
 from router.settings.strict import SettingsError, SettingsFault, read_struct
 
@@ -24,39 +26,49 @@ class DirectoryFileError(SettingsError):
     SharingFault."""
 
 
-class DirectoryFile(Struct, frozen=True, forbid_unknown_fields=True):
-    """The clients, and what they may share. `version` is the number of the directory version that the file last agreed
-    with; commands write it."""
+class DirectoryFile(Struct, frozen=True):
+    """`version` is the number of the directory version that the file last agreed with; commands write it."""
 
     version: int = 0
-    client: tuple[Client, ...] = ()
-    sharing: Policy = Policy()
-
-    @property
-    def content(self) -> Content:
-        return Content(self.client, self.sharing)
+    content: Content = Content()
 
 
-def read_directory_file(path: Path, ids: IdRules = USUAL_IDS) -> DirectoryFile:
-    """Read and check the whole file. Raises DirectoryFileError."""
-    table = read_toml(path, DirectoryFileError)
+class _Table(Content, frozen=True, forbid_unknown_fields=True):
+    version: int = 0
+
+
+def read_directory_file(path: Path, ids: IdRules | None = USUAL_IDS) -> DirectoryFile:
+    """Read the file, and check its clients and policy unless `ids` is None. Raises DirectoryFileError."""
     faults: list[SettingsFault] = []
-    file = read_struct(DirectoryFile, table, "", faults)
+    file = _parse(read_toml(path, DirectoryFileError), faults)
     if file is None:
         raise DirectoryFileError(*faults, source=str(path))
-    _check(file, ids, str(path))
+    if ids is not None:
+        _check(file.content, ids, str(path))
     return file
+
+
+def _parse(table: object, faults: list[SettingsFault]) -> DirectoryFile | None:
+    read = read_struct(_Table, table, "", faults)
+    return None if read is None else DirectoryFile(read.version, Content(*astuple(read)[:-1]))
+
+
+def listed_content(config: Config) -> Content:
+    """Return the content of this machine's file; an empty one if it has none. Raises DirectoryFileError."""
+    path = config.directory.file
+    return read_directory_file(path, config.ids).content if path.exists() else Content()
 
 
 def read_directory(path: Path, ids: IdRules = USUAL_IDS) -> tuple[Client, ...]:
     """The clients of the file. Raises DirectoryFileError when anything in it is wrong."""
-    return read_directory_file(path, ids).client
+    return read_directory_file(path, ids).content.clients
 
 
-def write_directory(path: Path, clients: Sequence[Client], ids: IdRules = USUAL_IDS) -> None:
-    """Replace the clients of the file. Raises as `write_directory_file`."""
+def write_directory(path: Path, clients: Sequence[Client], ids: IdRules = USUAL_IDS, **others: Any) -> None:
+    """Replace the file's clients, and the `others` fields of its content. Raises as `write_directory_file`."""
     before = read_directory_file(path, ids) if path.exists() else DirectoryFile()
-    write_directory_file(path, replace(before, client=tuple(clients)), ids)
+    content = replace(before.content, clients=tuple(clients), **others)
+    write_directory_file(path, replace(before, content=content), ids)
 
 
 def write_directory_file(path: Path, file: DirectoryFile, ids: IdRules = USUAL_IDS) -> None:
@@ -74,24 +86,24 @@ def write_directory_file(path: Path, file: DirectoryFile, ids: IdRules = USUAL_I
     before = _read_back(text)
     if before == file and text:
         return
-    written = with_version(text, file.version)
-    if before is None or before.content != file.content:
-        written = edited(written, file.client, None if before and before.sharing == file.sharing else file.sharing)
+    written = edited(text, before.content, file.content, file.version) if before is not None else text
     if before is None or _read_back(written) != file:
         raise DirectoryFileError(
-            SettingsFault(str(path), "cannot be changed by a command", "one line a key of a client")
+            SettingsFault(
+                str(path), "cannot be changed by a command", "a table for each entry, and one line for each key"
+            )
         )
-    _check(file, ids, str(path))
+    _check(file.content, ids, str(path))
     write_atomically(path, written.encode())
 
 
 def _read_back(text: str) -> DirectoryFile | None:
     try:
-        return read_struct(DirectoryFile, tomllib.loads(text), "", [])
+        return _parse(tomllib.loads(text), [])
     except tomllib.TOMLDecodeError:
         return None
 
 
-def _check(file: DirectoryFile, ids: IdRules, source: str) -> None:
-    if wrong := (*faults_of(file.client, ids), *policy_faults(file.sharing, file.client, ids.hub_id)):
+def _check(content: Content, ids: IdRules, source: str) -> None:
+    if wrong := (*faults_of(content.clients, ids), *policy_faults(content.sharing, content.clients, ids.hub_id)):
         raise DirectoryFileError(*wrong, source=source)

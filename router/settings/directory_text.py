@@ -1,57 +1,73 @@
-"""Edits the text of the clients directory client by client, so that comments and all other tables stay as they are.
+"""Edits the text of the directory's file table by table, so that comments and unchanged lines stay as they are.
 
-A comment right above `[[client]]` belongs to that client. (TOML libraries that keep comments give it to the table
-before, and delete it with that one.) The caller must read the result back and compare.
+A comment right above a table belongs to that table. (TOML libraries that keep comments give it to the table before, and
+delete it with that one.) The caller must read the result back and compare.
 """
 
 import json
 import re
 import tomllib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import pairwise
 from typing import Any, Final
 
-from msgspec.structs import FieldInfo, fields
+from msgspec import Struct
+from msgspec.structs import FieldInfo, fields, replace
 
-from router.core.clients import Client
 from router.core.sharing import Policy
+from router.core.version import Content
 
 _HEADER: Final = re.compile(r"\s*\[")
-_VERSION: Final = re.compile(r"^[ \t]*version[ \t]*=[ \t]*[0-9_]+", re.MULTILINE)
-_CLIENT: Final = re.compile(r"\s*\[\[\s*client\s*\]\]")
+_NUMBER: Final = re.compile(r"[ \t]*(version|shards)[ \t]*=")
+_KEYS: Final = {"vhost": ("name",), "perimeter": ("name",), "link": ("client", "vhost"), "client": ("id",)}
+"""The lists of tables in the order in which they are written, and the keys that identify a table."""
 
 
-def with_version(text: str, version: int) -> str:
-    """`text` with the line `version = …` above all tables; without a new one for 0."""
-    head, line = _parts(text)[0], f"version = {version}"
-    if not _VERSION.search(head):
-        return f"{line}\n\n{text}" if version else text
-    return _VERSION.sub(line, head) + text[len(head) :]
-
-
-def edited(text: str, clients: Sequence[Client], sharing: Policy | None) -> str:
-    """`text` with these clients, in this order, before all other tables. `sharing` None: the other tables stay."""
+def edited(text: str, before: Content, after: Content, version: int) -> str:
+    """Return `text`, which holds `before`, changed to hold `after` and this version."""
+    text = _with_number(_with_number(text, "shards", after.shards, Content().shards), "version", version, 0)
+    if replace(before, shards=after.shards) == after:
+        return text
     head, old, others = _parts(text)
-    if sharing is not None:
-        others = list(_policy_tables(sharing))
-    tables = [_kept(old[client.id], client) if client.id in old else _table(client) for client in clients]
+    tables = []
+    for field in sorted((each for each in fields(Content) if each.encode_name in _KEYS), key=_place):
+        kind = field.encode_name
+        for entry in getattr(after, field.name):
+            piece = old.get((kind, *(getattr(entry, key) for key in _KEYS[kind])))
+            if piece is not None:
+                tables.append(_kept(piece, kind, entry))
+            elif entry not in getattr(before, field.name):  # else it stands in an inline list
+                tables.append(_table(kind, entry))
+    if before.sharing != after.sharing:
+        others = list(_policy_tables(after.sharing))
     return "\n".join(part.strip("\n") + "\n" for part in (head, *tables, *others) if part.strip())
 
 
-def _parts(text: str) -> tuple[str, dict[str, str], list[str]]:
-    """The text above the first table, that of each client by id, and that of each other table."""
+def _place(field: FieldInfo) -> int:
+    return list(_KEYS).index(field.encode_name)
+
+
+def _with_number(text: str, key: str, number: int, default: int) -> str:
+    """Set a key above all tables. A default is not added."""
+    head, line = _parts(text)[0], f"{key} = {number}"
+    changed, count = re.subn(rf"(?m)^[ \t]*{key}[ \t]*=[ \t]*[0-9_]+", line, head)
+    if count:
+        return changed + text[len(head) :]
+    return text if number == default else f"{line}\n\n{text}"
+
+
+def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
+    """Split the text: what is above the first table, the tables of `_KEYS` by kind and keys, and all other tables."""
     lines = text.splitlines(keepends=True)
     starts = [_with_comments(lines, at) for at, line in enumerate(lines) if _HEADER.match(line)]
-    pieces = ["".join(lines[at:end]) for at, end in pairwise([*starts, len(lines)])]
-    clients: dict[str, str] = {}
+    listed: dict[tuple[str, ...], str] = {}
     others: list[str] = []
-    for piece in pieces:
-        found = _client_id(piece)
-        if found is None:
+    for piece in ("".join(lines[at:end]) for at, end in pairwise([*starts, len(lines)])):
+        if (found := _identity(piece)) is None:
             others.append(piece)
         else:
-            clients[found] = piece
-    return "".join(lines[: starts[0]] if starts else lines), clients, others
+            listed[found] = piece
+    return "".join(lines[: starts[0]] if starts else lines), listed, others
 
 
 def _with_comments(lines: list[str], at: int) -> int:
@@ -59,25 +75,24 @@ def _with_comments(lines: list[str], at: int) -> int:
     first = at
     while first and lines[first - 1].lstrip().startswith("#"):
         first -= 1
-    is_head = all(not line.strip() or _VERSION.match(line) for line in lines[:first])
+    is_head = all(not line.strip() or _NUMBER.match(line) for line in lines[:first])
     return at if is_head else first
 
 
-def _client_id(piece: str) -> str | None:
-    if not any(_CLIENT.match(line) for line in piece.splitlines()):
-        return None
+def _identity(piece: str) -> tuple[str, ...] | None:
     try:
-        return str(tomllib.loads(piece)["client"][0]["id"])
-    except (tomllib.TOMLDecodeError, KeyError, IndexError, TypeError):
+        ((kind, (table,)),) = tomllib.loads(piece).items()
+        return (kind, *(str(table[key]) for key in _KEYS[kind]))
+    except (ValueError, KeyError, TypeError):
         return None
 
 
-def _kept(piece: str, client: Client) -> str:
-    """A client's text, with only the lines of changed keys replaced."""
-    said = tomllib.loads(piece)["client"][0]
+def _kept(piece: str, kind: str, entry: Struct) -> str:
+    """Return a table's text, with only the lines of changed keys replaced."""
+    said = tomllib.loads(piece)[kind][0]
     lines = piece.rstrip("\n").splitlines()
-    for field in fields(client):
-        value = getattr(client, field.name)
+    for field in fields(entry):
+        value = getattr(entry, field.name)
         if _plain(value) == said.get(field.name, _plain(field.default)):
             continue
         at = next((at for at, line in enumerate(lines) if re.match(rf"\s*{field.name}\s*=", line)), len(lines))
@@ -85,9 +100,9 @@ def _kept(piece: str, client: Client) -> str:
     return "\n".join(lines) + "\n"
 
 
-def _table(client: Client) -> str:
-    said = ((field, getattr(client, field.name)) for field in fields(client))
-    return "\n".join(("[[client]]", *(_line(field, value) for field, value in said if _is_said(field, value)))) + "\n"
+def _table(kind: str, entry: Struct) -> str:
+    said = ((field, getattr(entry, field.name)) for field in fields(entry))
+    return "\n".join((f"[[{kind}]]", *(_line(field, value) for field, value in said if _is_said(field, value)))) + "\n"
 
 
 def _is_said(field: FieldInfo, value: Any) -> bool:

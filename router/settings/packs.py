@@ -3,6 +3,7 @@
 from hashlib import sha256
 from pathlib import Path
 
+from router.core.directory import Directory
 from router.core.report import report_faults
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
@@ -30,24 +31,10 @@ class Packs:
             self._loaded[name] = digest, _load(name, self._imported)
         return self._loaded[name]
 
-    def loaded(self, name: str, digest: str) -> Pack | None:
-        """The pack if it is loaded, with this digest. Reads no file."""
-        found = self._loaded.get(name)
-        return found[1] if found is not None and found[0] == digest else None
 
-
-def load_packs(config: Config) -> dict[str, Pack]:
-    """The packs of all vhosts, by the vhost's name. Raises PacksError with what is wrong with any of them."""
-    faults: list[object] = []
-    packs: dict[str, Pack] = {}
-    for name in dict.fromkeys(vhost.pack for vhost in config.vhosts):
-        try:
-            packs[name] = _load(name, config.packs.folder)
-        except PacksError as error:
-            faults += error.faults
-    if faults:
-        raise PacksError(*faults)
-    return {vhost.name: packs[vhost.pack] for vhost in config.vhosts}
+def pack_of(config: Config, directory: Directory) -> Pack:
+    """Load the pack of a directory's vhost. Raises PacksError."""
+    return _load(directory.pack, config.packs.folder)
 
 
 def pack_digest(folder: Path) -> str:

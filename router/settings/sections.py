@@ -4,21 +4,19 @@ Every key has a default, so no file is needed. Secrets are never in a repr.
 """
 
 from pathlib import Path
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 from msgspec.structs import fields
 
-from router.core.assignment import SHARDS_MAX
 from router.core.clients import IdRules
-from router.names import DEFAULT_HUB_ID, RESERVED_HEADERS
+from router.names import DEFAULT_HUB_ID, HUB_VHOST, RESERVED_HEADERS
 from router.settings.strict import SettingsError, SettingsFault, is_secret
 
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
 GIB: Final = 1024 * MIB
 DAY_SECONDS: Final = 86_400
-PACK_NAME: Final = r"^[a-z0-9][a-z0-9._-]*$"
 
 _PROXY: Final = Meta(
     pattern=r"^(http://[^/\s@]+/?)?$",
@@ -83,6 +81,10 @@ class HubConfig(_Section, frozen=True):
             description="The hub's own name: the sender of its reports, and its client id on partner hubs.",
         ),
     ] = DEFAULT_HUB_ID
+    # Hubs that share a broker each need their own.
+    vhost: Annotated[
+        str, Meta(min_length=1, max_length=255, description="The hub's own vhost, which holds its directory.")
+    ] = HUB_VHOST
 
 
 class BrokerConfig(_Section, frozen=True):
@@ -177,39 +179,6 @@ class MonitorConfig(_Section, frozen=True):
         return read_secret("monitor.password_file", self.password, self.password_file)
 
 
-class VhostConfig(_Section, frozen=True):
-    # No default: a vhost stands for a perimeter and a version of the models.
-    name: Annotated[str, Meta(min_length=1, max_length=255, description="The vhost on the broker.")]
-    pack: Annotated[
-        str, Meta(pattern=PACK_NAME, description="Its model pack: one of the hub's own, or of `packs.folder`.")
-    ]
-    # The health force, as all vhosts before there were two perimeters.
-    perimeter: Annotated[
-        Literal["15-15", "15-18"],
-        Meta(description="Who speaks there: the health force among itself (15-15), or with the fire service (15-18)."),
-    ] = "15-15"
-
-
-class LinkConfig(_Section, frozen=True):
-    # The broker's nodes connect, so the files are theirs. docs/mesh.md
-    client: Annotated[str, Meta(min_length=1, description="The partner hub, as the clients directory calls it.")]
-    host: Annotated[str, Meta(min_length=1, description="Host of its broker.")]
-    vhost: Annotated[str, Meta(min_length=1, description="The vhost to link; both hubs call it so.")]
-    ca_file: Annotated[str, Meta(pattern="^/", description="On the broker's nodes: the partner's authorities, PEM.")]
-    certificate_file: Annotated[
-        str, Meta(pattern="^/", description="There too: the certificate that the partner knows this hub by (`hub.id`).")
-    ]
-    # The broker's TLS client matches no wildcard: the name must stand in the certificate as it is written here.
-    tls_name: Annotated[
-        str, Meta(description="The name in its certificate, if that is not `host`: for instance `*.fire.example.org`.")
-    ] = ""
-    # AMQP over TLS.
-    port: Annotated[int, Meta(ge=1, le=65_535, description="Its port.")] = 5671
-    key_file: Annotated[
-        str, Meta(pattern="^(/.*)?$", description="There too: its key, where that is a file of its own.")
-    ] = ""
-
-
 class PacksConfig(_Section, frozen=True):
     # Beside the configuration file: a new release of the models needs no new release of the hub.
     folder: Annotated[Path, Meta(description="Where `schemas import` puts model packs, a folder each.")] = Path("packs")
@@ -217,9 +186,7 @@ class PacksConfig(_Section, frozen=True):
 
 class DirectoryConfig(_Section, frozen=True):
     # Beside the configuration file.
-    file: Annotated[Path, Meta(description="The clients directory, as `topology apply` reads it.")] = Path(
-        "clients.toml"
-    )
+    file: Annotated[Path, Meta(description="The directory, as `topology apply` reads it.")] = Path("clients.toml")
     # Ids with other characters are allowed one by one.
     extra_ids: Annotated[tuple[str, ...], Meta(description="Ids allowed though their characters are not.")] = ()
     # Clients log in by certificate; one password for all is for a local broker only.
@@ -238,10 +205,6 @@ class DirectoryConfig(_Section, frozen=True):
 
 
 class TopologyConfig(_Section, frozen=True):
-    # One queue keeps about one core of the broker busy; eight suit a small cluster.
-    shards: Annotated[
-        int, Meta(ge=1, le=SHARDS_MAX, description="Dispatch queues in each vhost; chosen once (`topology reshard`).")
-    ] = 8
     # Some 300 000 messages of 3.3 KB, for a recipient that is away for a day. Nothing is reserved.
     inbox_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each inbox.")] = GIB
     # 80 000 messages. All dispatch queues together count against the disk budget.
@@ -411,16 +374,12 @@ class OtlpConfig(_Section, frozen=True):
 
 
 class Config(_Section, frozen=True):
-    """The whole file. Each section is a table of its own; `[[vhosts]]` and `[[links]]` are lists."""
+    """The whole file. Each section is a table of its own."""
 
     hub: HubConfig = HubConfig()
     broker: BrokerConfig = BrokerConfig()
     management: ManagementConfig = ManagementConfig()
     monitor: MonitorConfig = MonitorConfig()
-    # The deployed perimeter of the exchange between 15 and 18.
-    vhosts: tuple[VhostConfig, ...] = (VhostConfig(name="15-nexsis_v1.9", pack="v3"),)
-    # A partner hub connects by itself, or has links of its own.
-    links: tuple[LinkConfig, ...] = ()
     packs: PacksConfig = PacksConfig()
     directory: DirectoryConfig = DirectoryConfig()
     topology: TopologyConfig = TopologyConfig()

@@ -5,6 +5,7 @@ A slow or failed answer is no fault while the last good one is younger than `STA
 """
 
 import re
+import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
@@ -21,7 +22,7 @@ from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
 from router.names import UNREADABLE, shard_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
-from router.status.health import Health, Part, PartKind
+from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
 from router.status.movement import Movement, holder
 from router.status.nodes import Nodes
@@ -59,12 +60,26 @@ class BrokerReader:
     None: no monitoring user is configured."""
 
     def __init__(
-        self, config: Config, monitor: Monitor | None, replica: str, clock: Callable[[], float] = time.monotonic
+        self,
+        config: Config,
+        monitor: Monitor | None,
+        replica: str,
+        layout: Callable[[], Layout],
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._config, self._replica, self._clock = config, replica, clock
+        self._config, self._monitor, self._replica, self._layout, self._clock = config, monitor, replica, layout, clock
         self._nodes, self._replicas = Nodes(), Replicas()
         self._inboxes: dict[str, tuple[float, set[str]]] = {}
-        self._sources = [] if monitor is None else list(self._questions(monitor))
+        self._lock = threading.Lock()
+        self._kept: dict[tuple[PartKind, str], _Source] = {}
+
+    @property
+    def _sources(self) -> list[_Source]:
+        """The questions for the directory as it is now. Each keeps its last answer."""
+        with self._lock:
+            asked = [] if self._monitor is None else self._questions(self._monitor)
+            self._kept = {(each.kind, each.name): self._kept.get((each.kind, each.name), each) for each in asked}
+            return list(self._kept.values())
 
     def check(self) -> None:
         """Ask each question once."""
@@ -92,14 +107,14 @@ class BrokerReader:
     def _questions(self, monitor: Monitor) -> Iterable[_Source]:
         yield _Source(PartKind.REPLICA, "elsewhere", partial(self._read_replicas, monitor))
         yield _Source(PartKind.NODE, "all", partial(self._read_nodes, monitor))
-        for vhost in (each.name for each in self._config.vhosts):
+        for vhost in (each.name for each in self._layout().vhosts):
             yield _Source(PartKind.QUEUES, vhost, partial(self._read_queues, monitor, vhost, Movement()))
             yield _Source(PartKind.POLICIES, vhost, partial(self._read_policies, monitor, vhost))
-        if self._config.links:
+        if self._layout().links:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
     def _read_replicas(self, monitor: Monitor) -> _Reading:
-        seen = [seen_in(monitor.consumers(vhost.name), self._config.broker.user) for vhost in self._config.vhosts]
+        seen = [seen_in(monitor.consumers(vhost.name), self._config.broker.user) for vhost in self._layout().vhosts]
         workers = {worker for of_vhost in seen for queue in of_vhost.values() for worker in queue.workers}
         return _Reading(self._replicas.parts(workers, self._replica, self._clock()))
 
@@ -137,7 +152,7 @@ class BrokerReader:
             for policy in ours
             if policy not in there
         ]
-        shards = map(shard_queue, range(self._config.topology.shards))
+        shards = map(shard_queue, range(self._layout().shards))
         queues = (*hub_queues(shards), *map(Queue, sorted(self._known_inboxes(monitor, vhost))))
         for fault in overruled(vhost, ours, there, operators, queues):
             faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
@@ -154,7 +169,7 @@ class BrokerReader:
 
     def _read_links(self, monitor: Monitor) -> _Reading:
         parts, up = [], dict[tuple[str, ...], float]()
-        for state in link_states(self._config, monitor):
+        for state in link_states(self._layout().links, monitor):
             link, health = state.link, Health.DEGRADED if state.why else Health.UP
             why = state.why or host_and_port(link.host, link.port)
             parts.append(Part(PartKind.LINK, f"{link.client} ({link.vhost})", health, why))

@@ -19,7 +19,7 @@ from router.settings.pack_folders import pack_folder
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.settings.tls import HUNG_UP, TlsFiles, handshake_failure
-from router.status.health import PATIENCE_SECONDS, Health, Part, PartKind
+from router.status.health import PATIENCE_SECONDS, Health, Layout, Part, PartKind
 from validators.manifest import MANIFEST, ManifestError, read_manifest
 
 LATE_SECONDS: Final = 60.0
@@ -31,13 +31,13 @@ GONE: Final = (*HUNG_UP, ConnectionError)
 
 
 def dependency_parts(
-    config: Config, config_file: Path | None, tls: TlsFiles | None, lost_lines: int, written_at: float
+    config: Config, config_file: Path | None, layout: Layout, tls: TlsFiles | None, lost_lines: int, written_at: float
 ) -> Iterable[Part]:
     """Yield all of them. `config_file` is where `config` was read, None when all of it came from the environment; `tls`
     are the router's certificate files."""
     yield balancer_part(config.broker.host, config.broker.port, tls)
     yield log_part(config, lost_lines, written_at, socket.gethostname())
-    yield from file_parts(config, config_file)
+    yield from file_parts(config, config_file, layout)
 
 
 # ---- the balancer ----------------------------------------------------------------------------------
@@ -111,7 +111,7 @@ def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> P
 # ---- files -----------------------------------------------------------------------------------------
 
 
-def file_parts(config: Config, config_file: Path | None) -> Iterable[Part]:
+def file_parts(config: Config, config_file: Path | None, layout: Layout) -> Iterable[Part]:
     """Whether a restart could read the configuration file and the model packs, and `topology apply` the clients
     directory, if it is on this machine. A running hub keeps what it has read."""
     if config_file is not None:
@@ -119,7 +119,7 @@ def file_parts(config: Config, config_file: Path | None) -> Iterable[Part]:
     if config.directory.file.exists():
         refused = "topology apply would not take it"
         yield _file(config.directory.file, refused, lambda path: read_directory_file(path, config.ids))
-    for name in dict.fromkeys(vhost.pack for vhost in config.vhosts):
+    for name in dict.fromkeys(vhost.pack for vhost in layout.vhosts):
         yield _pack(name, config.packs.folder)
 
 

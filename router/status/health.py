@@ -10,6 +10,9 @@ from typing import Final
 
 from msgspec import Struct
 
+from router.core.vhosts import PartnerLink, Vhost
+from router.names import DIRECTORY
+
 STALE_SECONDS: Final = 5.0
 """A supervisor whose loop has not run for so long counts as dead."""
 PATIENCE_SECONDS: Final = 1.0
@@ -30,6 +33,15 @@ class Cause(StrEnum):
     HANG = "hang"
 
 
+class Layout(Struct, frozen=True):
+    """What the supervisor needs of the directory, as a worker tells it. `number` is its version, 0 before the first."""
+
+    number: int = 0
+    vhosts: tuple[Vhost, ...] = ()
+    links: tuple[PartnerLink, ...] = ()
+    shards: int = 0
+
+
 class WorkerStatus(Struct, frozen=True):
     """One worker. `pid` is None until it is started again; `why` says why it is not ready; `last_beat_at` is monotonic
     seconds, None before the first heartbeat."""
@@ -41,6 +53,9 @@ class WorkerStatus(Struct, frozen=True):
     why: str
     last_beat_at: float | None
     restarts: dict[Cause, int]
+    layout: Layout = Layout()
+    faults: tuple[str, ...] = ()
+    """Why it does not serve all of the newest directory."""
 
 
 class HubStatus(Struct, frozen=True):
@@ -50,6 +65,11 @@ class HubStatus(Struct, frozen=True):
     phase: Phase
     workers: tuple[WorkerStatus, ...]
     replica: str = ""
+
+    @property
+    def layout(self) -> Layout:
+        """The newest one that a worker has told of."""
+        return max((worker.layout for worker in self.workers), key=lambda layout: layout.number, default=Layout())
 
     def reasons(self) -> list[str]:
         """Why the hub is not ready, one reason for each worker; empty when it is ready."""
@@ -72,6 +92,7 @@ class Health(StrEnum):
 class PartKind(StrEnum):
     HUB = "hub"
     REPLICA = "replica"
+    DIRECTORY = "directory"
     NODE = "broker node"
     QUEUES = "queues"
     POLICIES = "policies"
@@ -129,4 +150,11 @@ def hub_parts(status: HubStatus, now: float) -> list[Part]:
         hub = Health.DOWN, "no worker is ready"
     else:
         hub = (Health.UP if up == len(replicas) else Health.DEGRADED), f"{up} of {len(replicas)} workers ready"
-    return [Part(PartKind.HUB, "hubex", *hub), *replicas]
+    return [Part(PartKind.HUB, "hubex", *hub), *replicas, *_directory_parts(status)]
+
+
+def _directory_parts(status: HubStatus) -> list[Part]:
+    number = status.layout.number
+    faults = dict.fromkeys(fault for worker in status.workers for fault in worker.faults)
+    parts = [Part(PartKind.DIRECTORY, DIRECTORY, Health.DEGRADED, fault) for fault in faults]
+    return parts or ([Part(PartKind.DIRECTORY, DIRECTORY, Health.UP, f"version {number}")] if number else [])

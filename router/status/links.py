@@ -1,14 +1,13 @@
 """The links to partner hubs: whether their shovels move messages (docs/mesh.md)."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from msgspec import Struct
 
 from router import names
 from router.broker.monitor import Monitor
-from router.settings.config import Config
-from router.settings.sections import LinkConfig
+from router.core.vhosts import PartnerLink
 
 SHOVELS: Final = len(names.KINDS) * len(names.LINK_WAYS)
 RUNNING: Final = "running"
@@ -17,14 +16,14 @@ RUNNING: Final = "running"
 class LinkState(Struct, frozen=True):
     """A link; `why` it is broken, "" when all its shovels run."""
 
-    link: LinkConfig
+    link: PartnerLink
     why: str
 
 
-def link_states(config: Config, monitor: Monitor) -> Iterable[LinkState]:
-    """The state of each configured link, in their order. Raises ManagementError."""
-    shovels = {vhost: monitor.shovels(vhost) for vhost in {link.vhost for link in config.links}}
-    for link in config.links:
+def link_states(links: Sequence[PartnerLink], monitor: Monitor) -> Iterable[LinkState]:
+    """The state of each link, in their order. Raises ManagementError."""
+    shovels = {vhost: monitor.shovels(vhost) for vhost in {link.vhost for link in links}}
+    for link in links:
         found = [each.state for each in shovels[link.vhost] if _belongs(each.name, link.client)]
         yield LinkState(link, _why(found))
 

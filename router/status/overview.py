@@ -18,6 +18,7 @@ from router.names import CASES, DIRECTORY, HUB_PREFIXES, PROBE
 from router.observe.hub_index import Totals, ask
 from router.observe.log_reader import LogsError
 from router.settings.config import Config
+from router.settings.directory_file import listed_content
 from router.status.health import HealthReport
 
 KEPT_SECONDS: Final = 2.0
@@ -85,7 +86,7 @@ class Overview:
     ) -> None:
         self._watch = config.watch
         self._operations = f"{config.ihm.address}/exploitation" if config.ihm.vhosts else ""
-        self._vhosts = tuple(vhost.name for vhost in config.vhosts)
+        self._vhosts = tuple(vhost.name for vhost in listed_content(config).vhosts)
         self._own_users = (config.broker.user, config.management.user, config.watch.user)
         self._monitor, self._registry, self._health = monitor, registry, health
         self._lock = threading.Lock()

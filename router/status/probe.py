@@ -50,7 +50,8 @@ class Probe:
                 figures = self._figures()
                 lost = self._lost_lately(now, sum(figures.get(name, 0.0) for name in _LOST))
                 written_at = figures.get(_WRITTEN_AT, 0.0)
-                parts = dependency_parts(self._config, self._config_file, self._tls, lost, written_at)
+                layout = self._status().layout
+                parts = dependency_parts(self._config, self._config_file, layout, self._tls, lost, written_at)
                 self._dependencies = tuple(parts)
                 self._asked_at = time.monotonic()
             return report([*hub_parts(self._status(), time.monotonic()), *self._broker(), *self._dependencies])

@@ -1,7 +1,7 @@
 """The broker's state after `topology apply`, computed without a broker."""
 
 from admin.topology.broker_state import Actual, ActualExchange, ActualQueue, ActualVhost
-from admin.topology.desired import desired_vhost
+from admin.topology.desired import DesiredVhost, desired_vhosts
 from router.core.version import Version
 from router.settings.config import Config
 
@@ -10,16 +10,15 @@ GIB = 1 << 30
 
 def applied(config: Config, now: Version, *users: str) -> Actual:
     """A broker that has just what this version wants, in each vhost; and these users."""
-    vhosts = {vhost.name: _applied_vhost(config, vhost.name, now) for vhost in config.vhosts}
+    vhosts = {vhost.name: _applied_vhost(vhost) for vhost in desired_vhosts(config, now)}
     tags: dict[str, tuple[str, ...]] = {"hubex-admin": ("administrator",), "hubex-router": (), "hubex-watch": ()}
-    tags |= {client.id: () for client in now.clients} | {user: () for user in users}
+    tags |= {client.id: () for client in now.content.clients} | {user: () for user in users}
     return Actual(vhosts=vhosts, users=tags, disk_free_bytes=100 * GIB)
 
 
-def _applied_vhost(config: Config, name: str, now: Version) -> ActualVhost:
-    desired = desired_vhost(config, name, now)
+def _applied_vhost(desired: DesiredVhost) -> ActualVhost:
     return ActualVhost(
-        name=name,
+        name=desired.name,
         exchanges=tuple(ActualExchange(e.name, e.type) for e in desired.exchanges),
         queues=tuple(ActualQueue(q.name, arguments=q.arguments, messages=0) for q in desired.queues),
         bindings=frozenset(desired.bindings),

@@ -4,6 +4,7 @@ The law: a hub lives in a vhost of its own, and ends nothing but the processes t
 no input may be left in any of its queues: every message that a test sent was settled.
 """
 
+import json
 import os
 import signal
 import subprocess
@@ -14,6 +15,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import msgspec
+from msgspec.structs import replace
 from pamqp import commands
 
 from bench.hub import BenchHub
@@ -28,6 +31,7 @@ from router.broker.monitor import Monitor
 from router.broker.queue_consumers import seen_in
 from router.core.assignment import QueueConsumers, shard_number, shard_of
 from router.core.clients import Client, Format, Naming
+from router.core.vhosts import HEALTH, PartnerLink, Vhost
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folder
@@ -113,11 +117,15 @@ class Hub:
         *,
         vhost: str,
         pack: str = "v3",
+        perimeter: str = HEALTH,
         other_vhosts: Sequence[dict[str, str]] = (),
-        **sections: dict[str, Any] | list[dict[str, Any]],
+        links: Sequence[dict[str, Any]] = (),
+        shards: int = SHARDS,
+        **sections: dict[str, Any],
     ) -> None:
-        """`pack`: one that ships with the hub, or one in `folder`/packs. `other_vhosts`, as in the configuration: their
-        clients name theirs."""
+        """`pack`: one that ships with the hub, or one in `folder`/packs. `other_vhosts` and `links` are tables of the
+        directory; a vhost's perimeter is 15-15 unless it says another. A client without vhosts is on all of them, and
+        receives on the first of each perimeter."""
         self.cluster, self.folder, self.vhost = cluster, folder, vhost
         self.log = folder / "hub.log"
         self.output = folder / "output.txt"
@@ -127,13 +135,15 @@ class Hub:
             "workers": {"count": 2, "drain_seconds": 10},
             "log": {"target": str(self.log)},
         }
-        merged = fitting | {
-            name: fitting.get(name, {}) | section if isinstance(section, dict) else section
-            for name, section in sections.items()
-        }
-        vhosts = [{"name": vhost, "pack": pack}, *other_vhosts]
-        self._packs = {each["name"]: load_pack(pack_folder(each["pack"], folder / "packs")) for each in vhosts}
-        self.bench = BenchHub(cluster, folder, (), vhost=vhost, sections={"vhosts": vhosts, "directory": {}} | merged)
+        fitting |= {"hub": {"vhost": f"{vhost}-hub"}, "directory": {}}
+        merged = fitting | {name: fitting.get(name, {}) | section for name, section in sections.items()}
+        self.vhosts = (
+            Vhost(vhost, pack, perimeter),
+            *(Vhost(**({"perimeter": HEALTH} | each)) for each in other_vhosts),
+        )
+        self.links = tuple(msgspec.convert(json.loads(json.dumps(each, default=str)), PartnerLink) for each in links)
+        self._packs = {each.name: load_pack(pack_folder(each.pack, folder / "packs")) for each in self.vhosts}
+        self.bench = BenchHub(cluster, folder, (), vhost=vhost, shards=shards, vhosts=self.vhosts, sections=merged)
         """The same hub as the bench sees it: the loaded configuration, the management API, the target of a load."""
         self.bench.api = self.management
         self.config = self.bench.config_file
@@ -154,7 +164,11 @@ class Hub:
 
     def write_clients(self, clients: Sequence[Client]) -> None:
         self.clients = self.bench.clients = tuple(clients)
-        write_directory(self.folder / "clients.toml", self.clients, load_config(self.config, {}).ids)
+        everywhere = tuple(vhost.name for vhost in self.vhosts)
+        firsts = tuple({vhost.perimeter: vhost.name for vhost in reversed(self.vhosts)}.values())
+        receives = () if len(firsts) == len(everywhere) else firsts
+        listed = [each if each.vhosts else replace(each, vhosts=everywhere, receives=receives) for each in clients]
+        write_directory(self.folder / "clients.toml", listed, load_config(self.config, {}).ids, links=self.links)
 
     def apply(self) -> str:
         """`hubex topology apply`; what it said."""
@@ -329,7 +343,7 @@ class Hub:
         self.disconnect()
         api = self.management
         users = {user["name"] for user in api.get("users")}
-        for vhost in self._packs.keys() & {vhost["name"] for vhost in api.get("vhosts")}:
+        for vhost in {*self._packs, self.bench.config.hub.vhost} & {vhost["name"] for vhost in api.get("vhosts")}:
             api.delete("vhosts", vhost)
         for client in self.clients:
             if client.id in users:

@@ -1,20 +1,22 @@
 """An operator's folder for a hub on a real broker: a configuration, perhaps a `clients.toml`, and commands."""
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from admin.topology.writer import Writer
+from admin.topology.apply import version_in_force
 from deploy.local import LocalCluster
 from router.broker.management import Management, management_of
 from router.core.version import Version
+from router.core.vhosts import HEALTH, Vhost
 from router.settings.config import Config, load_config
+from router.settings.directory_file import write_directory
 from tests.support.shell import Shell
 from tests.support.waiting import PATIENCE_SECONDS
 
 MIB = 1 << 20
-SMALL = {"shards": 4, "shard_max_bytes": 32 * MIB, "rung_max_bytes": 16 * MIB, "parked_max_bytes": 32 * MIB}
+SHARDS = 4
+SMALL = {"shard_max_bytes": 32 * MIB, "rung_max_bytes": 16 * MIB, "parked_max_bytes": 32 * MIB}
 
 
 class Site(Shell):
@@ -25,8 +27,10 @@ class Site(Shell):
     ) -> None:
         super().__init__(folder, capsys)
         self.prefix, self.vhosts = prefix, vhosts
-        tables: Any = [{"name": vhost, "pack": "v3"} for vhost in vhosts]
-        self.file = cluster.write_config(folder / "hubex.toml", vhosts=tables, topology=SMALL)
+        self.own_vhost = f"{vhosts[0]}-hub"
+        self.file = cluster.write_config(folder / "hubex.toml", hub={"vhost": self.own_vhost}, topology=SMALL)
+        listed = tuple(Vhost(vhost, "v3", HEALTH) for vhost in vhosts)
+        write_directory(folder / "clients.toml", (), vhosts=listed, shards=SHARDS)
 
     @property
     def config(self) -> Config:
@@ -52,16 +56,15 @@ class Site(Shell):
         assert code == 2 and err.startswith("hubex: ") and err.count("\n") == 1, (code, err)
         return err.removeprefix("hubex: ").rstrip("\n")
 
-    def version(self, vhost: str = "") -> Version:
+    def version(self) -> Version:
         """What is in force."""
-        vhost = vhost or self.vhosts[0]
-        with Writer(self.config, print, alone=False) as writer:
-            writer.join(vhost)
-            return writer.read([vhost])[vhost]
+        version = version_in_force(self.config, self.api)
+        assert version is not None
+        return version
 
     def clients(self) -> list[str]:
         """Their ids, less the prefix."""
-        return [client.id.removeprefix(self.prefix) for client in self.version().clients]
+        return [client.id.removeprefix(self.prefix) for client in self.version().content.clients]
 
     def rights(self, client: str) -> dict[str, str]:
         """Of a client, by vhost: what it may read."""
@@ -75,7 +78,7 @@ class Site(Shell):
 
     def close(self) -> None:
         api = self.api
-        for vhost in {vhost["name"] for vhost in api.get("vhosts")} & set(self.vhosts):
+        for vhost in {vhost["name"] for vhost in api.get("vhosts")} & {*self.vhosts, self.own_vhost}:
             api.delete("vhosts", vhost)
         for user in api.get("users"):
             if user["name"].startswith(self.prefix):

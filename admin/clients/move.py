@@ -1,0 +1,73 @@
+"""Moves the vhost on which a client receives (docs/operation.md#a-client-changes-its-version)."""
+
+from msgspec.structs import replace
+
+from admin.topology.apply import Options, Say, change
+from admin.topology.file import first_content, follow
+from admin.topology.writer import Writer
+from router.broker.management import Management
+from router.core.clients import Client
+from router.core.routes import served_perimeters
+from router.core.version import Content, NotPossible, Version, completed
+from router.core.vhosts import CROSSINGS
+from router.observe.audit import AuditFact
+from router.settings.config import Config
+
+
+def moved(content: Content, client_id: str, to: str, away_from: str = "") -> Client:
+    """Return the client receiving on `to`, and no longer on its other vhost of that perimeter, nor on `away_from`.
+
+    Raises NotPossible.
+    """
+    client = next((each for each in content.clients if each.id == client_id), None)
+    if client is None:
+        raise NotPossible(f"client {client_id} is not in the directory")
+    perimeters = {vhost.name: vhost.perimeter for vhost in content.vhosts}
+    if to not in perimeters:
+        raise NotPossible(f"unknown vhost {to!r}; the directory has: {', '.join(perimeters)}")
+    if to not in client.vhosts:
+        raise NotPossible(
+            f"{client_id} may not connect to {to}: run `hubex clients add {client_id} --vhost {to}` first"
+        )
+    perimeter = perimeters[to]
+    if away_from and perimeters.get(away_from) not in served_perimeters([to], perimeters):
+        reached = " and ".join(filter(None, (perimeter, CROSSINGS.get(perimeter))))
+        raise NotPossible(f"{to} cannot take the place of {away_from!r}: it receives only what is sent in {reached}")
+    stays = (name for name in client.vhosts if client.receives_on(name) and perimeters[name] != perimeter)
+    receives = {to, *(name for name in stays if name != away_from)}
+    return replace(client, receives=tuple(name for name in client.vhosts if name in receives))
+
+
+def move(config: Config, api: Management, client_id: str, to: str, away_from: str, force: bool, say: Say) -> None:
+    """Route a client's messages to its inboxes in `to`. It keeps its rights, so it can read its old inboxes empty.
+
+    Raises NotPossible while one of the new inboxes has no consumer, unless `force`; and what `change` does.
+    """
+
+    def edit(before: Version | None) -> Content:
+        content = completed(first_content(config, before), before)
+        client = moved(content, client_id, to, away_from)
+        wanted = replace(content, clients=tuple(client if each.id == client_id else each for each in content.clients))
+        if not force and completed(wanted, before) != content:
+            _check_consumers(config, client, to)
+        return wanted
+
+    facts: dict[str, AuditFact] = {"client": client_id, "to": to, "from": away_from, "unread": force}
+    done = change(config, api, edit, Options("clients move", facts), say)
+    follow(config, done, [client_id], say)
+    client = next(each for each in done.version.content.clients if each.id == client_id)
+    with Writer(config, say, alone=False) as broker:
+        for vhost in (name for name in client.vhosts if not client.receives_on(name)):
+            depths = (broker.depth(vhost, inbox) for inbox in client.inboxes)
+            if waiting := sum(depth.ready for depth in depths if depth is not None):
+                say(f"[{vhost}] its old inboxes still hold {waiting} messages: it must read them")
+
+
+def _check_consumers(config: Config, client: Client, vhost: str) -> None:
+    with Writer(config, print, alone=False) as broker:
+        depths = {inbox: broker.depth(vhost, inbox) for inbox in client.inboxes}
+    if unread := [inbox for inbox, depth in depths.items() if depth is None or not depth.consumers]:
+        raise NotPossible(
+            f"nobody reads {', '.join(unread)} in {vhost}: move the client once its software is subscribed there, "
+            "or use --force"
+        )

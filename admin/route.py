@@ -1,0 +1,106 @@
+"""Tells what the hub would do with a message, by the router's own decision. Nothing is sent."""
+
+from collections.abc import Iterable
+from datetime import datetime
+
+import orjson
+from msgspec import Struct
+
+from client.connect import ClientError
+from client.messages import Fresh, new_id, new_message, summary
+from client.send import fresh_body, publish_key
+from router import names
+from router.amqp.properties import numbered, own, pack_number
+from router.core.clients import Client
+from router.core.decide import decide
+from router.core.decisions import Convert, Forward, Refuse, Relay, Retry, Rules
+from router.core.delivery import Delivery, Role
+from router.core.relay import convert_for_reader
+from validators.documents import judge
+
+_KINDS = {"RC-REF": "Ack", "RS-ERROR": "Error"}
+
+
+class Answer(Struct, frozen=True):
+    """Labelled facts about one vhost. `passes`: a message would be delivered."""
+
+    passes: bool
+    facts: list[tuple[str, str]]
+
+
+def publisher_of(rules: Rules, sender: str) -> Client | None:
+    """Return the client that publishes for a sender in this vhost: itself, or its partner hub."""
+    directory = rules.directory
+    partner = directory.routes.partner_of(sender)
+    return directory.by_id.get(sender if partner is None else partner.id)
+
+
+def describe_route(rules: Rules, client: Client, sender: str, recipient: str) -> Answer:
+    """Describe the route to a recipient, and which use cases the sharing policy forbids on it."""
+    directory = rules.directory
+    route = directory.route(recipient)
+    if route is None:
+        why = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
+        return Answer(False, [("refused", why), *_reports(rules, client)])
+    other = rules.other_vhosts.get(route.vhost)
+    facts = [
+        ("inbox", f"{route.inboxes[names.MESSAGE]} in {route.vhost}, {route.format}"),
+        ("conversion", "none" if other is None else other.conversion.name),
+    ]
+    forbidden: dict[str, list[str]] = {}
+    for use_case in filter(directory.carries, (case.model for case in rules.pack.manifest.use_cases)):
+        if refused := rules.sharing.refused(client.id, sender, route.reader.id, recipient, (use_case,), False):
+            forbidden.setdefault(refused.rule, []).append(use_case)
+    facts += [("forbidden", f"{', '.join(use_cases)} (rule {rule})") for rule, use_cases in forbidden.items()]
+    return Answer(True, [*facts, *_reports(rules, client)])
+
+
+def describe_message(rules: Rules, client: Client, sender: str, recipient: str, body: bytes, now: datetime) -> Answer:
+    """Describe what becomes of a whole message or a bare use case, sent now. Raises ClientError.
+
+    The hub is taken to know nothing of the case's vehicles.
+    """
+    message = _addressed(rules, sender, recipient, body, now)
+    read = summary(message)
+    first, last = numbered(own(read.content_type), b"", None)
+    key, properties = publish_key(client, read.kind or names.MESSAGE), first + pack_number(0) + last
+    delivery = Delivery("", Role.SHARD, 1, False, names.ENTRANCE, key, properties, message, 0.0)
+    decision = decide(delivery, rules, now.timestamp())
+    if isinstance(decision, Convert):
+        decision = convert_for_reader(decision, None, rules)
+    match decision:
+        case Refuse():
+            facts = [("refused", f"{decision.code:d} {decision.code.name}"), ("cause", decision.cause)]
+            return Answer(False, [*facts, *[("rule", decision.rule)] * bool(decision.rule), *_reports(rules, client)])
+        case Forward():
+            conversion = f"to {decision.converted_to}" if decision.converted_to else "none"
+            facts = [("inbox", f"{decision.queue} in {rules.vhost}"), ("conversion", conversion)]
+            return Answer(True, [*facts, *_listed("lost", decision.lost)])
+        case Relay():
+            conversion = f"{decision.conversion}, {decision.format}"
+            facts = [("inbox", f"{decision.queue} in {decision.vhost}"), ("conversion", conversion)]
+            return Answer(True, [*facts, *_listed("lost", decision.lost), *_listed("filled", decision.filled)])
+    assert isinstance(decision, Retry)  # the client is known, and it is a first delivery
+    return Answer(False, [("retried", decision.reason)])
+
+
+def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: datetime) -> bytes:
+    """Return a new message from the sender to the recipient. A bare use case gets an envelope."""
+    document = judge(rules.pack, body)
+    if document.whole:
+        return fresh_body(body, sender, recipient, now)
+    if document.json is None or not document.models:
+        raise ClientError("the file holds neither a message nor a use case: `hubex validate` says why")
+    model = document.models[0]
+    has_header = next(case.header for case in rules.pack.manifest.use_cases if case.model == model)
+    fresh, content = Fresh(new_id(sender, "route"), sender, now), orjson.loads(document.json)
+    return new_message(fresh, recipient, _KINDS.get(model, "Report"), "Actual", content, has_header=has_header)
+
+
+def _reports(rules: Rules, client: Client) -> Iterable[tuple[str, str]]:
+    route = rules.directory.report_route(client)
+    yield "reports to", f"{route.inboxes[names.INFO]} in {route.vhost}"
+
+
+def _listed(label: str, fields: Iterable[str]) -> list[tuple[str, str]]:
+    return [(label, field) for field in fields]

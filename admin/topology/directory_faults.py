@@ -1,0 +1,77 @@
+"""Finds all that is wrong with a directory, without a broker. Pure."""
+
+from collections import Counter
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from router.core.clients import Client, faults_of
+from router.core.routes import served_perimeters
+from router.core.sharing import policy_faults
+from router.core.version import Content, Entry, Former, name_of
+from router.core.vhosts import perimeters_by_name
+from router.settings.config import Config
+from router.settings.strict import SettingsFault
+
+
+def directory_faults(config: Config, content: Content, former: Iterable[Former]) -> Iterable[object]:
+    """Yield every fault of a completed content. Former clients count too, because nobody may get their names yet."""
+    ids = {client.id for client in content.clients}
+    removed = {each.client.id: replace(each.client, speaks_for=()) for each in former if each.client.id not in ids}
+    tables: tuple[Entry, ...] = (*content.vhosts, *content.perimeters, *content.links)
+    for name, count in Counter(map(name_of, tables)).items():
+        if count > 1:
+            yield SettingsFault(name, "is listed more than once", "one table")
+    yield from _vhost_faults(config, content)
+    yield from faults_of((*content.clients, *removed.values()), config.ids)
+    perimeters = {vhost.name: vhost.perimeter for vhost in content.vhosts}
+    for client in content.clients:
+        yield from _route_faults(client, perimeters)
+    yield from _link_faults(content)
+    yield from policy_faults(content.sharing, content.clients, config.hub.id)
+
+
+def _vhost_faults(config: Config, content: Content) -> Iterable[SettingsFault]:
+    if not content.vhosts:
+        yield SettingsFault("vhost", "the directory has none", "a [[vhost]] table with name, pack and perimeter")
+    known = perimeters_by_name(content.perimeters)
+    for vhost in content.vhosts:
+        if vhost.name == config.hub.vhost:
+            yield SettingsFault(name_of(vhost), "is the hub's own (hub.vhost)", "another name")
+        if vhost.perimeter not in known:
+            problem = f"has the unknown perimeter {vhost.perimeter!r}" if vhost.perimeter else "names no perimeter"
+            yield SettingsFault(name_of(vhost), problem, ", ".join(known))
+
+
+def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[SettingsFault]:
+    """Yield what keeps a client from receiving on exactly one vhost for each of its perimeters."""
+    place, vhosts = f"client {client.id}", ", ".join(perimeters)
+    if not client.vhosts:
+        yield SettingsFault(place, "names no vhosts", vhosts)
+    for name in client.vhosts:
+        if name not in perimeters:
+            yield SettingsFault(place, f"is on an unknown vhost {name!r}", vhosts)
+    for name in client.receives:
+        if name not in client.vhosts:
+            yield SettingsFault(place, f"receives on {name!r}, which is not in its vhosts", ", ".join(client.vhosts))
+    receives = [name for name in dict.fromkeys(client.receives or client.vhosts) if name in perimeters]
+    served = served_perimeters(receives, perimeters)
+    for perimeter in dict.fromkeys(perimeters[name] for name in client.vhosts if name in perimeters):
+        there = [name for name in receives if perimeters[name] == perimeter]
+        if len(there) > 1 or perimeter not in served:
+            problem = f"receives {perimeter} on {' and '.join(there) or 'no vhost'}"
+            yield SettingsFault(place, problem, "`receives` with one vhost of each perimeter")
+
+
+def _link_faults(content: Content) -> Iterable[SettingsFault]:
+    known = {client.id: client for client in content.clients}
+    for link in content.links:
+        client = known.get(link.client)
+        if content.vhost(link.vhost) is None:
+            yield SettingsFault(
+                name_of(link), "names an unknown vhost", ", ".join(each.name for each in content.vhosts)
+            )
+        elif client is None or not client.is_on(link.vhost):
+            yield SettingsFault(name_of(link), "no such client is on this vhost", "a client with speaks_for")
+        elif not client.speaks_for:
+            yield SettingsFault(name_of(link), "its client speaks for nobody", 'speaks_for, such as ["fr.fire"]')

@@ -1,0 +1,83 @@
+"""Moves vhosts, links and the number of dispatch queues from an older `hubex.toml` into the directory's file."""
+
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+import tomlkit
+from msgspec.structs import replace
+
+from router.conversions.convert import GENERATIONS
+from router.core.clients import Client, force_of
+from router.core.version import Content
+from router.core.vhosts import FIRE, HEALTH, Vhost
+from router.settings.config import Config, ConfigError, config_of, moved_keys
+from router.settings.directory_file import DirectoryFile, read_directory_file, write_directory_file
+from router.settings.files import read_toml, write_atomically
+from router.settings.packs import Packs
+from router.settings.strict import SettingsFault, read_struct
+
+_FORMER_DEFAULT = [{"name": "15-nexsis_v1.9", "pack": "v3"}]
+
+
+def migrate(path: Path, environ: Mapping[str, str]) -> list[str]:
+    """Rewrite both files, and return what the operator should know. The broker is not asked.
+
+    The directory's file is written first, so the command may be run again. Raises SettingsError, OSError.
+    """
+    table = read_toml(path, ConfigError)
+    moved = moved_keys(table)
+    vhosts, links = table.pop("vhosts", _FORMER_DEFAULT), table.pop("links", [])
+    shards = table["topology"].pop("shards") if "topology.shards" in moved else Content().shards
+    config = config_of(table, path.absolute().parent, environ)
+    target = config.directory.file
+    file = read_directory_file(target, config.ids) if target.exists() else DirectoryFile()
+    if file.content.vhosts and not moved:
+        return ["nothing to change"]
+    faults: list[SettingsFault] = []
+    older = read_struct(Content, {"vhost": vhosts, "link": links, "shards": shards}, "", faults)
+    if older is None:
+        raise ConfigError(*faults)
+    listed = tuple(replace(vhost, perimeter=vhost.perimeter or HEALTH) for vhost in older.vhosts)
+    newest_first = _newest_first(config, listed)
+    clients = tuple(_with_routes(client, listed, newest_first) for client in file.content.clients)
+    content = replace(file.content, vhosts=listed, links=older.links, shards=older.shards, clients=clients)
+    write_directory_file(target, replace(file, content=content), config.ids)
+    _remove_keys(path, moved)
+    done = f"{target.name} now has the vhosts, links and shards. Check it, then run `hubex topology apply`."
+    return [*_notes(config, content), done]
+
+
+def _newest_first(config: Config, vhosts: Iterable[Vhost]) -> list[Vhost]:
+    packs = Packs(config.packs.folder)
+    age = {generation: -number for number, generation in enumerate(GENERATIONS)}
+    return sorted(vhosts, key=lambda vhost: age.get(packs.load(vhost.pack)[1].manifest.generation, 1))
+
+
+def _with_routes(client: Client, vhosts: Iterable[Vhost], newest_first: Iterable[Vhost]) -> Client:
+    """Name a client's vhosts. Of several in one perimeter it receives on the newest, where other vhosts reached it."""
+    own = client.vhosts or tuple(vhost.name for vhost in vhosts)
+    chosen: dict[str, str] = {}
+    for vhost in newest_first:
+        if vhost.name in own:
+            chosen.setdefault(vhost.perimeter, vhost.name)
+    receives = () if len(chosen) == len(own) else tuple(chosen.values())
+    return replace(client, vhosts=own, receives=client.receives or receives)
+
+
+def _notes(config: Config, content: Content) -> Iterable[str]:
+    for vhost in content.vhosts:
+        if "nexsis" in vhost.name and vhost.perimeter != FIRE:
+            yield f"check: vhost {vhost.name} has the perimeter {vhost.perimeter}; for fire services it must be {FIRE}"
+    for client in content.clients:
+        if client.receives:
+            yield f"check: {client.id} will receive only on {', '.join(client.receives)}; it must read there"
+        if not client.speaks_for and not client.id.startswith(force_of(config.hub.id)):
+            yield f"check: {client.id} will speak only for itself; if it is a hub, give it speaks_for"
+
+
+def _remove_keys(path: Path, moved: Iterable[str]) -> None:
+    document = tomlkit.parse(path.read_text(encoding="utf-8-sig"))
+    for key in moved:
+        section, _, name = key.rpartition(".")
+        del (document[section] if section else document)[name]
+    write_atomically(path, tomlkit.dumps(document).encode())

@@ -1,0 +1,57 @@
+"""`hubex route`: what the hub would do with a message."""
+
+import asyncio
+from datetime import datetime
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from admin.route import describe_message, describe_route, publisher_of
+from cli.parts.fail import fail, failing
+from cli.parts.settings import ConfigFile, settings_of
+from client.connect import ClientError, directory_in_force
+from client.messages import printable
+from router.process.rules import rules_of
+from router.settings.packs import Packs
+
+
+def register(app: typer.Typer) -> None:
+    app.command()(route)
+
+
+def route(
+    sender: Annotated[str, typer.Option("--from", metavar="ID", help="A client, or somebody behind a partner hub.")],
+    recipient: Annotated[str, typer.Option("--to", metavar="ID", help="The recipient.")],
+    file: Annotated[Path | None, typer.Argument(metavar="[FILE]", help="A message, or a bare use case.")] = None,
+    vhost: Annotated[str, typer.Option(help="Where it is sent; by default each vhost of the sender.")] = "",
+    config: ConfigFile = None,
+) -> None:
+    """Say where a message would go: inbox, conversion and lost fields, or the refusal and its rule. Sends nothing.
+
+    The message gets a new id, new dates and these two parties. Exit code 0: it would be delivered from at least one
+    vhost; 1: from none.
+    """
+    with failing(ClientError):
+        settings, body = settings_of(config), None if file is None else file.read_bytes()
+        version, files = asyncio.run(directory_in_force(settings)), Packs(settings.packs.folder)
+        all_rules = rules_of(
+            settings, version, {each.name: files.load(each.pack)[1] for each in version.content.vhosts}
+        )
+        passes = []
+        for rules in all_rules.values():
+            client = publisher_of(rules, sender)
+            if client is None or vhost not in ("", rules.vhost):
+                continue
+            if body is None:
+                answer = describe_route(rules, client, sender, recipient)
+            else:
+                answer = describe_message(rules, client, sender, recipient, body, datetime.now().astimezone())
+            typer.echo(f"sent on {rules.vhost} ({rules.directory.perimeter.name}, {rules.pack.name})")
+            blocked = [("refused", f"{client.id} is blocked: it cannot connect")] * client.blocked
+            for label, text in blocked or answer.facts:
+                typer.echo(f"  {label:<11} {printable(text)}")
+            passes.append(answer.passes and not blocked)
+    if not passes:
+        fail(f"{sender} cannot send on {vhost or 'any vhost'}: see `hubex clients list`")
+    raise typer.Exit(0 if any(passes) else 1)
