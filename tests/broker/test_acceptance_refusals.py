@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.hub import A2, PARTNER, POLICE, A, Hub, S
+from tests.support.hub import A2, BEHIND_PARTNER, PARTNER, POLICE, A, Hub, S
 from tests.support.messages import Body, encoded, in_seconds, inner, message
 from tests.support.party import UNAVAILABLE
 from tests.support.perimeter import full
@@ -299,8 +299,8 @@ def test_22_a_partners_message_without_an_id(hub: Hub) -> None:
     hub.quiet(partner)
 
 
-@pytest.mark.parametrize("sender", [PARTNER, "fr.fire.nexsis.sdis-77", "fr.fire.sdis33"])
-def test_24_a_partner_hubs_other_senders_of_its_own_force(hub: Hub, sender: str) -> None:
+@pytest.mark.parametrize("sender", [PARTNER, *BEHIND_PARTNER])
+def test_24_the_senders_that_a_partner_hub_speaks_for(hub: Hub, sender: str) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     a.receives(partner.send(message(sender, A)))
     # Its own ids are its own matter.
@@ -308,12 +308,22 @@ def test_24_a_partner_hubs_other_senders_of_its_own_force(hub: Hub, sender: str)
     hub.quiet(partner, a)
 
 
-@pytest.mark.parametrize("sender", ["fr.police.hub.pn75", A, "fr.firefly.x", "fr.fire", "fr.health.hub", ""])
-def test_24_a_partner_hub_with_a_sender_of_another_force(hub: Hub, sender: str) -> None:
-    partner, a, police = hub.party(PARTNER), hub.party(A), hub.party(POLICE)
+@pytest.mark.parametrize(
+    "sender", ["fr.police.pn76", A, "fr.firefly.x", "fr.fire", "fr.fire.sdis34", "fr.health.hub", ""]
+)
+def test_24_a_partner_hub_with_a_sender_that_it_does_not_speak_for(hub: Hub, sender: str) -> None:
+    partner, a = hub.party(PARTNER), hub.party(A)
     body = message(sender, A)
     partner.send(body)
-    partner.reported(200, body["distributionID"], "fr.fire.")
+    partner.reported(200, body["distributionID"], *BEHIND_PARTNER)
+    hub.quiet(partner, a)
+
+
+def test_24_a_partner_hub_in_the_name_of_another_client(hub: Hub) -> None:
+    partner, a, police = hub.party(PARTNER), hub.party(A), hub.party(POLICE)
+    body = message(POLICE, A)
+    partner.send(body)
+    partner.reported(200, body["distributionID"], POLICE, "another client")
     hub.quiet(partner, a, police)
 
 

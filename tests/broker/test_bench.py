@@ -8,7 +8,7 @@ from bench.latency import REPORT
 from bench.results import NULL, RIVALS, ROUTER, SHOVEL, Options, Round
 from bench.run import Bench
 from deploy.local import LocalCluster
-from router.settings.config import load_config
+from router.settings.directory_file import read_directory_file
 from router.settings.pack_folders import pack_folders
 from tests.support.scale import Scale
 
@@ -38,7 +38,8 @@ def test_router_and_shovel_drain_the_same_backlog(cluster: LocalCluster, tmp_pat
     assert all(20e6 < size < 200e6 for size in router.workers_rss_bytes)
     assert all(each.ready_seconds > 0 for each in seen)
     assert result.machine.broker["rabbitmq"]
-    assert {vhost.pack for vhost in load_config(tmp_path / "hubex.toml", {}).vhosts} == set(pack_folders(tmp_path))
+    vhosts = read_directory_file(tmp_path / "clients.toml").content.vhosts
+    assert {vhost.pack for vhost in vhosts} == set(pack_folders(tmp_path))
 
 
 def test_a_load_at_a_rate_has_latencies_by_format_and_of_reports(cluster: LocalCluster, tmp_path: Path) -> None:

@@ -59,14 +59,15 @@ def test_plan_then_apply_then_nothing(site: Site) -> None:
     done = site.done("topology", "apply")
     operations = [line for line in planned if not line.startswith("directory: ")]
     assert total.startswith(f"{len(operations)} changes on the broker: ")
-    assert [line for line in done if " of the clients directory: " not in line] == operations
-    assert planned[len(operations) :] == [f"directory: + client {client}" for client in (A, B)]
+    assert [line for line in done if " of the directory: " not in line] == operations
+    added = ["+ vhost commands", f"+ client {A}", f"+ client {B}"]
+    assert planned[len(operations) :] == [f"directory: {each}" for each in added]
     assert read_directory_file(site.directory).version == site.version().number
     for command in ("plan", "apply"):
         assert site.done("topology", command) == ["nothing to change"]
     (line,) = audited(site)
     assert (line["action"], line["changes"]) == ("topology apply", operations)
-    assert line["directory"] == [f"+ client {client}" for client in (A, B)]
+    assert line["directory"] == added
 
     site.api.put("queues", "commands", "tap", body={"durable": True, "arguments": {}})
     assert site.done("topology", "plan") == ["nothing to change", "  left alone: [commands] queue tap: not the hub's"]
@@ -82,7 +83,7 @@ def test_one_command_puts_a_client_on_the_hub_and_a_second_time_changes_nothing(
     site.done("topology", "apply")
     out = site.done(*ADD)
     added = Client(NEW, editor="X", format=Format.JSON, vhosts=("commands",))
-    assert read_directory(site.directory)[-1] == site.version().clients[-1] == added
+    assert read_directory(site.directory)[-1] == site.version().content.clients[-1] == added
     read = r"^({0}message|{0}ack|{0}info)$".format(NEW.replace(".", r"\.") + r"\.in\.")
     assert site.rights("new") == {"commands": read}
     assert f"+ [commands] queue {NEW}.in.message (quorum)" in out
@@ -98,10 +99,10 @@ def test_one_command_puts_a_client_on_the_hub_and_a_second_time_changes_nothing(
 
 @pytest.mark.parametrize("vhosts", [VHOSTS])
 def test_an_addition_takes_nobody_off_a_vhost_and_tells_of_each(site: Site) -> None:
-    """Also not a client that is on every one, because its entry names none."""
     site.done("topology", "apply")
     out = site.done("clients", "add", A, "--vhost", "commands/2", "--test")
-    assert site.version().clients[0] == read_directory(site.directory)[0] == Client(A, test=True)
+    wanted = Client(A, test=True, vhosts=VHOSTS, receives=VHOSTS[:1])
+    assert site.version().content.clients[0] == read_directory(site.directory)[0] == wanted
     assert set(site.rights("a")) == set(site.vhosts)
     assert [line.split()[1] for line in out if line.startswith("vhost ")] == list(site.vhosts)
     site.done(*ADD)
@@ -131,6 +132,8 @@ def test_no_file_and_no_broken_one_keeps_a_command_from_working(site: Site, text
 
 def test_the_first_client_of_all(site: Site) -> None:
     site.directory.unlink()
+    assert site.refused(*ADD) == "unknown vhost 'commands'; the directory has: none"
+    site.write()
     site.done(*ADD)
     assert [client.id for client in read_directory(site.directory)] == [NEW] and site.clients() == ["new"]
 
@@ -171,16 +174,20 @@ def test_by_the_file_a_client_with_messages_stays_with_all_else_that_changed(sit
     site.done("topology", "apply")
     for client in (A, B):
         into_inbox(site, "commands/2", f"{client}.in.ack")
-    wanted = f'[[client]]\nid = "{A}"\nvhosts = ["commands"]\nblocked = true\n'
+    head = site.directory.read_text().partition("\n\n")[2].partition("[[client]]")[0]
+    wanted = f'{head}[[client]]\nid = "{A}"\nvhosts = ["commands"]\nblocked = true\n'
     first = site.version().number
     site.directory.write_text(f"version = {first}\n\n{wanted}")
     told = site.refused("topology", "apply")
     assert f"[commands/2] client {A} is kept" in told and f"[commands/2] client {B} is kept" in told
-    assert site.version().clients == (Client(A, blocked=True), Client(B))
+    on_both = {
+        (client.id, client.blocked) for client in site.version().content.clients if {*client.vhosts} == {*VHOSTS}
+    }
+    assert on_both == {(A, True), (B, False)}
     assert site.directory.read_text() == f"version = {first + 1}\n\n{wanted}"
     assert site.refused("topology", "apply") == told and site.version().number == first + 1
     site.done("topology", "apply", "--force")
-    assert site.version().clients == (Client(A, vhosts=("commands",), blocked=True),)
+    assert site.version().content.clients == (Client(A, vhosts=("commands",), blocked=True),)
 
 
 def test_a_blocked_client_is_out_and_no_command_lets_it_in_but_unblock(site: Site) -> None:
@@ -202,14 +209,14 @@ def test_a_blocked_client_is_out_and_no_command_lets_it_in_but_unblock(site: Sit
 
 def test_a_block_that_could_not_be_noted_says_so(site: Site) -> None:
     site.done("topology", "apply")
-    text = site.file.read_text()
-    site.file.write_text(text.replace('pack = "v3"', 'pack = "v0"'))
+    right = ("permissions", site.own_vhost, site.config.management.user)
+    site.api.delete(*right)
     code, out, err = site("clients", "block", A)
-    assert code == 2 and "v0" in err and not site.rights("a")
+    assert code == 2 and site.own_vhost in err and not site.rights("a")
     assert "lets it in again, unless you run this one once more" in out[-1]
-    site.file.write_text(text)
+    site.api.put(*right, body={"configure": ".*", "write": ".*", "read": ".*"})
     site.done("clients", "block", A)
-    assert site.version().clients[0].blocked
+    assert site.version().content.clients[0].blocked
 
 
 def test_who_is_no_client_is_not_blocked(site: Site) -> None:
@@ -234,7 +241,7 @@ def test_whose_certificate_is_revoked_is_blocked_whoever_issued_it_and_whatever_
     out = site.done("pki", "revoke", B)
     assert out[0] == f"{B}: no rights on the broker, 0 connections closed"
     assert out[-1] == f"{B}: 1 certificates revoked, pki/crl is new"
-    assert [client.blocked for client in site.version().clients] == [True, True]
+    assert [client.blocked for client in site.version().content.clients] == [True, True]
 
 
 def test_a_client_that_the_policy_names_is_not_removed(site: Site) -> None:
@@ -254,7 +261,7 @@ def test_what_cannot_be_audited_is_not_done_but_for_a_block(site: Site) -> None:
         assert "audit file" in site.refused(*arguments)
     assert (site.directory.read_bytes(), site.version()) == before
     assert any("audit file" in line for line in site.done("clients", "block", A))
-    assert site.version().clients[0].blocked
+    assert site.version().content.clients[0].blocked
 
 
 def test_every_change_is_in_the_audit_log_before_the_first_is_made(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -325,6 +332,6 @@ def test_what_somebody_wrote_into_the_file_is_told_and_audited_by_name(site: Sit
         site.directory.write_text(f"{text}\n{more}".replace(f"version = {first}", f"version = {number - 1}"))
         planned = [line.removeprefix("directory: ") for line in site.done("topology", "plan")]
         assert ", ".join(planned) == told
-        assert site.done("topology", "apply") == [f"version {number} of the clients directory: {told}"]
+        assert site.done("topology", "apply") == [f"version {number} of the directory: {told}"]
         assert ", ".join(audited(site)[-1]["directory"]) == told
     assert site.done("topology", "apply") == ["nothing to change"]

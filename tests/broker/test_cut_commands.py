@@ -7,7 +7,6 @@ arrives or is reported.
 
 import itertools
 import json
-import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from pathlib import Path
@@ -20,7 +19,7 @@ from deploy.local import LocalCluster
 from router.core.clients import Client, Naming
 from router.names import all_inboxes
 from router.settings.config import load_config
-from router.settings.directory_file import read_directory
+from router.settings.directory_file import read_directory, write_directory
 from tests.support.amqp import Amqp, Closed, Lost
 from tests.support.cutting import CUT, VERSION_WRITTEN, Cutter, Ended
 from tests.support.hub import MIB, SHARDS, Hub, removed_afterwards, wait_until
@@ -77,12 +76,13 @@ class Stage:
         """Takes all but the residents off the hub, with what a client leaves for a day."""
         config, api = load_config(self.hub.config, {}), self.hub.management
         with Writer(config, print) as writer:
+            writer.lock()
+            now = writer.read()
+            assert now is not None
+            clients = tuple(client for client in now.content.clients if not client.id.startswith(SUBJECTS))
+            content = replace(now.content, clients=clients)
+            writer.write(replace(now, number=now.number + 1, content=content, former=(), changes=()))
             for vhost in VHOSTS:
-                writer.join(vhost)
-            for vhost, now in writer.read(VHOSTS).items():
-                clients = tuple(client for client in now.clients if not client.id.startswith(SUBJECTS))
-                without = replace(now, number=now.number + 1, clients=clients, former=(), changes=())
-                writer.write({vhost: without})
                 for queue in api.get("queues", vhost):
                     if queue["name"].startswith(SUBJECTS):
                         api.delete("queues", vhost, queue["name"])
@@ -97,11 +97,10 @@ class Stage:
     # ---- what becomes of messages ----------------------------------------------------------------
 
     def residents_work(self) -> None:
-        """From connections that are open since the beginning."""
-        for vhost in VHOSTS:
-            one, other = (self._residents[vhost, client.id] for client in RESIDENTS[:2])
-            arrives(one.send(one.message(other)), other)
-            arrives(other.send(other.message(one)), one)
+        """From connections that are open since the beginning. They send on both vhosts, and receive on the first."""
+        for vhost, (one, other) in itertools.product(VHOSTS, itertools.permutations(RESIDENTS[:2])):
+            sender = self._residents[vhost, one.id]
+            arrives(sender.send(sender.message(other.id)), self._residents[ONE, other.id])
 
     def to_and_fro(self, *subjects: Client) -> None:
         """The witness writes to each of them on each vhost, and each to the witness, as far as the broker lets it."""
@@ -153,10 +152,8 @@ class Stage:
 @pytest.fixture(scope="module")
 def stage(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     folder = tmp_path_factory.mktemp("cut")
-    topology = {"shards": SHARDS, "disk_budget_bytes": 4096 * MIB}  # for two vhosts
-    with Hub(cluster, folder, RESIDENTS, vhost=ONE, topology=topology) as hub, Cutter() as cutter:
-        with hub.config.open("a") as file:
-            file.write(f'\n[[vhosts]]\nname = "{TWO}"\npack = "v3"\n')
+    others, room = [{"name": TWO, "pack": "v3"}], {"disk_budget_bytes": 4096 * MIB}
+    with Hub(cluster, folder, RESIDENTS, vhost=ONE, other_vhosts=others, topology=room) as hub, Cutter() as cutter:
         made = Stage(hub, cutter)
         made.succeeds("topology", "apply")
         try:
@@ -164,9 +161,7 @@ def stage(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> It
             yield made
         finally:
             made.close()
-            hub.kill()
-            for vhost in VHOSTS:
-                hub.management.delete("vhosts", vhost)
+            hub.remove()
             for user in hub.management.get("users"):
                 if user["name"].startswith("fr.health.cut."):
                     hub.management.delete("users", user["name"])
@@ -183,7 +178,7 @@ class Cuts:
         last = len(whole.requests)
         if self._nightly:
             return list(range(1, last + 1, -(-last // most_by_night)))
-        written = whole.requests.index(VERSION_WRITTEN) + 1  # in the first of two vhosts
+        written = whole.requests.index(VERSION_WRITTEN) + 1
         return sorted({written, (written + last) // 2, written // 2}, key=lambda cut: cut < written)[:most]
 
 
@@ -322,7 +317,8 @@ def test_resharding(stage: Stage, cuts: Cuts) -> None:
 
     def reshard(shards: int, after: int = 0) -> Ended:
         hub.stop()
-        hub.config.write_text(re.sub(r"shards = \d+", f"shards = {shards}", hub.config.read_text()))
+        file = hub.folder / "clients.toml"
+        write_directory(file, read_directory(file), shards=shards)
         ended = stage.run("topology", "reshard", after=after)
         hub.start()
         return ended

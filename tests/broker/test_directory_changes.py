@@ -10,14 +10,10 @@ import msgspec
 import pytest
 
 from admin.topology.broker_state import read_depth
-from admin.topology.operations import Bind, Unbind
 from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
-from router.broker.objects import Binding
-from router.core.assignment import shard_of
 from router.core.version import Did
-from router.names import shard_queue
 from router.settings.directory_file import read_directory, read_directory_file
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
@@ -37,7 +33,7 @@ class Sites:
         self.made: list[Site] = []
 
     def another(self, *vhosts: str) -> Site:
-        """Without a `clients.toml`."""
+        """Make a folder whose `clients.toml` has only the vhosts."""
         folder = self._folder / f"site {len(self.made)}"
         folder.mkdir()
         site = Site(self._cluster, folder, self._capsys, PREFIX, *(vhosts or (VHOST,)))
@@ -101,7 +97,7 @@ def test_a_command_that_has_lost_its_lock_changes_nothing(
 
     rights, version = site.rights("a"), site.version()
     monkeypatch.setattr("admin.topology.apply.account", cut)
-    assert "the clients directory: " in site.refused("clients", "remove", A)
+    assert "the directory: " in site.refused("clients", "remove", A)
     assert (site.rights("a"), site.version()) == (rights, version)
 
 
@@ -120,26 +116,30 @@ def test_an_old_file_is_refused_takes_what_others_did_or_replaces_it(site: Site,
     site.directory.write_text(f'{old}\n# mine\n[[client]]\nid = "{PREFIX}mine"\n')
     assert site.done("topology", "plan", "--take") == site.done("topology", "plan", "--take") != []
     site.done("topology", "apply", "--take")
-    assert site.clients() == ["a", "b", "c", "mine"] and site.version().clients[0].blocked
+    assert site.clients() == ["a", "b", "c", "mine"] and site.version().content.clients[0].blocked
     assert "# mine" in site.directory.read_text() and site.done("topology", "plan") == ["nothing to change"]
     site.directory.write_text(old)
     site.done("topology", "apply", "--replace")
-    assert site.clients() == ["a", "b"] and not site.version().clients[0].blocked
+    assert site.clients() == ["a", "b"] and not site.version().content.clients[0].blocked
 
 
 def test_what_is_written_into_the_file_while_it_is_applied_stays(site: Site) -> None:
     """For the next apply."""
     site.directory.write_text(site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\neditor = "X"'))
     with Writer(site.config, print) as writer:
-        writer.join(VHOST)
+        writer.lock()
         applying = threading.Thread(target=site.done, args=("topology", "apply"))
         applying.start()
         applying.join(1.0)
         site.directory.write_text(site.directory.read_text() + f'\n[[client]]\nid = "{PREFIX}late"\n')
     applying.join()
-    assert site.clients() == ["a", "b"] and site.version().clients[1].editor == "X"
+    assert site.clients() == ["a", "b"] and site.version().content.clients[1].editor == "X"
     file = read_directory_file(site.directory)
-    assert file.version == site.version().number and [client.id for client in file.client] == [A, B, PREFIX + "late"]
+    assert file.version == site.version().number and [client.id for client in file.content.clients] == [
+        A,
+        B,
+        PREFIX + "late",
+    ]
     site.done("topology", "apply")
     assert site.clients() == ["a", "b", "late"]
 
@@ -149,16 +149,16 @@ def test_whoever_waits_for_another_command_says_so_and_not_for_ever(
 ) -> None:
     said: list[list[str]] = []
     with Writer(site.config, print) as writer:
-        writer.join(VHOST)
+        writer.lock()
         waiting = threading.Thread(target=lambda: said.append(site.done("topology", "apply")))
         waiting.start()
         waiting.join(3.0)
         assert waiting.is_alive()
     waiting.join()
-    assert said == [["waiting for another command that changes the clients directory", "nothing to change"]]
+    assert said == [["waiting for another command that changes the directory", "nothing to change"]]
     monkeypatch.setattr("admin.topology.writer.LOCK_SECONDS", 0.5)
     with Writer(site.config, print) as writer:
-        writer.join(VHOST)
+        writer.lock()
         assert "another command has been changing it for" in site.refused("topology", "apply")
 
 
@@ -170,64 +170,44 @@ def test_the_directory_is_free_at_once_when_its_writer_is_killed(site: Site) -> 
     assert (again.code, again.text) == (0, "nothing to change\n"), "and nobody waited"
 
 
-def test_a_vhost_whose_version_is_older_gets_the_newer_one(sites: Sites) -> None:
-    """A command that knows one vhost alone changed that one, or died between the two."""
+def test_a_command_from_a_folder_that_knows_one_vhost_alone_keeps_the_other(sites: Sites) -> None:
     one, both = sites.another(VHOST), sites.another(VHOST, f"{VHOST} 2")
     both.write(A, B)
     both.done("topology", "apply")
     one.done("clients", "add", PREFIX + "c", "--vhost", VHOST)
-    newer, older = (both.version(vhost).number for vhost in both.vhosts)
-    assert newer == older + 1
+    assert tuple(vhost.name for vhost in both.version().content.vhosts) == both.vhosts
+    assert both.clients() == ["a", "b", "c"] and set(both.rights("a")) == set(both.vhosts)
     assert f"{PREFIX}c was added since" in both.refused("topology", "apply")
-    both.done("clients", "block", A)
-    assert both.version(both.vhosts[0]).clients == both.version(both.vhosts[1]).clients
-    assert [both.version(vhost).number for vhost in both.vhosts] == [newer + 1] * 2 and both.clients() == [
-        "a",
-        "b",
-        "c",
-    ]
+    assert f"vhost {VHOST} 2 was added since" in one.refused("topology", "apply")
 
 
-def test_a_vhost_is_added_while_a_client_goes(sites: Sites) -> None:
-    site = sites.another()
-    site.write(A, B)
-    site.done("topology", "apply")
-    second = f"{VHOST} 2"
-    site.vhosts += (second,)
-    with site.file.open("a") as file:
-        file.write(f'\n[[vhosts]]\nname = "{second}"\npack = "v3"\n')
+def test_a_vhost_is_added_while_a_client_goes(site: Site) -> None:
+    site.vhosts += (f"{VHOST} 2",)
     site.write(A)
     site.done("topology", "apply", "--replace")
     assert set(site.rights("a")) == set(site.vhosts) and not site.rights("b")
-    assert [each.client.id for each in site.version(second).former] == [B]
+    assert [each.client.id for each in site.version().former] == [B]
 
 
 def test_another_administrator_is_told_what_it_lacks(site: Site) -> None:
     """It could take over the vhost as a new one, and the directory with it."""
-    site.api.delete("permissions", VHOST, site.config.management.user)
+    site.api.delete("permissions", site.own_vhost, site.config.management.user)
     for command in ("plan", "apply"):
         told = site.refused("topology", command)
-        assert told.startswith(f"'hubex-admin' may not enter the vhost '{VHOST}': give it all rights there")
+        assert told.startswith(f"'hubex-admin' may not enter the vhost '{site.own_vhost}': give it all rights")
 
 
 # ---- what other releases and accidents leave ------------------------------------------------------
 
 
 def older(site: Site) -> None:
-    """Makes it the hub of a release that had no directory on the broker."""
-    api = site.api
-    api.delete("queues", VHOST, names.DIRECTORY)
-    api.put("exchanges", VHOST, "hub.moves", body={"type": "topic", "durable": True})
-    api.put("queues", VHOST, "hub.moves", body={"durable": True, "arguments": {"x-queue-type": "quorum"}})
-    for queue in ("hub.moves", names.PROBE):
-        Bind(VHOST, Binding("hub.moves", queue, "home.0.x")).perform(api, site.config)
+    """Make it the hub of a release that had no vhost of its own."""
+    site.api.delete("vhosts", site.own_vhost)
     site.directory.write_text(site.directory.read_text().partition("\n")[2])
 
 
 def is_new(site: Site) -> bool:
-    """Whether nothing of the older release is left."""
-    everything = {each["name"] for kind in ("exchanges", "queues") for each in site.api.get(kind, VHOST)}
-    return "hub.moves" not in everything and site.done("topology", "plan") == ["nothing to change"]
+    return site.done("topology", "plan") == ["nothing to change"]
 
 
 def test_the_hub_of_an_older_release_is_taken_over_with_all_its_clients(site: Site, sites: Sites) -> None:
@@ -236,7 +216,7 @@ def test_the_hub_of_an_older_release_is_taken_over_with_all_its_clients(site: Si
     stranger = sites.another()
     stranger.write(A)
     for command in (("topology", "apply"), ("clients", "add", PREFIX + "c", "--vhost", VHOST)):
-        assert f"client {B}: is on the broker, and not in the clients directory here" in stranger.refused(*command)
+        assert f"client {B}: is on the broker, and not in the directory here" in stranger.refused(*command)
     assert "hubex topology apply" in site.refused("clients", "remove", B)
     site.done("topology", "apply")
     assert site.clients() == ["a", "b"] and is_new(site)
@@ -247,7 +227,7 @@ def test_any_command_may_be_the_first_on_such_a_hub(site: Site) -> None:
     older(site)
     site.done("clients", "block", A)
     assert read_directory_file(site.directory).version == site.version().number
-    assert site.version().clients[0].blocked and is_new(site)
+    assert site.version().content.clients[0].blocked and is_new(site)
 
 
 def test_a_take_over_that_died_is_finished(site: Site) -> None:
@@ -260,18 +240,6 @@ def test_a_take_over_that_died_is_finished(site: Site) -> None:
     assert after > 3 and site.clients() == ["a", "b"] and is_new(site)
 
 
-def test_where_an_older_release_has_moved_a_client_resharding_puts_it_right(site: Site) -> None:
-    older(site)
-    shards = site.config.topology.shards
-    home = shard_of(A, shards)
-    for key in (f"{A}.out.{kind}" for kind in names.KINDS):
-        Unbind(VHOST, Binding(names.ENTRANCE, shard_queue(home), key)).perform(site.api, site.config)
-        Bind(VHOST, Binding(names.ENTRANCE, shard_queue((home + 1) % shards), key)).perform(site.api, site.config)
-    assert "an older release has moved its client" in site.refused("topology", "apply")
-    site.done("topology", "reshard")
-    assert site.clients() == ["a", "b"] and is_new(site)
-
-
 def entrance(site: Site) -> set[tuple[str, str]]:
     """Where each key goes."""
     bindings = site.api.get("bindings", VHOST)
@@ -280,7 +248,7 @@ def entrance(site: Site) -> set[tuple[str, str]]:
 
 def test_resharding_waits_for_a_hub_at_rest(site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     before = entrance(site)
-    site.file.write_text(site.file.read_text().replace("shards = 4", "shards = 6"))
+    site.directory.write_text(site.directory.read_text().replace("shards = 4", "shards = 6"))
     assert "hubex topology reshard" in site.refused("topology", "apply")
     with admin(cluster) as amqp:
         amqp.publish(names.SHARD_EXCHANGE, "dispatch.02", b"1", Properties(delivery_mode=2))
@@ -294,22 +262,22 @@ def test_resharding_waits_for_a_hub_at_rest(site: Site, cluster: LocalCluster, m
         resharding = threading.Thread(target=lambda: said.append(site.done("topology", "reshard")))
         resharding.start()
         resharding.join(2.0)
-        assert resharding.is_alive() and site.version().shards == 4
+        assert resharding.is_alive() and site.version().content.shards == 4
         taken = amqp.take("dispatch.02")
         assert taken is not None and taken.body == b"1"
     resharding.join()
     waiting = f"waiting: [{VHOST}] dispatch.02 holds 1 messages"
-    assert said[0][0].startswith(waiting) and site.version().shards == 6
+    assert said[0][0].startswith(waiting) and site.version().content.shards == 6
     assert site.done("topology", "plan") == ["nothing to change"]
 
 
-def admin(cluster: LocalCluster) -> Amqp:
-    return Amqp(cluster.address, cluster.amqp_port, VHOST, cluster.admin_user, cluster.admin_password)
+def admin(cluster: LocalCluster, vhost: str = VHOST) -> Amqp:
+    return Amqp(cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password)
 
 
 def test_a_version_of_a_newer_release_is_changed_by_that_one_alone(site: Site, cluster: LocalCluster) -> None:
     newer = json.loads(msgspec.json.encode(site.version())) | {"number": 2, "key_of_a_newer_release": True}
-    with admin(cluster) as amqp:
+    with admin(cluster, site.own_vhost) as amqp:
         amqp.publish("", names.DIRECTORY, json.dumps(newer).encode(), Properties(delivery_mode=2))
         assert amqp.confirm()
         before = site.api.get("permissions")
@@ -320,7 +288,7 @@ def test_a_version_of_a_newer_release_is_changed_by_that_one_alone(site: Site, c
             ("clients", "remove", A),
             ("clients", "list"),
         ):
-            assert "a newer release of hubex wrote the clients directory: use that one" in site.refused(*command)
+            assert "a newer release of hubex wrote the directory: use that one" in site.refused(*command)
         assert site.api.get("permissions") == before
         amqp.consume(names.DIRECTORY, arguments={"x-stream-offset": "last"})
         last = amqp.next()
@@ -333,12 +301,18 @@ def test_a_directory_that_was_lost_begins_anew_with_the_file(
 ) -> None:
     """As on a broker that was made anew from its definitions."""
     site.done("clients", "block", A)
-    stream = site.api.get("queues", VHOST, names.DIRECTORY)
-    site.api.delete("queues", VHOST, names.DIRECTORY)
+    stream = site.api.get("queues", site.own_vhost, names.DIRECTORY)
+    site.api.delete("queues", site.own_vhost, names.DIRECTORY)
     if is_there:
-        site.api.put("queues", VHOST, names.DIRECTORY, body={"durable": True, "arguments": stream["arguments"]})
+        site.api.put(
+            "queues", site.own_vhost, names.DIRECTORY, body={"durable": True, "arguments": stream["arguments"]}
+        )
         monkeypatch.setattr("router.broker.directory_reader.ANSWER_SECONDS", 1.0)
     site.done("topology", "apply")
-    assert site.version().changes[0].did is Did.ADDED and site.version().clients[0].blocked and not site.rights("a")
+    assert (
+        site.version().changes[0].did is Did.ADDED
+        and site.version().content.clients[0].blocked
+        and not site.rights("a")
+    )
     assert read_directory_file(site.directory).version == site.version().number
     assert site.done("topology", "plan") == ["nothing to change"]

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from pamqp.commands import Basic
 
 from admin.topology import broker_version
-from admin.topology.apply import Applied, TopologyRefused, change, make_plan
+from admin.topology.apply import Applied, Edit, Options, TopologyRefused, change, make_plan
 from admin.topology.broker_state import read_depth
 from admin.topology.writer import Writer
 from deploy.local import LocalCluster
@@ -30,7 +30,7 @@ from router.core.assignment import shard_of
 from router.core.clients import Client, Naming
 from router.core.version import Content
 from router.names import shard_queue
-from tests.support.hub import Hub
+from tests.support.hub import SHARDS, Hub
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 A = Client("fr.health.topo.samu57")
@@ -49,37 +49,39 @@ class Planner:
     def __init__(self, hub: Hub) -> None:
         self.vhost, self.config, self.api = hub.vhost, hub.bench.config, hub.bench.api
         self.said: list[str] = []
+        self._vhosts = hub.vhosts
+
+    def _edit(self, clients: tuple[Client, ...]) -> Edit:
+        return lambda _: Content(clients, vhosts=self._vhosts, shards=SHARDS)
 
     def apply(self, *clients: Client, **more: Any) -> Applied:
         self.said.clear()
-        return change(self.config, self.api, lambda _: Content(clients), say=self.said.append, **more)
+        return change(self.config, self.api, self._edit(clients), Options(**more), self.said.append)
 
     def plan(self, *clients: Client) -> list[str]:
-        return [
-            str(operation) for operation in make_plan(self.config, self.api, lambda _: Content(clients)).plan.operations
-        ]
+        return [str(operation) for operation in make_plan(self.config, self.api, self._edit(clients)).plan.operations]
 
     def shard_of(self, client: Client) -> str:
-        return shard_queue(shard_of(client.id, self.config.topology.shards))
+        return shard_queue(shard_of(client.id, SHARDS))
 
     def a_day_passes(self) -> None:
         """For the directory: who was removed or renamed has been so for a day."""
         with Writer(self.config, print) as writer:
-            writer.join(self.vhost)
-            (now,) = writer.read([self.vhost]).values()
+            writer.lock()
+            now = writer.read()
+            assert now is not None
             former = tuple(replace(each, until=each.until - timedelta(days=1)) for each in now.former)
-            writer.write({self.vhost: replace(now, former=former)})
+            writer.write(replace(now, former=former))
 
     def queues(self) -> set[str]:
-        """Return the queues' names, without the lock: the broker deletes that a moment after its command has ended."""
-        return {queue["name"] for queue in self.api.get("queues", self.vhost)} - {names.DIRECTORY_LOCK}
+        return {queue["name"] for queue in self.api.get("queues", self.vhost)}
 
     def state(self) -> dict[str, Any]:
         """Everything but the numbers."""
         permissions = [self.api.get("vhosts", self.vhost, kind) for kind in ("permissions", "topic-permissions")]
         bindings = [(b["source"], b["destination"], b["routing_key"]) for b in self.api.get("bindings", self.vhost)]
         return {
-            "bindings": sorted(each for each in bindings if each[1] != names.DIRECTORY_LOCK),
+            "bindings": sorted(bindings),
             "rights": sorted(json.dumps(right, sort_keys=True) for rights in permissions for right in rights),
             "queues": self.queues(),
         }
@@ -160,7 +162,7 @@ async def consumed(hub: Planner, queue: str, quiet_seconds: float = 1.0) -> list
 def test_a_plan_is_what_apply_does_and_a_second_apply_does_nothing(hub: Planner) -> None:
     planned = hub.plan(A, A2, FIRE)
     hub.apply(A, A2, FIRE)
-    directory = [line for line in hub.said if " of the clients directory: + client " in line]
+    directory = [line for line in hub.said if " of the directory: + vhost " in line]
     assert [line for line in hub.said if line not in directory] == planned and len(planned) > 80
     assert len(directory) == 1
     before = hub.state()
@@ -191,7 +193,7 @@ def test_a_changed_directory_changes_just_its_difference(hub: Planner) -> None:
     hub.apply(A)
     hub.apply(A, FIRE)
     (told,) = [line for line in hub.said if line.startswith("version ")]
-    assert told.endswith(f" of the clients directory: + client {FIRE.id}")
+    assert told.endswith(f" of the directory: + client {FIRE.id}")
     done = [line for line in hub.said if line != told]
     assert done and all(FIRE.id in line and line.startswith("+ ") for line in done)
     hub.config = replace(hub.config, topology=replace(hub.config.topology, inbox_max_bytes=1 << 20))
@@ -238,8 +240,9 @@ def test_limits_that_the_disk_cannot_hold_are_refused(hub: Planner) -> None:
     hub.config = replace(hub.config, topology=replace(hub.config.topology, shard_max_bytes=1 << 50))
     with pytest.raises(TopologyRefused, match="the disk budget is"):
         hub.apply(A)
-    with pytest.raises(NotFound):
-        hub.api.get("vhosts", hub.vhost)
+    for vhost in (hub.vhost, hub.config.hub.vhost):
+        with pytest.raises(NotFound):
+            hub.api.get("vhosts", vhost)
 
 
 # ---- rights ---------------------------------------------------------------------------------------
@@ -369,7 +372,7 @@ def test_a_removed_client_is_shut_out_at_once_and_its_queues_go_after_a_day(hub:
     alone = hub.state()
     hub.apply(A, FIRE)
     done = hub.apply(A)
-    assert done.kept == () and [former.client for former in done.version.former] == [FIRE]
+    assert done.kept == () and [former.client.id for former in done.version.former] == [FIRE.id]
     with pytest.raises(NotFound):
         hub.api.get("users", FIRE.id)
     now = hub.state()

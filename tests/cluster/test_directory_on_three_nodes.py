@@ -90,7 +90,7 @@ def test_a_client_added_anywhere_is_known_to_all_replicas_at_once(
 def test_no_version_is_lost_when_the_node_that_leads_the_directory_dies(
     three: LocalCluster, operator: Hub, replicas: list[Hub]
 ) -> None:
-    leader = three.leader(VHOST, names.DIRECTORY)
+    leader = three.leader(operator.bench.config.hub.vhost, names.DIRECTORY)
     threading.Timer(KILLED_AFTER_SECONDS, leader.kill9).start()
     added = [f"fr.health.node.then{number}" for number in range(4)]
     for client_id in added:
@@ -103,7 +103,7 @@ def test_no_version_is_lost_when_the_node_that_leads_the_directory_dies(
 
 @pytest.mark.covers("admin/topology", "router/broker")
 def test_a_router_starts_while_a_node_is_away(three: LocalCluster, operator: Hub, tmp_path: Path) -> None:
-    three.leader(VHOST, names.DIRECTORY).kill9()
+    three.leader(operator.bench.config.hub.vhost, names.DIRECTORY).kill9()
     with replica(three, tmp_path / "late") as late:
         late.start()
         first_message(operator, A)

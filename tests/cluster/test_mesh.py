@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
+from router.core.vhosts import PartnerLink
 from tests.support.hub import Hub
 from tests.support.mesh import FIRE, HEALTH, PARTNER_MAX_BYTES, SAMU, SDIS, VHOST, Mesh, linked_hubs
 from tests.support.messages import encoded
@@ -31,6 +33,12 @@ def link(mesh: Mesh) -> dict[str, Any]:
     """What the health hub says of its link."""
     (part,) = (part for part in json.loads(mesh.health.get("/health")[1])["parts"] if part["kind"] == "link")
     return dict(part)
+
+
+def apply_links(hub: Hub, *links: PartnerLink) -> None:
+    hub.links = links
+    hub.write_clients(hub.clients)
+    hub.apply()
 
 
 def test_a_case_its_acknowledgement_and_a_refusal_pass_both_hubs(mesh: Mesh) -> None:
@@ -91,19 +99,16 @@ def test_a_message_above_the_partners_size_limit_goes_back_and_the_next_one_pass
 def test_a_certificate_that_the_partner_refuses_is_told_in_words(mesh: Mesh) -> None:
     """That of another hub, and one that was revoked."""
     wait_until("the link runs", lambda: link(mesh)["health"] == "UP")
-    certificates, text = mesh.fire.cluster.certificates, mesh.health.config.read_text()
+    certificates, (own,) = mesh.fire.cluster.certificates, mesh.health.links
     assert certificates is not None
 
     def broken() -> None:
         why = wait_until("it is told", lambda: (found := link(mesh))["health"] == "DEGRADED" and found["why"])
         assert "certificates" in why
 
-    own, other = str(certificates.client(HEALTH)), str(certificates.client("fr.police.hub"))
-    mesh.health.config.write_text(text.replace(own, other))
-    mesh.health.apply()
+    apply_links(mesh.health, replace(own, certificate_file=str(certificates.client("fr.police.hub"))))
     broken()
-    mesh.health.config.write_text(text)
-    mesh.health.apply()
+    apply_links(mesh.health, own)
     wait_until("the link runs again", lambda: link(mesh)["health"] == "UP")
 
     certificates.authority.revoke(HEALTH)
@@ -116,17 +121,14 @@ def test_a_certificate_that_the_partner_refuses_is_told_in_words(mesh: Mesh) -> 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
 def test_a_link_is_applied_once_and_taken_away_whole(mesh: Mesh) -> None:
-    api, config = mesh.health.management, mesh.health.config
+    api, links = mesh.health.management, mesh.health.links
     assert "nothing to change" in mesh.health.apply()
     assert len(api.get("shovels", VHOST)) == SHOVELS
-    text = config.read_text()
-    config.write_text(text.partition("[[links]]")[0])
     try:
-        mesh.health.apply()
+        apply_links(mesh.health)
         assert api.get("shovels", VHOST) == [] == api.get("parameters", "shovel", VHOST)
     finally:
-        config.write_text(text)
-        mesh.health.apply()
+        apply_links(mesh.health, *links)
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")

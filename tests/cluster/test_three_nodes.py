@@ -157,7 +157,7 @@ def test_every_queue_has_a_member_on_each_node_and_the_deployed_files_are_in_for
     names = {node.name for node in three.nodes}
     assert three.leader(VHOST, "hub.parked") is leaders(three)["hub.parked"]
     assert three.leaders(VHOST)["hub.parked"] == three.leader(VHOST, "hub.parked").name
-    for queue in three.nodes[0].api(f"queues/{VHOST}"):
+    for queue in (*three.nodes[0].api(f"queues/{VHOST}"), three.nodes[0].api(f"queues/{VHOST}-hub/hub.directory")):
         kind = "stream" if queue["name"] in ("hub.directory", "hub.cases") else "quorum"
         assert (queue["type"], set(queue["members"])) == (kind, names), queue["name"]
     assert three.nodes[2].tool("rabbitmqctl", "eval", "net_kernel:get_net_ticktime().").split() == ["10"]

@@ -22,7 +22,7 @@ CHECKOUT: Final = Path(__file__).parents[2]
 CUT: Final = 137
 """The exit code of a command that was ended."""
 VERSION_WRITTEN: Final = "basic_publish"
-"""What a command publishes are versions of the clients directory, one a vhost."""
+"""What a command publishes is a version of the directory."""
 
 
 class Ended(Struct, frozen=True):

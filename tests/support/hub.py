@@ -71,6 +71,7 @@ A2 = "fr.health.samu770"
 B = "fr.health.samu330"
 S = "fr.fire.nexsis.sdis-50"
 PARTNER = "fr.fire.nexsis"
+BEHIND_PARTNER = ("fr.fire.nexsis.sdis-77", "fr.fire.sdis33")
 POLICE = "fr.police.hub.pn75"
 FENCE = "fr.health.fence"
 TWIN = next(
@@ -84,13 +85,13 @@ CLIENTS = (
     Client(A2, naming=Naming.FLAT),
     Client(B, format=Format.XML),
     Client(S, format=Format.JSON),
-    Client(PARTNER, format=Format.JSON),
+    Client(PARTNER, format=Format.JSON, speaks_for=BEHIND_PARTNER),
     Client(POLICE, format=Format.JSON),
     Client(FENCE),
     Client(TWIN),
     *(Client(f"fr.health.samu{number:03d}") for number in range(1, 9)),
 )
-"""A and A2 health clients in JSON (one of each naming), S a fire-service client, partner hubs of two forces."""
+"""A and A2 health clients in JSON (one of each naming), S a fire-service client, PARTNER a partner hub."""
 
 
 @contextmanager
@@ -168,7 +169,9 @@ class Hub:
         firsts = tuple({vhost.perimeter: vhost.name for vhost in reversed(self.vhosts)}.values())
         receives = () if len(firsts) == len(everywhere) else firsts
         listed = [each if each.vhosts else replace(each, vhosts=everywhere, receives=receives) for each in clients]
-        write_directory(self.folder / "clients.toml", listed, load_config(self.config, {}).ids, links=self.links)
+        file = self.folder / "clients.toml"
+        first = {} if file.exists() else {"vhosts": self.vhosts, "shards": self.bench.shards}
+        write_directory(file, listed, load_config(self.config, {}).ids, links=self.links, **first)
 
     def apply(self) -> str:
         """`hubex topology apply`; what it said."""

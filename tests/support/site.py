@@ -1,4 +1,4 @@
-"""An operator's folder for a hub on a real broker: a configuration, perhaps a `clients.toml`, and commands."""
+"""An operator's folder for a hub on a real broker: a configuration, a `clients.toml`, and commands."""
 
 from pathlib import Path
 
@@ -7,6 +7,7 @@ import pytest
 from admin.topology.apply import version_in_force
 from deploy.local import LocalCluster
 from router.broker.management import Management, management_of
+from router.core.clients import Client
 from router.core.version import Version
 from router.core.vhosts import HEALTH, Vhost
 from router.settings.config import Config, load_config
@@ -29,8 +30,15 @@ class Site(Shell):
         self.prefix, self.vhosts = prefix, vhosts
         self.own_vhost = f"{vhosts[0]}-hub"
         self.file = cluster.write_config(folder / "hubex.toml", hub={"vhost": self.own_vhost}, topology=SMALL)
-        listed = tuple(Vhost(vhost, "v3", HEALTH) for vhost in vhosts)
-        write_directory(folder / "clients.toml", (), vhosts=listed, shards=SHARDS)
+        self.write()
+
+    def write(self, *ids: str) -> None:
+        """Write a directory that was never applied: these clients on all vhosts. They receive on the first."""
+        self.directory.unlink(missing_ok=True)
+        receives = self.vhosts[:1] if len(self.vhosts) > 1 else ()
+        clients = [Client(each, vhosts=self.vhosts, receives=receives) for each in ids]
+        vhosts = tuple(Vhost(vhost, "v3", HEALTH) for vhost in self.vhosts)
+        write_directory(self.directory, clients, vhosts=vhosts, shards=SHARDS)
 
     @property
     def config(self) -> Config:

@@ -9,10 +9,13 @@ from pathlib import Path
 import pytest
 
 from cli.specs import build
+from router.core.vhosts import HEALTH, Vhost
 from router.settings.config import Config, load_config
+from router.settings.directory_file import write_directory
 from tests.unit.validators.support import PACKS
 
 FOLDER = "some/folder"
+VHOSTS = tuple(Vhost(f"15-{name}", name, HEALTH) for name in PACKS)
 
 
 class _Files(SimpleHTTPRequestHandler):
@@ -27,8 +30,8 @@ class _Files(SimpleHTTPRequestHandler):
 @pytest.fixture
 def config(tmp_path: Path) -> Config:
     file = tmp_path / "hubex.toml"
-    vhosts = "".join(f'[[vhosts]]\nname = "15-{name}"\npack = "{name}"\n' for name in PACKS)
-    file.write_text(f'[broker]\npublic_address = "hub.example:5671"\n{vhosts}')
+    file.write_text('[broker]\npublic_address = "hub.example:5671"\n')
+    write_directory(tmp_path / "clients.toml", (), vhosts=VHOSTS)
     return load_config(file, {})
 
 

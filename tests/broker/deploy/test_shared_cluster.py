@@ -62,7 +62,7 @@ def test_the_configuration_that_it_writes_is_valid_and_fits(cluster: LocalCluste
         tmp_path / "deep" / "hubex.toml",
         workers={"count": 2},
         broker={"heartbeat_seconds": 5},
-        vhosts=[{"name": 'a "quoted" é', "pack": "v3"}, {"name": "b", "pack": "v3"}],
+        ihm={"vhosts": ['a "quoted" é', "b"]},
     )
     config = load_config(path, {})
     assert (config.broker.host, config.broker.port) == ("127.0.0.1", cluster.amqp_port)
@@ -73,7 +73,7 @@ def test_the_configuration_that_it_writes_is_valid_and_fits(cluster: LocalCluste
     assert config.directory.clients_password() == cluster.clients_password
     assert config.directory.file == tmp_path / "deep" / "clients.toml"
     assert config.workers.count == 2
-    assert [vhost.name for vhost in config.vhosts] == ['a "quoted" é', "b"]
+    assert list(config.ihm.vhosts) == ['a "quoted" é', "b"]
 
 
 def test_its_processes_outlive_whoever_started_them(cluster: LocalCluster) -> None:

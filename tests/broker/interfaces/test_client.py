@@ -1,7 +1,6 @@
 """`hubex send` and `hubex recv` against a real hub: what a person does who tries it by hand."""
 
 import asyncio
-import json
 import os
 import signal
 import socket
@@ -241,10 +240,10 @@ def test_each_trouble_is_one_line(hub: Hub, tmp_path: Path, command: tuple[str])
     arguments = [*command, *([str(hub.folder / "message.json")] if command == ("send",) else []), "--as", S]
     arguments += ["--config", str(hub.config)]
     (tmp_path / "wrong").write_text("wrong\n")
-    vhosts = json.dumps([{"name": "missing", "pack": "v3"}])
     wrong = str(tmp_path / "wrong")
     one_line(hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=wrong), "refuses the login", S)
-    one_line(hub.hubex(*arguments, HUBEX_VHOSTS=vhosts), "'missing'")
+    one_line(hub.hubex(*arguments, HUBEX_HUB__VHOST="missing"), "'missing'")
+    one_line(hub.hubex(*arguments, "--vhost", "other"), "'other'")
     one_line(hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=""), "clients_password_file")
     one_line(hub.hubex(*arguments, HUBEX_BROKER__PORT="0"), "broker.port")
 

@@ -116,8 +116,8 @@ def replayed(hub: Hub) -> list[Replayed]:
 
     async def work() -> list[Replayed]:
         version = await directory_in_force(config)
-        directory = version.directory(hub.vhost, names.DEFAULT_HUB_ID)
-        async with aclosing(replay(config, directory, version.shards, lambda parked: True)) as results:
+        directory = version.directories(names.DEFAULT_HUB_ID)[hub.vhost]
+        async with aclosing(replay(config, directory, version.content.shards, lambda parked: True)) as results:
             return [result async for result in results]
 
     return asyncio.run(work())
@@ -360,11 +360,10 @@ def test_a_drop_takes_those_and_no_others(hub: Hub) -> None:
 
 def test_each_trouble_is_one_line(hub: Hub) -> None:
     arguments = ("parked", "list", "--config", str(hub.config))
-    vhosts = json.dumps([{"name": "missing", "pack": "v3"}])
     for environment, words in (
         ({"HUBEX_BROKER__PASSWORD_FILE": "", "HUBEX_BROKER__PASSWORD": "wrong"}, "refuses the login"),
         ({"HUBEX_BROKER__PORT": "1"}, "no broker answers"),
-        ({"HUBEX_VHOSTS": vhosts}, "'missing'"),
+        ({"HUBEX_HUB__VHOST": "missing"}, "'missing'"),
     ):
         done = hub.hubex(*arguments, **environment)
         assert done.returncode == 2 and words in done.stderr and done.stderr.count("\n") == 1, done

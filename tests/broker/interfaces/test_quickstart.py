@@ -10,6 +10,7 @@ from admin.demo.play import SAMU, SDIS
 from deploy.local import LocalCluster
 from router.broker.management import NotFound, management_of
 from router.settings.config import load_config
+from router.settings.directory_file import listed_content
 from tests.support.hub import CHECKOUT, HUBEX
 
 NEW = "fr.health.hub.samu440"
@@ -23,7 +24,7 @@ def lines(tls_cluster: LocalCluster) -> Iterator[str]:
     block = re.sub(r"hubex local up\b", rf"\g<0> --name {tls_cluster.name}", block)
     yield block.replace(".hubex/default", str(tls_cluster.folder)).replace("./hubex local down", "kill %1; wait %1")
     config = load_config(tls_cluster.folder / "hubex.toml", {})
-    vhosts = [("vhosts", vhost.name) for vhost in config.vhosts]
+    vhosts = [("vhosts", config.hub.vhost), *(("vhosts", vhost.name) for vhost in listed_content(config).vhosts)]
     for path in (*vhosts, ("users", SDIS), ("users", SAMU), ("users", NEW)):
         try:
             management_of(config).delete(*path)

@@ -160,7 +160,7 @@ def test_a_queue_that_the_broker_no_longer_delivers_is_subscribed_to_again(make_
         router.wait_ready()
         before.start()
         assert before.finish(hub.idle).ok
-        queue = shard_queue(shard_of(hub.clients[0].id, hub.bench.config.topology.shards))
+        queue = shard_queue(shard_of(hub.clients[0].id, hub.bench.shards))
         starve(hub.cluster, hub.vhost, queue)
         load.start()
         wait_broken(router, Failure.DELIVERIES_STOPPED)

@@ -48,7 +48,7 @@ def forwarded(hub: Hub, sender: Client) -> int:
 
 def owner_index(hub: Hub, sender: Client) -> int:
     """The index of the worker whose shard the sender's messages pass."""
-    queue = names.shard_queue(shard_of(sender.id, hub.bench.config.topology.shards))
+    queue = names.shard_queue(shard_of(sender.id, hub.bench.shards))
     return int(wait_until("the broker tells who consumes", lambda: hub.consumers().get(queue)).rpartition("-")[2])
 
 

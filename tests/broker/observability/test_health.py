@@ -183,7 +183,7 @@ def test_a_policy_that_has_deleted_an_inbox_is_named_still(cluster: LocalCluster
         reader.check()
         (part,) = [part for part in reader.parts() if part.kind is PartKind.POLICIES]
         assert part.health is Health.DEGRADED and f"operator policy one sets expires=100 for {inbox}:" in part.why
-        api.delete("vhosts", hub.vhost)  # its clients are users of the other tests
+        hub.bench.remove()  # not `hub.remove`: its clients are users of the other tests
 
 
 def test_a_replica_elsewhere_is_seen_and_missed(hub: Hub, tmp_path: Path) -> None:
