@@ -151,6 +151,8 @@ def _steps(source: Side, target: Side) -> list[str]:
         return []
     if source.perimeter == target.perimeter:
         return _versions(source.generation, target.generation)
+    if source.perimeter not in PERIMETERS or target.perimeter not in PERIMETERS:
+        return []
     if source.perimeter == HEALTH_PERIMETER:
         change = [f"{source.perimeter}_{target.perimeter}"] if target.generation == PIVOT else []
         return [*_versions(source.generation, PIVOT), *change] if change else []
