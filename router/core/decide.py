@@ -371,10 +371,10 @@ def refused_sharing(reading: Reading, client_id: str, reader_id: str, sharing: S
     unshared = sharing.refused(client_id, sender, reader_id, recipient, reading.use_cases, exercise)
     if unshared is None:
         return None
-    parties = {"sender": cut(sender), "recipient": cut(recipient)}
+    sender, recipient = cut(sender), cut(recipient)
     if unshared.rule == EXERCISE:
-        return Refusal(Code.UNROUTABLE_MESSAGE, cause("exercise", **parties), EXERCISE)
-    text = cause("sharing", rule=unshared.rule, use_case=unshared.use_case, **parties)
+        return Refusal(Code.UNROUTABLE_MESSAGE, cause("exercise", sender=sender, recipient=recipient), EXERCISE)
+    text = cause("sharing", rule=unshared.rule, use_case=unshared.use_case, sender=sender, recipient=recipient)
     return Refusal(Code.UNROUTABLE_MESSAGE, text, unshared.rule)
 
 

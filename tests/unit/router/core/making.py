@@ -1,23 +1,30 @@
 """A small hub for the tests of the core and the session: clients, rules, messages and deliveries, made by hand."""
 
+from collections.abc import Sequence
+from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 import msgspec
 import orjson
+from msgspec.structs import replace
 from pamqp.commands import Basic
 from pamqp.header import ContentHeader
 
 import schemas
 from router import names
 from router.amqp.properties import parse
+from router.conversions.convert import Side
 from router.core.assignment import shard_of
 from router.core.clients import Client, Format, Naming
-from router.core.decisions import Rules
+from router.core.decisions import OtherVhost, Rules
 from router.core.delivery import Delivery, Role
 from router.core.directory import Directory
 from router.core.sharing import OPEN
+from router.core.version import Content, next_version
+from router.core.vhosts import Vhost
+from tests.support.conversions import conversion
 from validators import Fault, Pack, load_pack
 from validators.xml import XmlForm
 
@@ -72,10 +79,18 @@ def rules(pack_in_use: Any = None, clients: tuple[Client, ...] = CLIENTS, **chan
     return Rules(**{**values, **changes})
 
 
+def rules_between(here: Side, there: Side, clients: Sequence[Client], others: Sequence[Client]) -> Rules:
+    """The rules of the vhost "test" with `clients`, beside the vhost "there" with `others`."""
+    vhosts = (Vhost("test", "v3", here.perimeter), Vhost("there", "v3", there.perimeter))
+    placed = [replace(each, vhosts=(name,)) for name, some in (("test", clients), ("there", others)) for each in some]
+    version = next_version(None, Content(tuple(placed), vhosts=vhosts), by="a test", at=datetime.now(UTC))
+    directories = version.directories(names.DEFAULT_HUB_ID)
+    other = OtherVhost("there", directories["there"], pack(), conversion(here, there))
+    return rules(pack(), directory=directories["test"], other_vhosts={"there": other})
+
+
 def when(seconds_from_now: float) -> str:
     """A date-time as the models want it, seconds from `NOW`."""
-    from datetime import UTC, datetime
-
     return datetime.fromtimestamp(NOW + seconds_from_now, UTC).strftime("%Y-%m-%dT%H:%M:%S+00:00")
 
 

@@ -118,20 +118,10 @@ def test_21_a_partners_distribution_id_is_its_own_affair() -> None:
     assert forwarded(body(SDIS, SAMU, distributionID="anything"), SDIS.publish_keys[0])
 
 
-def test_24_a_partner_hub_carries_senders_of_its_own_force_only() -> None:
-    for sender in ("fr.fire.nexsis.sdis-51", "fr.fire.x", f"{FIRE.id}.x"):
-        assert forwarded(body(sender, SAMU), SDIS.publish_keys[0]).client is SDIS
-    for sender in ("fr.police.x", "fr.firefly.x", "fr.fire", "fr", ""):
-        assert refused(body(sender, SAMU), SDIS.publish_keys[0]).code == Code.SENDER_INCONSISTENCY
-
-
-def test_24_a_partner_hub_speaks_for_no_other_client_of_the_hub() -> None:
-    """That one publishes for itself: its recipients would answer somebody who sent nothing."""
-    decision = refused(body(FIRE, SAMU), SDIS.publish_keys[0])
-    assert (decision.code, decision.client) == (Code.SENDER_INCONSISTENCY, SDIS)
-    assert decision.cause == cause("sender_taken", sender=FIRE.id)
-    without = rules(clients=tuple(client for client in CLIENTS if client is not FIRE))
-    assert isinstance(decide(delivery(body(FIRE, SAMU), SDIS.publish_keys[0]), without, NOW), Forward)
+def test_24_a_client_without_speaks_for_speaks_only_for_itself() -> None:
+    for sender in ("fr.fire.nexsis.sdis-51", "fr.fire.x", FIRE.id, f"{SDIS.id}.x", "fr.police.x", "fr.fire", "fr", ""):
+        decision = refused(body(sender, SAMU), SDIS.publish_keys[0])
+        assert (decision.code, decision.client) == (Code.SENDER_INCONSISTENCY, SDIS)
 
 
 def test_24_no_partner_hub_speaks_for_a_health_sender() -> None:
@@ -145,22 +135,22 @@ def test_24_no_partner_hub_speaks_for_a_health_sender() -> None:
 @pytest.mark.parametrize(
     ("client_id", "speaks_for", "sender", "may"),
     [
-        ("fr.fire.nexsis.sdis-50", (), "fr.fire.sdis-14", True),
+        ("fr.fire.nexsis.sdis-50", (), "fr.fire.sdis-14", False),
         ("fr.fire.nexsis.sdis-50", (), "fr.fired.x", False),
-        ("fr.fire", (), "fr.fire.sdis-14", True),
+        ("fr.fire", (), "fr.fire.sdis-14", False),
         ("partage-affaire", (), "sga-nexsis", False),
         ("partage-affaire", ("fr.fire", "sga-nexsis"), "sga-nexsis", True),
         ("partage-affaire", ("fr.fire", "sga-nexsis"), "sga-nexsis-2", False),
         ("partage-affaire", ("fr.fire", "sga-nexsis"), "fr.fire.nexsis.sdis-50", True),
         ("partage-affaire", ("fr.fire", "sga-nexsis"), "fr.police.pn75", False),
-        ("fr.fire.nexsis", ("sga-nexsis",), "fr.fire.sdis-14", False),  # what is said replaces the force
+        ("fr.fire.nexsis", ("sga-nexsis",), "fr.fire.sdis-14", False),
         ("partage-affaire", ("fr",), "fr.health.hub.samu050", False),
         ("fr.health.hub", ("sga-nexsis",), "sga-nexsis", False),
     ],
 )
 def test_whom_a_partner_hub_speaks_for(client_id: str, speaks_for: tuple[str, ...], sender: str, may: bool) -> None:
     client = Client(client_id, speaks_for=speaks_for)
-    assert Directory((client,), "test").carries(client, sender) == may
+    assert Directory((client,), "test").routes.speaks_for(client, sender) == may
 
 
 def test_a_partner_hub_speaks_for_no_other_client_whatever_the_directory_lets_it() -> None:
@@ -276,7 +266,7 @@ def test_nobody_gets_a_report_about_an_error_report(name: str) -> None:
 
 
 def test_a_returned_error_report_is_not_reported() -> None:
-    payload = body(SAMU, "fr.health.nowhere", distributionKind="Error", content=[error()])
+    payload = body(SAMU, SAMU2, distributionKind="Error", content=[error()])
     back = unroutable(forwarded(payload, INFO_KEY))
     assert (back.code, back.client, back.client_id) == (Code.UNROUTABLE_MESSAGE, None, SAMU.id)
 
@@ -346,6 +336,8 @@ FORGED: dict[str, Any] = {
     "x-hub-origin": "replay",
     "x-hub-possible-duplicate": True,
     "x-hub-reason": "rejected fr.x.in.message",
+    "x-hub-death": "rejected fr.x.in.message",
+    "x-hub-unreported": "poison",
     "x-delivery-count": 99,
     "x-death": [{"reason": "delivery_limit", "queue": "q", "count": 99}],
 }

@@ -35,8 +35,8 @@ def test_a_client_is_known_by_the_keys_of_its_former_naming_too() -> None:
 def test_a_removed_client_is_known_as_a_sender_alone() -> None:
     strict = Client("fr.health.gone", ordering=Ordering.STRICT)
     directory = Directory((SAMU,), "v", (strict, SDIS, Client("fr.health.elsewhere", vhosts=("w",)), SAMU))
-    assert directory.removed == {strict.id, SDIS.id}
-    assert directory.clients == (SAMU,) and strict.id not in directory and strict.id not in directory.formats
+    assert directory.removed == {strict.id, SDIS.id, "fr.health.elsewhere"}
+    assert directory.clients == (SAMU,) and strict.id not in directory and directory.route(strict.id) is None
     assert directory.owners.get("fr.health.gone.out.ack") == KeyOwner(strict, "ack", is_own=True)
     assert directory.strict_ids == {strict.id}, "what it has sent keeps its order"
 
@@ -51,9 +51,10 @@ def test_a_client_that_came_back_is_itself_and_not_what_it_was() -> None:
 
 def test_inboxes_follow_the_recipients_naming() -> None:
     directory = Directory((SAMU, SDIS), "v")
-    assert directory.inboxes[SAMU.id, "message"] == "fr.health.hub.samu050.in.message"
-    assert directory.inboxes[SDIS.id, "info"] == "fr.fire.nexsis.sdis-50.info"
-    assert ("fr.health.nobody", "ack") not in directory.inboxes
+    to_samu, to_sdis = directory.route(SAMU.id), directory.route(SDIS.id)
+    assert to_samu is not None and to_samu.inboxes["message"] == "fr.health.hub.samu050.in.message"
+    assert to_sdis is not None and to_sdis.inboxes["info"] == "fr.fire.nexsis.sdis-50.info"
+    assert directory.route("fr.health.nobody") is None
 
 
 def test_formats_default_to_json_for_health_with_its_dot() -> None:
@@ -187,5 +188,7 @@ def test_the_longest_prefix_tells_the_hub_that_somebody_is_behind() -> None:
         "gb.fire.x": None,
         "": None,
     }
-    assert {party: directory.hub_of(party) for party in behind} == behind
-    assert Directory((SAMU, Client("fr.fire.hub")), "v").hub_of("fr.fire.x") is None, "it receives for whom it names"
+    assert {party: directory.routes.partner_of(party) for party in behind} == behind
+    assert Directory((SAMU, Client("fr.fire.hub")), "v").routes.partner_of("fr.fire.x") is None, (
+        "it receives for whom it names"
+    )

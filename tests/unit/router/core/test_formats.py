@@ -26,6 +26,7 @@ from tests.unit.router.core.making import (
     delivery,
     envelope,
     pack,
+    published_by,
     reference,
     rules,
     when,
@@ -216,7 +217,7 @@ def test_a_report_is_in_its_clients_format() -> None:
 
 
 def dead(payload: bytes, sender: Client) -> Discard | Refuse:
-    headers = {"x-hub-key": sender.publish_keys[0], "x-death": [{"reason": "rejected", "queue": "q", "count": 1}]}
+    headers = {**published_by(sender.publish_keys[0]), "x-death": [{"reason": "rejected", "queue": "q", "count": 1}]}
     place = {"role": Role.DEAD_INBOX, "queue": names.DEAD_INBOX, "exchange": names.DEAD_INBOX}
     found = decide(delivery(payload, "q", headers=headers, content_type="application/xml", **place), RULES, NOW)
     assert isinstance(found, Discard | Refuse)

@@ -121,7 +121,7 @@ def test_a_dead_message_of_a_client_that_the_directory_does_not_know_yet_waits()
 
 
 def test_a_dead_message_of_an_unknown_client_is_reported_to_the_inbox_that_its_key_names() -> None:
-    given = dead(body(), headers={"x-hub-client": None, "x-hub-key": "fr.gone.out.message"})
+    given = dead(body(), headers={"x-hub-client": "fr.gone", "x-hub-published": "message"})
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Refuse) and decision.client_id == "fr.gone"
     report = outputs.refusal(given, decision, RULES, NOW)
@@ -136,26 +136,6 @@ def test_a_dead_message_that_cannot_be_read_is_reported_with_what_is_found() -> 
 
 
 # ---- what an older release left: its headers name the key, and no client --------------------------
-
-
-@pytest.mark.parametrize(
-    "client, key",
-    ((SAMU, KEY), (SAMU, SAMU.id), (FLAT, FLAT.id), (FLAT, f"{FLAT.id}.out.message")),
-    ids=("in-out", "in-out by now", "flat", "flat by now"),
-)
-def test_what_an_older_release_left_is_reported_to_its_sender_in_its_present_naming(client: Client, key: str) -> None:
-    old = {"x-hub-client": None, "x-hub-published": None, "x-hub-key": key}
-    late = body(client, dateTimeExpires="2020-01-01T00:00:00+00:00")
-    retried = decide(from_hub(late, headers=old), RULES, NOW)
-    assert isinstance(retried, Refuse) and retried.code == 400
-    dead_letter = decide(dead(body(client), headers=old), RULES, NOW)
-    assert isinstance(dead_letter, Refuse) and dead_letter.code == 500
-    parked = decide(at_its_end(body(client), **old), RULES, NOW)
-    assert isinstance(parked, Discard) and parked.report is not None
-    for decision in (retried, dead_letter, parked.report):
-        assert (decision.client, decision.client_id) == (client, client.id)
-        report = outputs.refusal(delivery(late), decision, RULES, NOW)
-        assert report is not None and report.queue == client.inbox("info")
 
 
 # ---- unknown keys, the delivery limit, what expired while parked ---------------------------------

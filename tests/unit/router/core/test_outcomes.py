@@ -32,10 +32,8 @@ def test_only_a_confirm_is_done_but_for_reports_that_nobody_can_get(kind: Output
         step = TABLE[kind, outcome]
         assert step is not Step.DONE
         if step is Step.DONE_UNREPORTED:
-            assert kind in (OutputKind.REPORT, OutputKind.PARKED_REPORT) and outcome in (
-                Outcome.RETURNED,
-                Outcome.NACKED,
-            )
+            assert kind in (OutputKind.REPORT, OutputKind.PARKED_REPORT, OutputKind.REPORT_RETRY)
+            assert outcome is (Outcome.NACKED if kind is OutputKind.REPORT_RETRY else Outcome.RETURNED)
 
 
 @pytest.mark.parametrize("kind", [kind for kind in OutputKind if kind not in ON_OTHER_CONNECTIONS])

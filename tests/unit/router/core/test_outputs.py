@@ -10,12 +10,12 @@ from hypothesis import strategies as st
 from router import names
 from router.amqp.headers import MAX_HEADER_BYTES, entry
 from router.amqp.properties import RECIPIENT_FRAME_BYTES
+from router.conversions.convert import Side
 from router.core import outputs
 from router.core.clients import Client, Format
 from router.core.decide import decide, park
-from router.core.decisions import Facts, Forward, OtherVhost, Refuse, Relay
+from router.core.decisions import Facts, Forward, Refuse, Relay
 from router.core.delivery import KEPT_MAX_MS, Delivery, Role
-from router.core.directory import Directory
 from router.core.error_codes import Code
 from router.core.outcomes import OutputKind
 from router.core.outputs import MAX_HISTORY_CHARACTERS, Output
@@ -34,6 +34,7 @@ from tests.unit.router.core.making import (
     pack,
     raw_properties,
     rules,
+    rules_between,
     when,
 )
 
@@ -145,11 +146,11 @@ def test_two_reports_about_one_message_have_ids_of_their_own() -> None:
 
 def test_a_report_to_another_vhost_names_the_id_that_its_client_gave() -> None:
     """What the hub made of a message has an id of the hub's own."""
-    home = OtherVhost("home", Directory((SAMU,), "home"), pack(), None)  # type: ignore[arg-type]  # none is converted
+    between = rules_between(Side("v3"), Side("v3"), (), (SAMU,))
     given, refused = delivery(body()), Refuse(Code.DEAD_LETTER_QUEUED, "rejected", "a_1:hub-2", SAMU, SAMU.id, Facts())
-    given.home = "home"
-    made = outputs.refusal(given, refused, rules(other_vhosts=(home,)), NOW)
-    assert made is not None and made.vhost == "home"
+    given.home = "there"
+    made = outputs.refusal(given, refused, between, NOW)
+    assert made is not None and made.vhost == "there"
     (element,) = orjson.loads(made.body)["content"]
     error = element["jsonContent"]["embeddedJsonContent"]["message"]["error"]
     assert error["referencedDistributionID"] == "a_1"
@@ -346,7 +347,7 @@ def test_a_retried_dead_letter_of_an_inbox_keeps_why_it_died() -> None:
     )
     first = outputs.retry(given, "publish_nacked", NOW)
     assert first is not None and (first.exchange, first.queue) == ("hub.retry.1s", names.DEAD_INBOX)
-    assert headers(first)["x-hub-reason"] == "rejected fr.x.in.message"
+    assert headers(first)["x-hub-death"] == "rejected fr.x.in.message"
     again = delivery(
         body(),
         names.DEAD_INBOX,
@@ -357,7 +358,7 @@ def test_a_retried_dead_letter_of_an_inbox_keeps_why_it_died() -> None:
     )
     second = outputs.retry(again, "publish_nacked", NOW)
     assert second is not None and second.exchange == "hub.retry.10s"
-    assert headers(second)["x-hub-reason"] == "rejected fr.x.in.message"
+    assert headers(second)["x-hub-death"] == "rejected fr.x.in.message"
     decision = decide(again, RULES, NOW)
     assert isinstance(decision, Refuse) and decision.client is SAMU
     assert "rejected" in decision.cause and "fr.x.in.message" in decision.cause

@@ -258,31 +258,21 @@ def test_21_a_health_clients_id_begins_with_the_sender(identifier: str) -> None:
     assert decision.code == Code.INVALID_MESSAGE and f"{SAMU.id}_" in decision.cause
 
 
-def test_22_a_recipient_without_inbox_is_published_all_the_same_and_refused_501_when_it_comes_back() -> None:
-    decision = forwarded(body(SAMU, "fr.health.nowhere"))
-    assert decision.queue == "fr.health.nowhere.in.message"
+def test_22_a_message_that_comes_back_from_its_inbox_is_refused_501() -> None:
+    decision = forwarded(body(SAMU, SDIS))
     back = unroutable(decision)
     assert (back.code, back.client, back.reference) == (Code.UNROUTABLE_MESSAGE, SAMU, REFERENCE)
-    assert back.cause == cause("no_inbox", queue="fr.health.nowhere.in.message")
+    assert back.cause == cause("no_inbox", queue=SDIS.inbox("message"))
     assert back.facts == decision.facts
 
 
-@pytest.mark.parametrize("recipient", ("fr.health." + "x" * 300, "fr.health." + "é" * 125))
-def test_22_a_recipient_that_cannot_name_a_queue_is_refused_501_at_once(recipient: str) -> None:
+@pytest.mark.parametrize(
+    "recipient", ("fr.health.nowhere", "", "*", "#", "hub.parked", "fr.x\x00", "fr.\u2028é", "fr.health." + "é" * 300)
+)
+def test_22_a_recipient_that_the_directory_lacks_is_refused_501_whatever_its_name(recipient: str) -> None:
     decision = refused(body(SAMU, recipient))
-    assert (decision.code, decision.cause) == (Code.UNROUTABLE_MESSAGE, cause("recipient_name"))
-    assert len(decision.facts.recipient) <= 256
-
-
-def test_22_the_longest_name_of_a_queue_is_still_a_routing_key() -> None:
-    longest = "fr.health." + "x" * (255 - len("fr.health.") - len(".in.message"))
-    assert len(forwarded(body(SAMU, longest)).queue) == 255
-    assert refused(body(SAMU, longest + "x")).cause == cause("recipient_name")
-
-
-@pytest.mark.parametrize("recipient", ("", "*", "#", "hub.parked", "dispatch.00", "fr.x\x00", "fr.\u2028é"))
-def test_22_a_recipient_of_any_name_is_only_a_routing_key_of_the_inboxes(recipient: str) -> None:
-    assert forwarded(body(SAMU, recipient)).queue == f"{recipient}.in.message"
+    assert decision.code == Code.UNROUTABLE_MESSAGE and len(decision.facts.recipient) <= 256
+    assert decision.cause == cause("no_inbox", queue=f"{recipient[:256]}.in.message")
 
 
 @pytest.mark.parametrize("recipient", ("fr.fire.y", "fr.healthy.y", "fr.health", "xfr.health.y"))
@@ -361,7 +351,7 @@ def test_what_does_not_look_like_an_id_is_told_to_its_sender_alone() -> None:
     assert (expired.reference, expired.facts.distribution_id) == (sentence, redacted(sentence))
     recipient = "fr.health.M. Dupont"
     address = {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient}
-    stranger = forwarded(body(descriptor={"language": "fr-FR", "explicitAddress": address}))
+    stranger = refused(body(descriptor={"language": "fr-FR", "explicitAddress": address}))
     assert stranger.facts.recipient == redacted(recipient) and stranger.facts.distribution_id == REFERENCE
     answer = body(distributionKind="Ack").replace(f"{SDIS.id}_1".encode(), b"Mme Durand")
     assert decided(answer).facts.references == redacted("Mme Durand")

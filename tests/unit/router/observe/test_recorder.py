@@ -8,8 +8,7 @@ from prometheus_client import generate_latest
 
 from router.conversions.convert import Side
 from router.core.decide import decide
-from router.core.decisions import Convert, OtherVhost
-from router.core.directory import Directory
+from router.core.decisions import Convert
 from router.core.relay import convert_for_reader
 from router.observe.events import MessageEvent
 from router.observe.logs import EventLog
@@ -17,8 +16,18 @@ from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
 from router.observe.stages import decoded, encoded
 from tests.support.counting import added_up
-from tests.unit.router.conversions.making import conversion, whole
-from tests.unit.router.core.making import NOW, SAMU, SAMU2, EasyPack, body, delivery, pack, reference, rules
+from tests.unit.router.conversions.making import whole
+from tests.unit.router.core.making import (
+    NOW,
+    SAMU,
+    SAMU2,
+    EasyPack,
+    body,
+    delivery,
+    reference,
+    rules,
+    rules_between,
+)
 
 
 def test_what_alerts_are_on_is_there_before_it_happens(tmp_path: Path) -> None:
@@ -59,8 +68,7 @@ def test_what_an_acknowledgement_says_is_in_its_line_and_in_its_event(tmp_path: 
 @pytest.mark.parametrize("target", (Side("v2"), Side("v3", "15-18")))
 def test_a_refusal_that_is_converted_is_logged_as_a_refusal(tmp_path: Path, target: Side) -> None:
     """Without it, `hubex trace` and the watch take a case that its recipient refused for one that it accepted."""
-    other = OtherVhost("there", Directory((SAMU2,), "there"), pack(), conversion(Side("v3"), target))
-    in_force = rules(pack(), (SAMU,), other_vhosts=(other,))
+    in_force = rules_between(Side("v3"), target, (SAMU,), (SAMU2,))
     refusal = {"reference": {"distributionID": f"{SAMU2.id}_1", "refused": True, "step": "ERREUR"}}
     text = whole(refusal, SAMU.id, SAMU2.id, f"{SAMU.id}_2").replace(b'"Report"', b'"Ack"')
     taken = delivery(text, SAMU.publish_keys[1])

@@ -11,6 +11,7 @@ from pamqp.header import ContentHeader
 
 from router import names
 from router.amqp.reader import Blocked, Confirm, Content
+from router.core.clients import Client
 from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
 from router.core.outcomes import CircuitBreaker, Failure, Outcome, OutputKind, Step
@@ -21,11 +22,25 @@ from router.session.flow import Flow
 from router.session.outbox import Alarm, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
 from router.session.pipeline import Pipeline
 from router.session.shared import Observer, Shared, Source
-from tests.unit.router.core.making import NOW, SAMU, SDIS, SHARDS, EasyPack, body, published_by, raw_properties, rules
+from tests.unit.router.core.making import (
+    CLIENTS,
+    NOW,
+    SAMU,
+    SDIS,
+    SHARDS,
+    EasyPack,
+    body,
+    published_by,
+    raw_properties,
+    rules,
+)
 
 KEY = SAMU.publish_keys[0]
 SHARD = SHARDS[SAMU.id]
 RETRY_QUEUES = tuple(delay.name for delay in names.RETRY_QUEUES)
+
+NOWHERE = Client("fr.health.nowhere")
+"""In the directory, but the broker has lost its inboxes."""
 
 
 class Channel:
@@ -162,7 +177,7 @@ class Stage:
         self.bugs: list[BaseException] = []
         self.held_up: list[tuple[Delivery, str]] = []
         self.shared = Shared(
-            rules_in_use or rules(EasyPack()),
+            rules_in_use or rules(EasyPack(), (*CLIENTS, NOWHERE)),
             self.breaker,
             observer or self,
             pending_max_bytes,

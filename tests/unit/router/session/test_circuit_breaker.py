@@ -2,8 +2,9 @@
 
 import pytest
 
+from router.core.clients import Client
 from router.core.outcomes import Failure, Outcome, OutputKind, Step
-from tests.unit.router.core.making import SAMU, SAMU2, SDIS, when
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
 INBOX = SDIS.inboxes[0]
@@ -108,7 +109,7 @@ def test_a_501_report_to_an_open_breaker_is_a_half_open_probe_too(stage: Stage) 
     assert stage.acked == [(1, 1, True)]
 
 
-def test_what_is_parked_is_settled_by_its_copy_where_the_breaker_of_its_report_is_open(stage: Stage) -> None:
+def test_the_report_about_a_parked_message_is_retried_while_its_breaker_is_open(stage: Stage) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
     stage.consumed([stage.from_hub(stage.pipelines[0], message("b"), headers={"x-hub-attempt": 3})])
@@ -116,7 +117,10 @@ def test_what_is_parked_is_settled_by_its_copy_where_the_breaker_of_its_report_i
     assert stage.kinds == ["park", "forward", "park"] and stage.acked == []
     stage.confirm(1)
     stage.confirm(3)
-    assert stage.replacements.count((OutputKind.PARKED_REPORT, Outcome.NACKED, Step.DONE_UNREPORTED)) == 2
+    assert [(one.kind, one.key) for one in stage.published[3:]] == [("retry", "hub.dead.parked")] * 2
+    assert stage.acked == []
+    stage.confirm(4)
+    stage.confirm(5)
     assert stage.acked_tags() == [1, 2]
 
 
@@ -124,6 +128,7 @@ def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
     """A delivery count grows by two at most. Each inbox that was silent is found out at once."""
     pipeline = stage.pipelines[0]
     clients = [f"fr.health.s{at}" for at in range(30)]
+    stage.replace_rules(rules(EasyPack(), (SAMU, *map(Client, clients))))
     stage.deliver(pipeline, *(message(str(at), recipient=client) for at, client in enumerate(clients)))
     stage.now += 31
     for output in stage.late():

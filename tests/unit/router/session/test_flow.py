@@ -7,7 +7,6 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.reader import Confirm
-from router.core import decide as decide_module
 from router.core import outputs
 from router.core.delivery import Role
 from router.core.error_codes import cause
@@ -208,8 +207,11 @@ def open_output(stage: Stage, kind: OutputKind) -> Output:
         stage.replacements.clear()
     else:
         stage.deliver(pipeline, message("a"), redelivered=True, headers={"x-delivery-count": 8})
-        if kind is OutputKind.PARKED_REPORT:
+        if kind is not OutputKind.PARK:
             stage.confirm(1)
+            if kind is OutputKind.REPORT_RETRY:
+                stage.confirm(2, stored=False)
+                stage.replacements.clear()
             stage.outcomes.clear()
     found = [output for output in pipeline.outputs._open.values() if output.kind is kind]
     return found[0]
@@ -240,7 +242,7 @@ def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, o
     assert stage.acked == ([(1, 1, True)] if settled else [])
     assert [delivery.settled for delivery in stage.received_from] == [settled]
     assert stage.replacements == ([] if step in (Step.DONE, Step.PUBLISH_NEXT) else [(kind, outcome, step)])
-    expected = {Step.RETRY: "retry", Step.PARK: "park"} | dict.fromkeys(
+    expected = {Step.RETRY: "retry", Step.RETRY_REPORT: "retry", Step.PARK: "park"} | dict.fromkeys(
         (Step.REFUSE, Step.PUBLISH_NEXT, Step.RETURN_TO_SENDER), "report"
     )
     assert [publish.kind for publish in new] == ([expected[step]] if step in expected else [])
@@ -379,7 +381,6 @@ def test_an_exception_while_an_output_is_made_leaves_the_numbers_in_step(
         return usual(channel, output)
 
     monkeypatch.setattr(UnconfirmedOutputs, "_new_method", failing)
-    monkeypatch.setattr(decide_module, "_refused_recipient", lambda *_: None)
     stage.deliver(pipeline, message("a"), message("b", recipient=XML), message("c"))
     assert identifiers(stage.published) == ["a", "b", "c"]
     assert [publish.number for publish in stage.published] == [1, 2, 3]

@@ -14,14 +14,15 @@ from router.broker.queues import CASES_MAX_BYTES
 from router.conversions.convert import PERIMETERS, Side
 from router.core.assignment import shard_of
 from router.core.clients import Client, Ordering
-from router.core.decisions import OtherVhost, Relay, Rules
+from router.core.decisions import Relay, Rules
 from router.core.delivery import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS, Role
 from router.core.directory import Directory
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.core.sharing import Policy, Sharing, SharingRule
-from tests.unit.router.conversions.making import conversion, use_case_in, whole
-from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2, pack, rules
+from tests.unit.router.conversions.making import use_case_in, whole
+from tests.unit.router.core import making
+from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2
 from tests.unit.router.session.stage import Stage
 
 HERE, THERE = Side("v3"), Side("v3", PERIMETERS[1])
@@ -30,11 +31,9 @@ SAMPLES: dict[str, Any] = json.loads((Path(__file__).parents[1] / "conversions/s
 CASE = "fr.health.samu440.C1"
 
 
-def rules_between(here: Side, there: Side) -> Rules:
-    """SAMU and SAMU2 here, FIRE and FLAT there."""
-    clients = Directory((replace(FIRE, speaks_for=("fr.fire",)), FLAT), "there")
-    other = OtherVhost("there", clients, pack(), conversion(here, there))
-    return rules(pack(), (SAMU, SAMU2), other_vhosts=(other,))
+def rules_between(here: Side, there: Side, *clients: Client) -> Rules:
+    """SAMU and SAMU2, or else these clients, here; FIRE and FLAT there."""
+    return making.rules_between(here, there, clients or (SAMU, SAMU2), (replace(FIRE, speaks_for=("fr.fire",)), FLAT))
 
 
 @pytest.fixture
@@ -93,8 +92,7 @@ def test_a_case_goes_to_its_recipients_vhost_and_only_its_confirm_settles_it(sta
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.health",)))
 def test_the_mark_of_a_partner_hub_goes_along_and_nobody_elses(speaks_for: tuple[str, ...]) -> None:
-    between = rules_between(HERE, THERE)
-    stage = Stage(replace(between, directory=Directory((replace(SAMU, speaks_for=speaks_for), SAMU2), "v")))
+    stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))
     stage.deliver(stage.pipeline(), a_case(), headers={names.HEADER_POSSIBLE_DUPLICATE: True})
     (output,) = stage.relayed
     marked = parse(output.properties(1)).value(names.HEADER_POSSIBLE_DUPLICATE)
@@ -405,8 +403,9 @@ def test_who_is_behind_a_partner_hub_of_another_vhost_is_reached_through_it(stag
 
 
 def test_a_partner_hub_does_not_speak_for_a_client_of_another_vhost() -> None:
-    between, partner = rules_between(HERE, HERE), replace(FIRE, id="fr.fire.partner", speaks_for=("fr.fire",))
-    stage = Stage(replace(between, directory=Directory((partner, SAMU), "v")))
+    partner = replace(FIRE, id="fr.fire.partner", speaks_for=("fr.fire.hub",))
+    between = rules_between(HERE, HERE, partner, SAMU)
+    stage = Stage(between)
     body = whole(SAMPLES["RC-EDA"], FIRE.id, SAMU.id, f"{FIRE.id}_1")
     stage.deliver(stage.pipeline(shard_of(partner.id, between.shards)), body, key=partner.publish_keys[0])
     assert stage.last.code == 200 and FIRE.id in stage.last.error["errorCause"]

@@ -302,7 +302,7 @@ def session(status: Callable[[bool, str], None], assignment: Assignment, read: A
         None,  # type: ignore[arg-type]
         status,
         lambda: None,
-        OtherVhosts("v", (), lambda _, __: URL("amqp://nowhere"), lambda: None, 1000, 30.0, print),
+        OtherVhosts("v", lambda _, __: URL("amqp://nowhere"), lambda: None, 1000, 30.0, print),
     )
 
 

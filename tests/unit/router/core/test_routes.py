@@ -1,0 +1,165 @@
+"""One route for each party and perimeter, which only the directory changes (docs/protocol.md#routes)."""
+
+from datetime import UTC, datetime
+from functools import cache
+
+import pytest
+from msgspec.structs import replace
+
+from router import names
+from router.core import outputs
+from router.core.clients import Client, Format
+from router.core.decide import decide, park
+from router.core.decisions import Convert, Decision, Discard, Forward, Refuse, Retry, Rules
+from router.core.delivery import Role
+from router.core.routes import changed_routes
+from router.core.sharing import Policy, SharingRule
+from router.core.version import Content, Version, completed, next_version
+from router.core.vhosts import Perimeter, Vhost
+from router.process.rules import rules_of
+from router.settings.config import Config
+from router.settings.pack_folders import shipped_packs
+from tests.support.conversions import SAMPLES, whole
+from tests.unit.router.core.making import NOW, body, decoded, delivery
+from validators import Pack, load_pack
+
+VHOSTS = (
+    Vhost("v2", "v2", "15-15"),
+    Vhost("v3", "v3", "15-15"),
+    Vhost("fire", "v3", "15-18"),
+    Vhost("gps", "v3", "15-GPS"),
+)
+A, B, F = "fr.health.a", "fr.health.b", "fr.fire.f"
+
+
+@cache
+def pack(name: str) -> Pack:
+    return load_pack(shipped_packs() / name)
+
+
+def on(client_id: str, *vhosts: str, receives: tuple[str, ...] = ()) -> Client:
+    return Client(client_id, format=Format.JSON, vhosts=vhosts, receives=receives)
+
+
+def version(*clients: Client, after: Version | None = None, **others: object) -> Version:
+    content = completed(replace(Content(clients, vhosts=VHOSTS), **others), after)
+    return next_version(after, content, by="a test", at=datetime.now(UTC))
+
+
+def rules_in(vhost: str, now: Version, without: str = "") -> Rules:
+    packs = {each.name: pack(each.pack) for each in now.content.vhosts if each.name != without}
+    return rules_of(Config(), now, packs)[vhost]
+
+
+def routes_to(party: str, now: Version) -> dict[str, str | None]:
+    """Return the vhost in which a party gets what is sent in each vhost."""
+    found = {name: each.route(party) for name, each in now.directories(names.DEFAULT_HUB_ID).items()}
+    return {name: route and route.vhost for name, route in found.items()}
+
+
+def sent(rules: Rules, sender: str, recipient: str, model: str = "") -> Decision:
+    payload = whole(SAMPLES[model], sender, recipient, f"{sender}_1") if model else body(sender, recipient)
+    return decide(delivery(payload, f"{sender}.out.message"), rules, NOW)
+
+
+def test_a_message_changes_its_perimeter_only_between_15_15_and_15_18() -> None:
+    now = version(on(A, "v2", "gps"), on(B, "gps"), on(F, "fire"))
+    assert routes_to(A, now) == {"v2": "v2", "v3": "v2", "fire": "v2", "gps": "gps"}
+    assert routes_to(B, now) == {"v2": None, "v3": None, "fire": None, "gps": "gps"}
+    assert routes_to(F, now) == {"v2": "fire", "v3": "fire", "fire": "fire", "gps": None}
+
+
+@pytest.mark.parametrize("right", ("v3", "fire"))
+def test_a_new_right_changes_no_route(right: str) -> None:
+    before = version(on(A, "v2"))
+    assert routes_to(A, version(on(A, "v2", right), after=before)) == routes_to(A, before)
+
+
+def test_a_new_vhost_changes_no_route_of_a_client_that_names_none() -> None:
+    before = version(Client(A), vhosts=VHOSTS[:1])
+    assert version(Client(A), after=before).content.clients == (Client(A, vhosts=("v2",)),)
+
+
+def test_a_message_never_stays_in_a_vhost_where_its_recipient_only_sends() -> None:
+    decision = sent(rules_in("v3", version(on(A, "v2", "v3", receives=("v2",)), on(B, "v3"))), B, A)
+    assert isinstance(decision, Convert) and decision.other.name == "v2"
+
+
+def test_a_client_outside_the_perimeter_is_refused_by_name() -> None:
+    decision = sent(rules_in("v3", version(on(A, "gps"), on(B, "v3"))), B, A)
+    assert (
+        isinstance(decision, Refuse) and decision.code == 501 and "does not receive in the perimeter" in decision.cause
+    )
+
+
+def test_a_perimeter_carries_its_own_use_cases_and_acknowledgements() -> None:
+    rules = rules_in("gps", version(on(A, "gps"), on(B, "gps")))
+    refused = sent(rules, A, B, "RS-EDA")
+    assert isinstance(refused, Refuse) and "15-GPS does not carry RS-EDA" in refused.cause
+    assert isinstance(sent(rules, A, B), Forward)
+    widened = version(on(A, "gps"), on(B, "gps"), perimeters=(Perimeter("15-GPS", ("RS-E*",)),))
+    assert isinstance(sent(rules_in("gps", widened), A, B, "RS-EDA"), Forward)
+
+
+def test_a_client_that_moved_is_judged_by_its_present_groups_in_its_old_vhost_too() -> None:
+    before = version(on(A, "v3"), on(B, "v3"))
+    policy = Policy(rule=(SharingRule("no", False, recipients=("group:out",)),))
+    now = version(replace(on(A, "v2"), groups=("out",)), on(B, "v3"), after=before, sharing=policy)
+    decision = sent(rules_in("v3", now), B, A)
+    assert isinstance(decision, Refuse) and decision.rule == "no"
+
+
+@pytest.mark.parametrize(("vhosts", "expected"), ((("v3",), "v3"), (("fire",), "fire"), (("gps",), "gps"), ((), "")))
+def test_a_report_follows_its_sender(vhosts: tuple[str, ...], expected: str) -> None:
+    now = version(*[on(A, *vhosts)] * bool(vhosts), after=version(on(A, "v2")))
+    rules, given = rules_in("v2", now), delivery(b"rubbish", f"{A}.out.message")
+    refused = decide(given, rules, NOW)
+    assert isinstance(refused, Refuse)
+    report = outputs.refusal(given, refused, rules, NOW)
+    assert report is not None and (report.vhost, report.queue) == (expected, f"{A}.in.info")
+
+
+def test_only_the_partner_through_which_a_party_is_reached_speaks_for_it() -> None:
+    wide = replace(on("fr.fire.hub", "v3"), speaks_for=("fr.fire",))
+    narrow = replace(on("fr.fire.paris", "fire"), speaks_for=("fr.fire.idf",))
+    routes = version(wide, narrow, on(F, "fire")).content.routes(names.DEFAULT_HUB_ID)
+    assert [routes.speaks_for(wide, party) for party in ("fr.fire.x", "fr.fire.idf.75", F)] == [True, False, False]
+
+
+def test_a_message_for_a_vhost_whose_pack_is_missing_is_retried() -> None:
+    decision = sent(rules_in("v3", version(on(A, "v2"), on(B, "v3")), without="v2"), B, A)
+    assert isinstance(decision, Retry) and decision.reason == "pack_missing"
+
+
+def test_changed_routes_names_each_route_and_no_new_client() -> None:
+    before = version(on(A, "v2", "v3", receives=("v2",)), replace(on("fr.fire.hub", "fire"), speaks_for=("fr.fire",)))
+    after = version(on(A, "v2", "v3", receives=("v3",)), before.content.clients[1], on(B, "v3"), on(F, "fire"))
+    was, now = (each.content.routes(names.DEFAULT_HUB_ID) for each in (before, after))
+    assert list(changed_routes(was, now, ["15-15"], ["15-15"])) == [
+        f"{A}, 15-15: v2 -> v3",
+        f"{F}, 15-15: fire by fr.fire.hub -> fire",
+    ]
+
+
+@pytest.mark.parametrize("is_dead_letter", (False, True))
+def test_a_retried_report_says_what_the_first_one_would_have(is_dead_letter: bool) -> None:
+    rules = rules_in("v3", version(on(A, "v3"), on(B, "v3")))
+    given = delivery(body(A, B), f"{A}.out.message")
+    if is_dead_letter:
+        headers = {"x-hub-client": A, "x-death": [{"reason": "rejected", "queue": f"{B}.in.message"}]}
+        given = delivery(body(A, B), "q", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, headers=headers)
+    given.decision = parked = park(given, rules, "publish_nacked")
+    copy = outputs.report_retry(given, NOW)
+    for _ in range(6):
+        headers = decoded(copy.first, copy.last).headers
+        assert copy.queue == names.DEAD_PARKED and parked.client is not None
+        back = delivery(copy.body, copy.queue, role=Role.DEAD_PARKED, exchange=names.SHARD_EXCHANGE, headers=headers)
+        back.queue, back.only_here = copy.queue, True
+        decision = decide(back, rules, NOW)
+        assert isinstance(decision, Discard) and decision.report is not None and decision.report.reference == f"{A}_1"
+        assert (
+            f"rejected in the queue {B}" if is_dead_letter else "is parked (publish_nacked)"
+        ) in decision.report.cause
+        again = outputs.retry(back, "publish_nacked", NOW)
+        assert again is not None
+        copy = again
