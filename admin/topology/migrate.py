@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from router.conversions.convert import GENERATIONS
 from router.core.clients import Client, force_of
+from router.core.routes import first_of_each_perimeter
 from router.core.version import Content
 from router.core.vhosts import FIRE, HEALTH, Vhost
 from router.settings.config import Config, ConfigError, config_of, moved_keys
@@ -56,11 +57,8 @@ def _newest_first(config: Config, vhosts: Iterable[Vhost]) -> list[Vhost]:
 def _with_routes(client: Client, vhosts: Iterable[Vhost], newest_first: Iterable[Vhost]) -> Client:
     """Name a client's vhosts. Of several in one perimeter it receives on the newest, where other vhosts reached it."""
     own = client.vhosts or tuple(vhost.name for vhost in vhosts)
-    chosen: dict[str, str] = {}
-    for vhost in newest_first:
-        if vhost.name in own:
-            chosen.setdefault(vhost.perimeter, vhost.name)
-    receives = () if len(chosen) == len(own) else tuple(chosen.values())
+    perimeters = {vhost.name: vhost.perimeter for vhost in newest_first}
+    receives = first_of_each_perimeter((name for name in perimeters if name in own), perimeters)
     return replace(client, vhosts=own, receives=client.receives or receives)
 
 

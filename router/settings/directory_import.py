@@ -2,6 +2,7 @@
 
 import csv
 import io
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
@@ -10,6 +11,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from router.core.clients import USUAL_IDS, Client, Format, IdRules, Naming, faults_of
+from router.core.routes import first_of_each_perimeter
 from router.names import HEALTH_PREFIX
 from router.settings.directory_file import DirectoryFileError
 from router.settings.strict import SettingsFault
@@ -149,7 +151,8 @@ def import_clients_yaml(text: str, perimeters: Mapping[str, str], ids: IdRules =
     perimeters and versions. `perimeters`: those of the configured vhosts, by name.
 
     A health client is on vhosts of the fire service only if it speaks their models itself (`directCISU`): the hub
-    converts for all others. Raises DirectoryFileError.
+    converts for all others. Of several versions it receives in the newest, as on the national hub. Raises
+    DirectoryFileError.
     """
     try:
         found = msgspec.yaml.decode(text, type=_Clients, strict=False).clients
@@ -165,7 +168,11 @@ def import_clients_yaml(text: str, perimeters: Mapping[str, str], ids: IdRules =
         if not vhosts:
             faults.append(SettingsFault(told.client_id, "is on no vhost of the configuration", ", ".join(perimeters)))
         form = Format.XML if told.use_xml else Format.JSON
-        clients.append(Client(told.client_id, told.editor, Naming.FLAT, form, vhosts=tuple(vhosts)))
+        newest_first = sorted(vhosts, key=lambda name: [*map(int, re.findall("[0-9]+", name.rpartition("_v")[2]))])[
+            ::-1
+        ]
+        receives = first_of_each_perimeter(newest_first, perimeters)
+        clients.append(Client(told.client_id, told.editor, Naming.FLAT, form, vhosts=tuple(vhosts), receives=receives))
     if wrong := (*faults, *faults_of(clients, ids)):
         raise DirectoryFileError(*wrong)
     return tuple(clients)

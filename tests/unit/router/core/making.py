@@ -24,7 +24,7 @@ from router.core.directory import Directory
 from router.core.sharing import OPEN
 from router.core.version import Content, next_version
 from router.core.vhosts import Vhost
-from tests.support.conversions import conversion
+from tests.unit.router.conversions.making import conversion
 from validators import Fault, Pack, load_pack
 from validators.xml import XmlForm
 

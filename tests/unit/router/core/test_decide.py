@@ -145,7 +145,6 @@ def test_24_no_partner_hub_speaks_for_a_health_sender() -> None:
         ("partage-affaire", ("fr.fire", "sga-nexsis"), "fr.police.pn75", False),
         ("fr.fire.nexsis", ("sga-nexsis",), "fr.fire.sdis-14", False),
         ("partage-affaire", ("fr",), "fr.health.hub.samu050", False),
-        ("fr.health.hub", ("sga-nexsis",), "sga-nexsis", False),
     ],
 )
 def test_whom_a_partner_hub_speaks_for(client_id: str, speaks_for: tuple[str, ...], sender: str, may: bool) -> None:

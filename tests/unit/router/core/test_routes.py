@@ -19,7 +19,8 @@ from router.core.vhosts import Perimeter, Vhost
 from router.process.rules import rules_of
 from router.settings.config import Config
 from router.settings.pack_folders import shipped_packs
-from tests.support.conversions import SAMPLES, whole
+from tests.support.conversions import SAMPLES
+from tests.unit.router.conversions.making import whole
 from tests.unit.router.core.making import NOW, body, decoded, delivery
 from validators import Pack, load_pack
 

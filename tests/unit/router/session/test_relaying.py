@@ -116,8 +116,7 @@ def test_the_sharing_policy_judges_a_message_as_sent_and_as_delivered(use_case: 
 
 
 def test_a_client_in_strict_order_keeps_it_towards_another_vhost() -> None:
-    strict = Directory((replace(SAMU, ordering=Ordering.STRICT), SAMU2), "v")
-    stage = Stage(replace(rules_between(HERE, THERE), directory=strict))
+    stage = Stage(rules_between(HERE, THERE, replace(SAMU, ordering=Ordering.STRICT), SAMU2))
     stage.deliver(stage.pipeline(), a_case("1"), a_case("2"))
     stage.answer(stage.relayed[0], Outcome.NACKED)
     assert len(stage.relayed) == 1, "the second waits for the first"

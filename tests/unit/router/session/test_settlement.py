@@ -24,7 +24,7 @@ from router.session.flow import TURN_SECONDS
 from router.session.pipeline import Pipeline
 from router.session.shared import State
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, published_by, rules, when
-from tests.unit.router.session.stage import KEY, SHARD, Publish, Stage, message
+from tests.unit.router.session.stage import KEY, NOWHERE, SHARD, Publish, Stage, message
 
 NEW = Client("fr.health.new")
 """Known by some versions of the directory."""
@@ -72,7 +72,7 @@ class Books(RuleBasedStateMachine):
 
     def in_force(self) -> Rules:
         """By the version of the directory in force."""
-        clients = (structs.replace(SAMU, ordering=self.ordering), SAMU2, SDIS, *[NEW] * self.knows)
+        clients = (structs.replace(SAMU, ordering=self.ordering), SAMU2, SDIS, NOWHERE, *[NEW] * self.knows)
         return rules(EasyPack(), clients=clients)
 
     @rule(knows=st.booleans())
