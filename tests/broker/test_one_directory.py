@@ -251,15 +251,15 @@ def test_a_parked_converted_copy_is_reported_when_there_is_room_and_can_be_repla
     # Without room in its second retry queue it is parked after a second, not after a minute.
     limit(V3, names.RETRY_QUEUES[1].name)
     limit(V2, full.inbox("info"))
-    for _ in range(3):
-        peer.send(peer.message(full, "Error"))
-    wait_until("the inbox refuses", lambda: operator.hub.events("retried", recipient=FULL))
-    identifiers = [send(full, case(full, peer)) for _ in range(4)]
-    for _ in identifiers:
+    identifiers: list[str] = []
+
+    def is_one_parked() -> bool:
+        """Reject one more. A queue takes some messages beyond its limit, so nobody knows how many are needed."""
+        identifiers.append(send(full, case(full, peer)))
         next_id(peer, settle="reject")
-    wait_until(
-        "one is parked", lambda: [e for e in operator.hub.events("parked") if e["distribution_id"] in identifiers]
-    )
+        return any(each["distribution_id"] in identifiers for each in operator.hub.events("parked"))
+
+    wait_until("one is parked", is_one_parked)
     for vhost, policy in ((V3, names.RETRY_QUEUES[1].name), (V2, full.inbox("info"))):
         api.delete("policies", vhost, policy)
     told = dict[str, str]()
