@@ -4,6 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from router.core.clients import Client
+from router.core.vhosts import HEALTH, Vhost
+from router.settings.directory_file import write_directory
 from tests.support.shell import NOWHERE, Shell
 
 
@@ -11,7 +14,7 @@ from tests.support.shell import NOWHERE, Shell
 def shell(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Shell:
     """In a folder with a configuration and a directory of two clients."""
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "hubex.toml").write_text(NOWHERE + '[[vhosts]]\nname = "v"\npack = "v3"\n')
+    (tmp_path / "hubex.toml").write_text(NOWHERE)
     made = Shell(tmp_path, capsys)
-    made.write("fr.health.a", "fr.fire.b")
+    write_directory(made.directory, (Client("fr.health.a"), Client("fr.fire.b")), vhosts=(Vhost("v", "v3", HEALTH),))
     return made

@@ -5,14 +5,15 @@ import json
 import pytest
 
 from router.core.clients import Client, Format, Naming
-from router.settings.directory_file import read_directory, read_directory_file
-from tests.support.shell import NOWHERE, Shell
+from router.core.vhosts import FIRE, HEALTH, Vhost
+from router.settings.directory_file import read_directory, read_directory_file, write_directory
+from tests.support.shell import Shell
 
 CSV = "client_id;useXML;directCISU;editor\nfr.health.a;false;true;X\nfr.fire.b;true;false;Y\n"
 
 
 def test_an_import_merges_and_says_what_it_did(shell: Shell) -> None:
-    shell.write("fr.health.a")
+    write_directory(shell.directory, [Client("fr.health.a")])
     shell.directory.write_text("version = 7\n\n" + shell.directory.read_text())
     (shell.folder / "old.csv").write_text(CSV, encoding="utf-8-sig")
     code, out, err = shell("clients", "import", "old.csv", "--vhost", "v")
@@ -20,7 +21,7 @@ def test_an_import_merges_and_says_what_it_did(shell: Shell) -> None:
     assert out == ["~ fr.health.a", "+ fr.fire.b", f"{shell.directory}: 1 added, 1 changed, 0 as they were"]
     file = read_directory_file(shell.directory)
     assert file.version == 7, "it is applied by `topology apply`, like all that is written by hand"
-    assert file.client == (
+    assert file.content.clients == (
         Client("fr.health.a", editor="X"),
         Client("fr.fire.b", editor="Y", naming=Naming.FLAT, format=Format.XML, vhosts=("v",)),
     )
@@ -30,16 +31,26 @@ def test_an_import_merges_and_says_what_it_did(shell: Shell) -> None:
     assert shell.directory.stat().st_ino == before
 
 
-def test_an_import_makes_the_directory(shell: Shell) -> None:
-    shell.directory.unlink()
+def test_an_import_needs_no_client_in_the_file(shell: Shell) -> None:
+    write_directory(shell.directory, ())
     (shell.folder / "old.csv").write_text(CSV)
     assert shell("clients", "import", "old.csv", "--vhost", "v")[0] == 0
     assert len(read_directory(shell.directory)) == 2
 
 
+def test_an_imported_health_client_keeps_all_perimeters_but_that_of_the_fire_service(shell: Shell) -> None:
+    vhosts = tuple(Vhost(f"{perimeter}_v2.0", "v3", perimeter) for perimeter in (HEALTH, FIRE, "15-GPS"))
+    write_directory(shell.directory, (), vhosts=vhosts)
+    perimeters = [{"name": vhost.perimeter, "versions": ["2.0"]} for vhost in vhosts]
+    clients = {"clients": [{"client_id": "fr.health.a", "perimeters": perimeters}]}
+    (shell.folder / "clients.yaml").write_text(json.dumps(clients))
+    assert shell("clients", "import", "clients.yaml")[0] == 0
+    assert read_directory(shell.directory)[0].vhosts == ("15-15_v2.0", "15-GPS_v2.0")
+
+
 def test_who_is_imported_is_on_the_vhosts_that_are_said_and_on_no_other(shell: Shell) -> None:
-    vhosts = "".join(f'[[vhosts]]\nname = "{v}"\npack = "v3"\n' for v in "vwx")
-    (shell.folder / "hubex.toml").write_text(NOWHERE + vhosts)
+    vhosts = tuple(Vhost(name, "v3", HEALTH) for name in "vwx")
+    write_directory(shell.directory, read_directory(shell.directory), vhosts=vhosts)
     (shell.folder / "old.csv").write_text(CSV.replace("fr.health.a", "fr.health.new"))
     before = read_directory(shell.directory)
     assert "give --vhost" in shell("clients", "import", "old.csv")[2]
@@ -80,13 +91,9 @@ def test_an_import_is_audited_once_or_not_done(shell: Shell) -> None:
     assert (line["action"], line["changes"]) == ("clients import", ["+ fr.x"])
 
 
-def test_a_vhost_that_the_configuration_does_not_have_is_refused_before_the_broker_is_asked(shell: Shell) -> None:
-    code, _, err = shell("clients", "add", "fr.health.x", "--vhost", "w")
-    assert code == 2 and err == "hubex: unknown vhost 'w'; the configuration has: v\n"
-
-
 @pytest.mark.parametrize(
-    "arguments", [("add", "fr.health.x", "--vhost", "v"), ("remove", "x"), ("block", "x"), ("list",)]
+    "arguments",
+    [("add", "fr.health.x", "--vhost", "v"), ("remove", "x"), ("block", "x"), ("list",), ("move", "x", "--to", "v")],
 )
 def test_a_broker_that_is_not_there_is_one_line(shell: Shell, arguments: tuple[str, ...]) -> None:
     before = shell.directory.read_bytes()

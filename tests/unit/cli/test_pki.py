@@ -25,7 +25,7 @@ A = "fr.health.hub.samu050"
 def run(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:
     """Commands in a folder with a directory of one client, where no broker is."""
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "hubex.toml").write_text(NOWHERE + '[[vhosts]]\nname = "v"\npack = "v3"\n')
+    (tmp_path / "hubex.toml").write_text(NOWHERE)
     (tmp_path / "clients.toml").write_text(f'[[client]]\nid = "{A}"\n')
 
     def run(*arguments: str) -> tuple[int, list[str], str]:

@@ -11,13 +11,11 @@ from typer.testing import CliRunner
 
 from cli.run import register
 
-VHOST = "v"
-
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
     """A folder with everything that a hub needs, but for a free port: no clients, these are on the broker."""
-    (tmp_path / "hubex.toml").write_text(f'[[vhosts]]\nname = "{VHOST}"\npack = "v3"\n')
+    (tmp_path / "hubex.toml").touch()
     return tmp_path
 
 
@@ -61,12 +59,6 @@ def test_more_workers_than_the_memory_is_for(folder: Path) -> None:
 def test_a_missing_file(folder: Path) -> None:
     (folder / "hubex.toml").unlink()
     assert "hubex.toml" in fails_with(folder)
-
-
-def test_a_pack_that_is_not_there(folder: Path) -> None:
-    text = (folder / "hubex.toml").read_text()
-    (folder / "hubex.toml").write_text(text.replace('"v3"', '"v99"'))
-    assert "v99" in fails_with(folder)
 
 
 def test_a_log_that_cannot_be_written(folder: Path) -> None:

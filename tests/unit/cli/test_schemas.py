@@ -11,7 +11,7 @@ import pytest
 from cli import app as command_line
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
-from router.settings.packs import PacksError, load_packs
+from router.settings.packs import Packs, PacksError
 from tests.unit.validators.published_form import published
 from tests.unit.validators.support import content_bytes, own_message
 from validators import load_pack
@@ -90,11 +90,8 @@ def test_an_import_makes_a_pack_that_a_vhost_may_name(shell: Shell, models: Path
     assert (code, err, out) == (0, [], [f"{target}: version 1.9, 23 use cases, converted like v3"])
     assert load_pack(target).check(content_bytes(own_message())) == ("RC-EDA",)
     assert sorted(path.name for path in target.parent.iterdir()) == ["models-26.1"]
-    (tmp_path / "hubex.toml").write_text(
-        '[[vhosts]]\nname = "v"\npack = "models-26.1"\n[[vhosts]]\nname="w"\npack="v1"'
-    )
-    loaded = load_packs(load_config(tmp_path / "hubex.toml", {}))
-    assert {vhost: pack.name for vhost, pack in loaded.items()} == {"v": "models-26.1", "w": "v1"}
+    packs = Packs(load_config(None, {}).packs.folder)
+    assert [packs.load(name)[1].name for name in ("models-26.1", "v1")] == ["models-26.1", "v1"]
     assert shell("check", "models-26.1")[:2] == (0, ["models-26.1: whole, 23 use cases"])
 
 
@@ -165,10 +162,9 @@ def test_a_pack_is_not_overwritten(shell: Shell, models: Path, tmp_path: Path) -
     assert (tmp_path / "packs" / "models-26.1" / "manifest.json").stat().st_ino == before
 
 
-def test_a_vhost_with_a_pack_that_is_not_there_is_told(tmp_path: Path) -> None:
-    (tmp_path / "hubex.toml").write_text('[[vhosts]]\nname = "v"\npack = "v9"')
+def test_a_pack_that_is_not_there_is_told(tmp_path: Path) -> None:
     with pytest.raises(PacksError, match="'v9': manifest.json: No such file or directory"):
-        load_packs(load_config(tmp_path / "hubex.toml", {}))
+        Packs(tmp_path).load("v9")
 
 
 def test_shipped_packs_keep_their_names(tmp_path: Path) -> None:

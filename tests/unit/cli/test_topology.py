@@ -14,7 +14,11 @@ COMMANDS = ("plan", "apply", "reshard")
     "name, text, told",
     [
         ("hubex.toml", "[brocker]", "brocker: unknown key"),
-        ("clients.toml", "[[client]]\nid = 'A'", "clients.toml: client 'A'"),
+        (
+            "hubex.toml",
+            "[[vhosts]]\nname = 'v'",
+            "vhosts: now in the directory's file; allowed: `hubex topology migrate`",
+        ),
         ("clients.toml", "[[client]", "clients.toml: is not TOML"),
         ("clients.toml", "version = 'x'", "clients.toml: version: is text"),
     ],

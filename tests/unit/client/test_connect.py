@@ -1,7 +1,5 @@
 import asyncio
 import ssl
-from datetime import UTC, datetime
-from pathlib import Path
 
 import aiormq
 import pytest
@@ -25,10 +23,10 @@ from client.connect import (
     refusals,
 )
 from router.core.clients import Client
-from router.core.version import Former, Version
+from router.core.version import Version
 from router.settings.config import Config, load_config
+from tests.unit.admin.topology.support import version
 
-NOW = datetime(2025, 6, 15, tzinfo=UTC)
 LOGIN = Login("127.0.0.1", 1, "v", "fr.health.a", "se/cr@t")
 
 
@@ -160,23 +158,19 @@ def test_a_login_does_not_show_its_password() -> None:
     assert "se/cr@t" not in repr(LOGIN)
 
 
-@pytest.fixture
-def folder(tmp_path: Path) -> Path:
-    (tmp_path / "hubex.toml").write_text('[[vhosts]]\nname="one"\npack="v3"\n[[vhosts]]\nname="two"\npack="v3"\n')
-    return tmp_path
-
-
-def test_a_client_acts_in_the_first_vhost_that_it_is_on(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    clients = Client("fr.health.a"), Client("fr.health.b", vhosts=("two",))
-    gone = Former(Client("fr.health.c"), NOW)
+def test_a_client_acts_in_the_first_vhost_on_which_it_receives(monkeypatch: pytest.MonkeyPatch) -> None:
+    clients = (
+        Client("fr.health.a", receives=("one",)),
+        Client("fr.health.b", vhosts=("two",)),
+        Client("fr.health.moved", receives=("two",)),
+    )
+    before = version(*clients, Client("fr.health.c"), vhosts=("one", "two"))
 
     async def directory_in_force(_: Config) -> Version:
-        return Version(
-            number=1, by="me", at=NOW, shards=4, pack="v3", pack_sha256="", clients=clients, former=(gone,)
-        )  # fmt: skip
+        return version(*clients, after=before, vhosts=("one", "two"))
 
     monkeypatch.setattr(connect, "directory_in_force", directory_in_force)
-    config = load_config(folder / "hubex.toml", {})
+    config = load_config(None, {})
 
     def vhost_of(client_id: str, vhost: str = "") -> str:
         client, directory = asyncio.run(client_in(config, client_id, vhost))
@@ -185,19 +179,19 @@ def test_a_client_acts_in_the_first_vhost_that_it_is_on(folder: Path, monkeypatc
 
     assert vhost_of("fr.health.a") == "one"
     assert vhost_of("fr.health.a", "two") == "two"
-    assert vhost_of("fr.health.b") == "two"
+    assert vhost_of("fr.health.b") == vhost_of("fr.health.moved") == "two"
     for unknown in ("fr.health.c", "fr.health.d"):
         with pytest.raises(ClientError, match=unknown):
             vhost_of(unknown)
     with pytest.raises(ClientError, match="is not on 'one'"):
         vhost_of("fr.health.b", "one")
-    with pytest.raises(ClientError, match="'three' is not in the configuration"):
+    with pytest.raises(ClientError, match="'three' is not in the directory"):
         vhost_of("fr.health.a", "three")
 
 
-def test_without_a_clients_password_nobody_acts_as_one(folder: Path) -> None:
+def test_without_a_clients_password_nobody_acts_as_one() -> None:
     with pytest.raises(ClientError, match="clients_password_file"):
-        client_login(load_config(folder / "hubex.toml", {}), "fr.health.a", "one")
+        client_login(load_config(None, {}), "fr.health.a", "one")
 
 
 def test_connection_not_allowed_is_told_by_its_type_too() -> None:

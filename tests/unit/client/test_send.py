@@ -1,7 +1,6 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -17,6 +16,7 @@ from router.broker import backoff
 from router.core.clients import Client, Naming
 from router.core.version import Version
 from router.settings.config import Config, load_config
+from tests.unit.admin.topology.support import version
 
 
 @pytest.mark.parametrize("naming", Naming)
@@ -77,14 +77,10 @@ class Broker:
 
 def sent_to(broker: Broker, folder: Path, monkeypatch: pytest.MonkeyPatch, said: list[str]) -> Sent:
     async def directory_in_force(_: Config) -> Version:
-        now = datetime.now(UTC)
-        client = Client("fr.health.a")
-        return Version(number=1, by="me", at=now, shards=4, pack="v3", pack_sha256="", clients=(client,))
+        return version(Client("fr.health.a"))
 
     (folder / "secret").write_text("x")
-    (folder / "hubex.toml").write_text(
-        '[directory]\nclients_password_file = "secret"\n[[vhosts]]\nname = "v"\npack = "v3"\n'
-    )
+    (folder / "hubex.toml").write_text('[directory]\nclients_password_file = "secret"\n')
     monkeypatch.setattr(connect, "directory_in_force", directory_in_force)
     monkeypatch.setattr(module, "connected", broker.connected)
     monkeypatch.setattr(module, "publish", broker.publish)

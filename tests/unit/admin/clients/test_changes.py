@@ -5,17 +5,24 @@ from msgspec.structs import replace
 
 from admin.clients.changes import Wanted, with_client, without_clients
 from router.core.clients import Client, Format, Naming
-from router.core.version import NotPossible
+from router.core.version import Content, NotPossible, completed
+from router.core.vhosts import FIRE, HEALTH, Vhost
 
 A = Client("fr.health.a", editor="X", test=True, groups=("g",), vhosts=("v",))
-B = Client("fr.fire.b", vhosts=("v", "w"))
-C = Client("fr.health.c", naming=Naming.FLAT, format=Format.XML)
+B = Client("fr.fire.b", vhosts=("v", "w"), receives=("v",))
+C = Client("fr.health.c", naming=Naming.FLAT, format=Format.XML, vhosts=("v",))
+VHOSTS = (*(Vhost(name, "v3", HEALTH) for name in "vwx"), Vhost("fire", "v3", FIRE), Vhost("gps", "v3", "15-GPS"))
+
+
+def added(clients: tuple[Client, ...], wanted: Wanted) -> tuple[Client, ...]:
+    """Return the clients as the next version has them."""
+    return completed(with_client(Content(clients, vhosts=VHOSTS), wanted), None).clients
 
 
 def test_a_new_client_is_the_last() -> None:
     new = Client("fr.health.c", "Y", Naming.FLAT, Format.XML, vhosts=("v",))
-    assert with_client((A, B), Wanted(new.id, ("v",), "Y", Format.XML, Naming.FLAT)) == (A, B, new)
-    assert with_client((A,), Wanted(B.id, ("v",), test=True))[1] == Client(B.id, test=True, vhosts=("v",))
+    assert added((A, B), Wanted(new.id, ("v",), "Y", Format.XML, Naming.FLAT)) == (A, B, new)
+    assert added((A,), Wanted(B.id, ("v",), test=True))[1] == Client(B.id, test=True, vhosts=("v",))
 
 
 @pytest.mark.parametrize(
@@ -27,23 +34,32 @@ def test_a_new_client_is_the_last() -> None:
     ],
 )
 def test_a_second_time_changes_nothing(told: Wanted) -> None:
-    assert with_client((A, B, C), told) == (A, B, C)
+    assert added((A, B, C), told) == (A, B, C)
 
 
 def test_nobody_is_taken_off_a_vhost() -> None:
-    """Also not a client that is on every one, because none is named."""
-    assert with_client((C,), Wanted(C.id, ("v",))) == (C,)
-    assert with_client((B,), Wanted(B.id, ("w", "x"))) == (replace(B, vhosts=("v", "w", "x")),)
+    assert added((B,), Wanted(B.id, ("w", "x"))) == (replace(B, vhosts=("v", "w", "x")),)
+
+
+@pytest.mark.parametrize(("vhost", "receives"), [("w", ["v"]), ("fire", ["v"]), ("gps", ["v", "gps"])])
+def test_a_new_right_changes_no_route_and_adds_one_only_for_a_new_perimeter(vhost: str, receives: list[str]) -> None:
+    (client,) = added((A,), Wanted(A.id, (vhost,)))
+    assert client.vhosts == ("v", vhost) and list(filter(client.receives_on, client.vhosts)) == receives
+
+
+def test_a_new_client_receives_on_its_first_vhost_of_each_perimeter() -> None:
+    (client,) = added((), Wanted(A.id, ("w", "v", "fire", "gps")))
+    assert client.receives == ("w", "fire", "gps")
 
 
 def test_what_is_told_anew_is_laid_over_and_nothing_is_taken_away() -> None:
-    (changed, _) = with_client((A, B), Wanted(A.id, ("w", "v"), "Y", Format.XML))
-    assert changed == Client(A.id, editor="Y", format=Format.XML, test=True, groups=("g",), vhosts=("v", "w"))
+    (changed, _) = added((A, B), Wanted(A.id, ("w", "v"), "Y", Format.XML))
+    assert changed == replace(A, editor="Y", format=Format.XML, vhosts=("v", "w"), receives=("v",))
 
 
 def test_another_naming_is_refused() -> None:
     with pytest.raises(NotPossible, match="naming flat"):
-        with_client((C,), Wanted(C.id, ("v",), naming=Naming.IN_OUT))
+        added((C,), Wanted(C.id, ("v",), naming=Naming.IN_OUT))
 
 
 def test_clients_are_taken_out_all_or_none() -> None:
@@ -55,4 +71,4 @@ def test_clients_are_taken_out_all_or_none() -> None:
 
 def test_a_block_stays_whatever_else_is_told() -> None:
     blocked = replace(A, blocked=True)
-    assert with_client((blocked, B), Wanted(A.id, ("v",))) == (blocked, B)
+    assert added((blocked, B), Wanted(A.id, ("v",))) == (blocked, B)

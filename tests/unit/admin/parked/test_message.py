@@ -82,11 +82,8 @@ def test_a_message_whose_properties_cannot_be_read_is_still_seen() -> None:
     [
         ({"x-hub-client": "fr.health.a", "x-hub-published": "ack"}, "fr.health.a", "ack"),
         ({"x-hub-client": "fr.health.b"}, "fr.health.b", None),
-        ({"x-hub-key": "fr.health.a.out.message"}, "fr.health.a", "message"),
-        ({"x-hub-key": "fr.health.a.out.ack", "x-hub-published": "copies"}, "fr.health.a", "ack copies"),
-        ({"x-hub-key": "fr.health.b"}, "fr.health.b", None),
     ],
-    ids=("in-out", "flat", "of an older release", "of an older release, with copies", "of an older release, flat"),
+    ids=("in-out", "flat"),
 )
 def test_it_goes_to_the_shard_of_its_client_and_tells_how_it_was_published(
     headers: dict[str, str], client: str, published: str | None
@@ -96,7 +93,7 @@ def test_it_goes_to_the_shard_of_its_client_and_tells_how_it_was_published(
     queue = shard_queue(shard_of(client, SHARDS))
     assert (output.exchange, output.queue, output.body) == (names.SHARD_EXCHANGE, queue, b"{}")
     told = properties_of(output).headers or {}
-    assert (told["x-hub-client"], told.get("x-hub-published")) == (client, published) and "x-hub-key" not in told
+    assert (told["x-hub-client"], told.get("x-hub-published")) == (client, published)
 
 
 def test_it_carries_the_mark_and_no_other_hub_header_than_the_law_says() -> None:
@@ -135,9 +132,12 @@ def test_what_nobody_sent_stays_parked() -> None:
     assert isinstance(why, str) and why.startswith("fr.health.z is no client")
 
 
-def test_a_converted_copy_is_not_replayed_in_its_recipients_vhost() -> None:
-    why = replay_of(held(HUB | {"x-hub-vhost": "w"}), DIRECTORY, SHARDS)
-    assert isinstance(why, str) and why.endswith("must send the message again in vhost w")
+def test_a_converted_copy_that_died_in_an_inbox_is_replayed_for_its_report() -> None:
+    """Its sender need not be a client of this vhost."""
+    said = {"x-hub-client": "fr.health.z", "x-hub-vhost": "w", names.HEADER_DEATH: "expired fr.health.a.in.message"}
+    output = replayed(held(HUB | said))
+    assert (output.exchange, output.queue) == (names.SHARD_EXCHANGE, names.DEAD_INBOX)
+    assert said.items() <= (properties_of(output).headers or {}).items()
 
 
 def test_what_a_removed_client_sent_is_replayed() -> None:

@@ -12,7 +12,6 @@ from router.core.vhosts import HEALTH, PartnerLink, Vhost
 from router.settings.config import Config, load_config
 
 VHOST: Final = "v"
-SHARDS: Final = 8
 A: Final = Client("fr.health.a")
 B: Final = Client("fr.fire.b", naming=Naming.FLAT)
 AT: Final = datetime(2026, 12, 1, 12, tzinfo=UTC)

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from admin.topology.desired import DesiredVhost, desired_vhost
+from admin.topology.desired import DesiredVhost, desired_vhost, desired_vhosts
 from router import names
 from router.broker.objects import Binding, Policy, Queue
 from router.core.assignment import shard_of
@@ -48,8 +48,9 @@ def test_every_queue_falls_under_exactly_one_policy(desired: DesiredVhost) -> No
 
 
 @pytest.mark.parametrize(("name", "bound"), ((names.DIRECTORY, False), (names.CASES, True)))
-def test_a_stream_forgets_the_oldest_and_has_no_policy(desired: DesiredVhost, name: str, bound: bool) -> None:
-    (stream,) = (queue for queue in desired.queues if queue.name == name)
+def test_a_stream_forgets_the_oldest_and_has_no_policy(name: str, bound: bool) -> None:
+    vhosts = desired_vhosts(config_in(), version(A))
+    ((desired, stream),) = ((vhost, queue) for vhost in vhosts for queue in vhost.queues if queue.name == name)
     assert stream.arguments["x-queue-type"] == "stream"
     assert stream.arguments["x-max-length-bytes"] > stream.arguments["x-stream-max-segment-size-bytes"] > 0
     assert not any(re.search(policy.pattern, stream.name) for policy in desired.policies)
@@ -186,7 +187,7 @@ def test_the_router_reads_what_it_consumes_and_writes_to_what_clients_cannot(des
     (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
     readable = {queue.name for queue in desired.queues if re.search(rights.read, queue.name)}
     shards = {f"dispatch.{n:02d}" for n in range(8)}
-    assert readable == {*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.PARKED, names.DIRECTORY, names.CASES}
+    assert readable == {*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.PARKED, names.CASES}
     writable = {exchange.name for exchange in desired.exchanges if re.search(rights.write, exchange.name)}
     assert writable == {exchange.name for exchange in desired.exchanges} - {names.ENTRANCE}
     assert rights.configure == "^$"
@@ -199,3 +200,11 @@ def test_who_listens_reads_events_and_declares_its_own_queues_for_them(desired: 
     assert not any(re.search(pattern, name) for name in objects for pattern in (rights.write, rights.configure))
     for name, may in (("hub.events.watch", True), ("hub.eventsx", False), ("x.hub.events.watch", False)):
         assert [bool(re.search(p, name)) for p in (rights.configure, rights.write, rights.read)] == [may] * 3
+
+
+def test_the_hubs_own_vhost_has_the_directory_and_only_the_administrator_writes_there() -> None:
+    own, _ = desired_vhosts(config_in(), version(A, B))
+    assert (own.name, [queue.name for queue in own.queues]) == (names.HUB_VHOST, [names.DIRECTORY])
+    admin, router = own.rights
+    assert (admin.user, router.user) == ("hubex-admin", "hubex-router")
+    assert (router.configure, router.write, router.read) == ("^$", "^$", names.exactly(names.DIRECTORY))

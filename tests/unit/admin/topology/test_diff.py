@@ -6,14 +6,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from admin.topology.broker_state import Actual, ActualExchange, ActualQueue, ActualVhost
-from admin.topology.desired import client_rights, desired_vhost
+from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
+from admin.topology.desired import DIRECTORY_READ, client_rights, desired_vhost
 from admin.topology.diff import Plan, plan
 from admin.topology.operations import (
     Bind,
     CreateQueue,
     CreateUser,
-    DeleteExchange,
+    CreateVhost,
     DeletePolicy,
     DeleteQueue,
     DeleteUser,
@@ -32,10 +32,11 @@ from router.core.clients import Client, Naming
 from router.core.version import Version
 from router.names import shard_queue
 from router.settings.config import Config
-from tests.support.applied import GIB, _applied_vhost, applied
-from tests.unit.admin.topology.support import VHOST, A, B, config_in, version
+from tests.support.applied import GIB, applied
+from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, B, config_in, version
 
 C = Client("fr.health.c")
+TWO = (VHOST, "w")
 
 
 @pytest.fixture
@@ -44,12 +45,13 @@ def config() -> Config:
 
 
 def changed(actual: Actual, **parts: Any) -> Actual:
-    return replace(actual, vhosts={VHOST: replace(actual.vhosts[VHOST], **parts)})
+    return replace(actual, vhosts={**actual.vhosts, VHOST: replace(actual.vhosts[VHOST], **parts)})
 
 
 def planned(config: Config, now: Version, *clients: Client, hours: float = 0) -> Plan:
     """From a broker where `now` is applied to these clients."""
-    return plan(config, version(*clients, after=now, hours=hours), now, applied(config, now))
+    vhosts = [vhost.name for vhost in now.content.vhosts]
+    return plan(config, version(*clients, after=now, hours=hours, vhosts=vhosts), now, applied(config, now))
 
 
 def repaired(config: Config, actual: Actual, *clients: Client) -> Plan:
@@ -71,16 +73,21 @@ def test_what_is_as_it_should_be_is_not_touched(config: Config) -> None:
 
 
 def test_an_empty_broker_gets_everything_in_a_safe_order(config: Config) -> None:
-    actual = Actual({VHOST: ActualVhost(VHOST, False)}, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
+    missing = {name: ActualVhost(name, False) for name in (config.hub.vhost, VHOST)}
+    actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
     assert not result.faults and not result.lock_out and not result.take_away
-    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make))
+    own = [type(each).__name__ for each in result.make[:4]]
+    assert own == ["CreateVhost", "SetRights", "CreateQueue", "CreateUser"] and names.DIRECTORY in str(result.make[2])
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[4:]))
     assert order[:2] == ["CreateVhost", "SetRights"]  # without rights of its own the administrator declares nothing
     assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind", "CreateUser"]
     # Before the version is written nobody publishes whom it does not name.
     assert not any(names.ENTRANCE in text and "policy" not in text for text in texts(result.make))
     assert not any(isinstance(each, CreateUser | SetRights) and A.id in str(each) for each in result.make)
-    order = list(dict.fromkeys(type(operation).__name__ for operation in result.let_in))
+    reader, *others = result.let_in
+    assert reader == SetRights(config.hub.vhost, Rights("hubex-router", "^$", "^$", DIRECTORY_READ), None)
+    order = list(dict.fromkeys(type(operation).__name__ for operation in others))
     assert order == ["CreateExchange", "Bind", "CreateUser", "SetTopicRights", "SetRights"]
     assert all(len(text.splitlines()) == 1 for text in texts(result.operations))
 
@@ -93,7 +100,7 @@ def test_a_new_client_is_just_the_difference(config: Config) -> None:
 
 
 def test_a_user_of_two_vhosts_is_made_once() -> None:
-    operations = planned(config_in("v", "w"), version(A), A, C).operations
+    operations = planned(config_in(), version(A, vhosts=TWO), A, C).operations
     assert sum(isinstance(operation, CreateUser) for operation in operations) == 1
     assert {o.vhost for o in operations if isinstance(o, SetRights)} == {"v", "w"}
 
@@ -156,8 +163,10 @@ def test_an_old_policy_of_the_hub_goes_and_a_weak_foreign_one_stays(config: Conf
 
 
 def test_each_client_is_limited_once_before_it_has_rights_and_the_hubs_own_users_are_not() -> None:
-    config = config_in("v", "w")
-    result = plan(config, version(A, B), None, replace(applied(config, version()), user_limits={}))
+    config = config_in()
+    result = plan(
+        config, version(A, B, vhosts=TWO), None, replace(applied(config, version(vhosts=TWO)), user_limits={})
+    )
     limited = [each for each in result.operations if isinstance(each, SetUserLimits)]
     assert limited == [SetUserLimits(user, UserLimits(20, 100)) for user in (A.id, B.id)]
     for user in (A.id, B.id):
@@ -204,42 +213,46 @@ def test_a_leftover_dispatch_queue_goes_once_it_is_idle_and_keeps_no_command_fro
         assert bool(result.left_alone) is not bool(operations)
 
 
-def test_on_an_older_releases_hub_nobody_gets_another_shard(config: Config) -> None:
+@pytest.mark.parametrize("shards", (5, 9))
+@pytest.mark.parametrize("before", (None, version(vhosts=["w"])), ids=("no directory", "a new vhost"))
+def test_a_vhost_in_use_keeps_its_number_of_shards(config: Config, shards: int, before: Version | None) -> None:
     """But for resharding, which wants it at rest."""
-    first, actual = version(A, B), applied(config, version(A, B))
-    other = shard_queue((shard_of(A.id, 8) + 1) % 8)
-    moved = {Binding(b.source, other, b.key) if b.key in A.publish_keys else b for b in actual.vhosts[VHOST].bindings}
-    for wrong, after, told in (
-        (actual, version(A, B, shards=5), "topology.shards: is 5, but [v] has 8"),
-        (actual, version(A, B, shards=9), "topology.shards: is 9, but [v] has 8"),
-        (changed(actual, bindings=frozenset(moved)), first, f"[v] key {A.publish_keys[0]}: goes to {other}"),
-    ):
-        result = refusals(plan(config, after, None, wrong))
-        assert any(refusal.startswith(told) and "hubex topology reshard" in refusal for refusal in result)
-        assert not plan(config, after, None, wrong, resharding=True).faults
-    assert not plan(config, first, None, actual).faults
+    actual, after = applied(config, version(A, vhosts=TWO)), version(A, vhosts=TWO, shards=shards)
+    refusal = refusals(plan(config, after, before, actual))[0]
+    assert refusal.startswith(f"shards: is {shards}, but [v] has 8") and "hubex topology reshard" in refusal
+    assert not plan(config, after, before, actual, resharding=True).faults
+    assert not plan(config, version(A, vhosts=TWO), before, actual).faults
 
 
-def test_a_vhost_of_an_older_release_is_checked_beside_one_that_has_a_directory() -> None:
-    config, now = config_in("v", "w"), version(A)
+# ---- vhosts ---------------------------------------------------------------------------------------
+
+
+def test_a_new_vhost_changes_nothing_in_the_others(config: Config) -> None:
+    here = replace(A, vhosts=(VHOST,))
+    now = version(here)
     actual = applied(config, now)
-    older = _applied_vhost(config, "w", version(A, B, shards=5))
-    older = replace(older, exchanges=(*older.exchanges, ActualExchange("hub.moves", "topic")))
-    result = refusals(plan(config, now, now, replace(actual, vhosts={**actual.vhosts, "w": older})))
-    assert [refusal.partition(":")[0] for refusal in result] == [f"[w] client {B.id}", "topology.shards"]
+    actual = replace(actual, vhosts={**actual.vhosts, "w": ActualVhost("w", False)})
+    result = plan(config, version(here, after=now, vhosts=TWO), now, actual)
+    assert not result.faults and result.operations[0] == CreateVhost("w")
+    assert all("[w]" in text for text in texts(result.operations[1:]))
 
 
-def test_what_an_older_release_made_for_moving_clients_goes_last(config: Config) -> None:
-    actual = applied(config, version(A))
-    vhost = actual.vhosts[VHOST]
-    old = changed(
-        actual,
-        exchanges=(*vhost.exchanges, ActualExchange("hub.moves", "topic")),
-        queues=(*vhost.queues, ActualQueue("hub.moves", messages=3)),
-        bindings=vhost.bindings | {Binding("hub.moves", queue, "home.3.x") for queue in (names.PROBE, "hub.moves")},
-    )
-    result = plan(config, version(A), None, old)
-    assert result == Plan(take_away=(DeleteExchange(VHOST, "hub.moves"),))
+def test_a_vhost_with_clients_is_not_dropped(config: Config) -> None:
+    now = version(A, B, vhosts=TWO)
+    (refusal,) = refusals(plan(config, version(A, B, after=now, vhosts=["w"]), now, applied(config, now)))
+    assert refusal.startswith(f"vhost v: is missing, but has clients ({A.id}, {B.id})")
+
+
+@pytest.mark.parametrize(("queue", "is_refused"), [(names.PARKED, True), ("dispatch.03", True), (names.CASES, False)])
+def test_a_vhost_is_dropped_once_no_message_waits_in_it(config: Config, queue: str, is_refused: bool) -> None:
+    now = version(vhosts=TWO)
+    actual, after = applied(config, now), version(after=now, vhosts=["w"])
+    assert plan(config, after, now, actual) == Plan(), "nothing in it is deleted"
+    queues = tuple(replace(each, messages=int(each.name == queue)) for each in actual.vhosts[VHOST].queues)
+    result = refusals(plan(config, after, now, changed(actual, queues=queues)))
+    assert [each.partition(";")[0] for each in result] == [
+        f"vhost v: is missing, but {queue} holds messages"
+    ] * is_refused
 
 
 # ---- removal --------------------------------------------------------------------------------------
@@ -304,7 +317,7 @@ def test_a_user_with_more_than_the_hub_gave_it_is_not_deleted(
 
 
 def test_a_client_that_leaves_one_vhost_keeps_its_user_and_the_other() -> None:
-    result = planned(config_in("v", "w"), version(A, B), A, replace(B, vhosts=("w",)))
+    result = planned(config_in(), version(A, B, vhosts=TWO), A, replace(B, vhosts=("w",)))
     assert result.lock_out == (LockOut(B.id, "v"),)
     assert {type(each) for each in result.take_away} == {Unbind}
     assert all(isinstance(each, Unbind) and each.vhost == "v" for each in result.take_away)
@@ -362,11 +375,18 @@ def test_a_blocked_client_with_another_naming_gets_no_rights(config: Config) -> 
 # ---- refusals -------------------------------------------------------------------------------------
 
 
-def test_clients_of_an_older_release_that_the_first_version_does_not_name_are_a_fault(config: Config) -> None:
+def test_clients_on_the_broker_that_the_first_version_does_not_name_are_a_fault(config: Config) -> None:
     actual = applied(config, version(A, B))
     (refusal,) = refusals(plan(config, version(A), None, actual))
-    assert refusal.startswith(f"[v] client {B.id}: is on the broker, and not in the clients directory here")
+    assert refusal.startswith(f"[v] client {B.id}: is on the broker, and not in the directory here")
     assert not plan(config, version(A, B), None, actual).faults
+
+
+def test_a_link_on_the_broker_that_the_first_version_does_not_name_is_a_fault(config: Config) -> None:
+    linked = version(FIRE, links=(LINK,))
+    (refusal,) = refusals(plan(config, version(FIRE), None, applied(config, linked)))
+    assert refusal.startswith("[v] a link: is on the broker, and not in the directory here")
+    assert not plan(config, linked, None, applied(config, linked)).faults
 
 
 @pytest.mark.parametrize(
@@ -423,7 +443,6 @@ def test_a_foreign_policy_that_would_rule_is_refused(
 
 def test_clients_that_cannot_be_are_refused(config: Config) -> None:
     clients = (
-        Client("fr.health.x", vhosts=("typo",)),
         Client("hubex-router"),
         Client("hubex-monitor"),
         Client("tagged"),
@@ -432,12 +451,10 @@ def test_clients_that_cannot_be_are_refused(config: Config) -> None:
     actual = replace(actual, users={**actual.users, "tagged": ("administrator",)})
     result = refusals(repaired(config, actual, *clients))
     assert [refusal.partition(":")[0] for refusal in result] == [
-        "client fr.health.x",
         "client hubex-router",
         "client hubex-monitor",
         "client tagged",
     ]
-    assert "'typo'" in result[0]
 
 
 @pytest.mark.parametrize("tags", ((), ("administrator",), ("administrator", "monitoring"), ("monitoring",)))
@@ -455,9 +472,10 @@ def test_a_monitoring_user_is_made_where_it_has_a_secret(config: Config) -> None
     actual = applied(config, version())
     assert repaired(config, actual).operations == ()
     config = replace(config, monitor=replace(config.monitor, password="secret"))
-    made, let_in = repaired(config, actual).operations
+    made, *let_in = repaired(config, actual).operations
     assert made == CreateUser("hubex-monitor", True, "monitoring")
-    assert isinstance(let_in, SetRights) and let_in.rights == Rights("hubex-monitor", "^$", "^$", "^$")
+    nothing = Rights("hubex-monitor", "^$", "^$", "^$")
+    assert let_in == [SetRights(vhost, nothing, None) for vhost in (config.hub.vhost, VHOST)]
     assert str(made) == "+ user hubex-monitor (with a password, monitoring)"
 
 

@@ -3,11 +3,10 @@
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
 from admin.topology.faults import budget_faults, own_max_bytes
 from router.settings.config import Config
-from tests.unit.admin.topology.support import config_in
+from tests.unit.admin.topology.support import config_in, content
 
 MIB = 1 << 20
 LIMITS = {
-    "shards": 4,
     "shard_max_bytes": 100 * MIB,
     "rung_max_bytes": 10 * MIB,
     "dead_max_bytes": 5 * MIB,
@@ -15,31 +14,33 @@ LIMITS = {
     "unknown_max_bytes": 4 * MIB,
     "inbox_max_bytes": 300 * MIB,
 }
-ONE_VHOST = (4 * 100 + 3 * 10 + 4 * 5 + 20 + 4 + 1 + 2 * 16) * MIB
+ONE_VHOST = (4 * 100 + 3 * 10 + 4 * 5 + 20 + 4 + 1 + 16) * MIB
+DIRECTORY = 16 * MIB
+WHOLE = ONE_VHOST + DIRECTORY
 
 
 def refusals(config: Config, free: int | None, *queues: ActualQueue) -> list[str]:
     actual = Actual({"v": ActualVhost("v", queues=queues)}, {}, disk_free_bytes=free)
-    return [fault.path for fault in budget_faults(config, actual)]
+    return [fault.path for fault in budget_faults(config, content(shards=4), actual)]
 
 
 def test_all_of_the_hubs_own_queues_of_all_vhosts_count() -> None:
-    assert own_max_bytes(config_in("v", **LIMITS)) == ONE_VHOST
-    assert own_max_bytes(config_in("v", "w", **LIMITS)) == 2 * ONE_VHOST
+    assert own_max_bytes(config_in(**LIMITS), content(shards=4)) == WHOLE
+    assert own_max_bytes(config_in(**LIMITS), content(shards=4, vhosts="vw")) == 2 * ONE_VHOST + DIRECTORY
 
 
 def test_they_fit_in_half_of_the_free_disk_or_are_refused() -> None:
     config = config_in(**LIMITS)
-    assert refusals(config, 2 * ONE_VHOST) == []
-    assert refusals(config, 2 * ONE_VHOST - 2) == ["topology"]
+    assert refusals(config, 2 * WHOLE) == []
+    assert refusals(config, 2 * WHOLE - 2) == ["topology"]
 
 
 def test_what_already_lies_in_them_counts_as_free() -> None:
     config = config_in(**LIMITS)
     stored = ActualQueue("dispatch.00", message_bytes=90 * MIB), ActualQueue("hub.parked", message_bytes=10 * MIB)
     inbox = ActualQueue("fr.x.message", message_bytes=1000 * MIB)
-    assert refusals(config, 2 * ONE_VHOST - 100 * MIB, *stored) == []
-    assert refusals(config, 2 * ONE_VHOST - 100 * MIB, inbox, ActualQueue("hub.probe")) == ["topology"]
+    assert refusals(config, 2 * WHOLE - 100 * MIB, *stored) == []
+    assert refusals(config, 2 * WHOLE - 100 * MIB, inbox, ActualQueue("hub.probe")) == ["topology"]
 
 
 def test_one_full_inbox_fits_too_though_all_together_need_not() -> None:
@@ -49,10 +50,10 @@ def test_one_full_inbox_fits_too_though_all_together_need_not() -> None:
 
 
 def test_a_budget_of_ones_own_wins_over_the_disk() -> None:
-    assert refusals(config_in(**LIMITS, disk_budget_bytes=ONE_VHOST), None) == []
-    assert refusals(config_in(**LIMITS, disk_budget_bytes=ONE_VHOST - 1), 1 << 50) == ["topology"]
+    assert refusals(config_in(**LIMITS, disk_budget_bytes=WHOLE), None) == []
+    assert refusals(config_in(**LIMITS, disk_budget_bytes=WHOLE - 1), 1 << 50) == ["topology"]
 
 
 def test_a_broker_that_does_not_know_its_disk_is_refused() -> None:
-    (fault,) = budget_faults(config_in(), Actual({}, {}))
+    (fault,) = budget_faults(config_in(), content(), Actual({}, {}))
     assert "disk_budget_bytes" in fault.allowed

@@ -11,6 +11,8 @@ from admin.topology.operations import DeleteShovel, PutShovel, SetRights
 from router.broker.objects import Shovel
 from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY
 from router.core.clients import Client, Naming, Ordering
+from router.core.version import Version
+from router.core.vhosts import PartnerLink
 from router.settings.config import Config
 from tests.support.applied import applied
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, version
@@ -18,16 +20,20 @@ from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, v
 
 @pytest.fixture
 def config() -> Config:
-    return replace(config_in(VHOST, "w"), links=(LINK,))
+    return config_in()
+
+
+def linked(*clients: Client, links: tuple[PartnerLink, ...] = (LINK,), after: Version | None = None) -> Version:
+    return version(*clients, after=after, vhosts=(VHOST, "w"), links=links)
 
 
 def shovels(config: Config, client: Client = FIRE) -> dict[str, Shovel]:
-    return {shovel.name: shovel for shovel in desired_vhost(config, VHOST, version(A, client)).shovels}
+    return {shovel.name: shovel for shovel in desired_vhost(config, VHOST, linked(A, client)).shovels}
 
 
 def test_what_is_for_the_partner_goes_to_its_entrance_and_back(config: Config) -> None:
     made = shovels(config)
-    assert len(made) == 6 and not desired_vhost(config, "w", version(A, FIRE)).shovels
+    assert len(made) == 6 and not desired_vhost(config, "w", linked(A, FIRE)).shovels
     out, back = made["hub-link-to-fr.fire.hub-ack"].value, made["hub-link-from-fr.fire.hub-ack"].value
     assert (out["src-queue"], out["dest-exchange-key"]) == ("fr.fire.hub.in.ack", "fr.health.hub.out.ack")
     assert (back["src-queue"], back["dest-exchange-key"]) == ("fr.health.hub.in.ack", "fr.fire.hub.out.ack")
@@ -51,39 +57,32 @@ def test_a_flat_partner_publishes_with_its_one_key(config: Config) -> None:
 
 
 def test_shovels_come_after_the_rights_and_once(config: Config) -> None:
-    now = version(A, FIRE)
-    without = applied(replace(config, links=()), now)
+    now = linked(A, FIRE)
+    without = applied(config, linked(A, FIRE, links=()))
     todo = plan(config, now, now, without)
     assert [type(each) for each in todo.operations] == [PutShovel] * 6 and todo.let_in == todo.operations
     assert not plan(config, now, now, applied(config, now)).operations
-    first = plan(config, now, version(A), applied(config_in(VHOST, "w"), version(A)))
+    alone = linked(A, links=())
+    first = plan(config, now, alone, applied(config, alone))
     kinds = [type(each) for each in first.let_in]
     assert kinds.index(PutShovel) > max(at for at, kind in enumerate(kinds) if kind is SetRights) - len(kinds)
 
 
 @pytest.mark.parametrize("why", ("link", "blocked"))
 def test_a_link_that_is_taken_out_and_a_blocked_partner_have_no_shovel(config: Config, why: str) -> None:
-    now = version(A, FIRE)
-    after = replace(config, links=()) if why == "link" else config
-    then = version(A, replace(FIRE, blocked=why == "blocked"), after=now)
+    now = linked(A, FIRE)
+    then = linked(A, replace(FIRE, blocked=why == "blocked"), links=() if why == "link" else (LINK,), after=now)
     foreign = Shovel("somebody-elses", {})
     there = applied(config, now)
     vhost = replace(there.vhosts[VHOST], shovels=(*there.vhosts[VHOST].shovels, foreign))
-    todo = plan(after, then, now, replace(there, vhosts={**there.vhosts, VHOST: vhost}))
+    todo = plan(config, then, now, replace(there, vhosts={**there.vhosts, VHOST: vhost}))
     assert sorted(each.name for each in todo.take_away if isinstance(each, DeleteShovel)) == sorted(shovels(config))
-
-
-def test_a_link_needs_a_client_that_speaks_for_others(config: Config) -> None:
-    for clients, said in (((A,), "no such client"), ((A, Client(FIRE.id)), "speaks for nobody")):
-        now = version(*clients)
-        (fault,) = plan(config, now, now, applied(config, now)).faults
-        assert fault.path == "links[0].client" and said in fault.problem
 
 
 def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
     """Whoever connects: a shovel gives back in a moment what the far hub has no room for."""
-    policy, *others = desired_vhost(config, VHOST, version(A, FIRE)).policies
+    policy, *others = desired_vhost(config, VHOST, linked(A, FIRE)).policies
     assert policy.definition["delivery-limit"] == NO_DELIVERY_LIMIT and policy.priority > PRIORITY
     inbox = next(each for each in others if each.name == "hub-inbox")
     assert {**policy.definition, "delivery-limit": 20} == inbox.definition
-    assert not any(each.name == "hub-partner" for each in desired_vhost(config, VHOST, version(A)).policies)
+    assert not any(each.name == "hub-partner" for each in desired_vhost(config, VHOST, linked(A)).policies)

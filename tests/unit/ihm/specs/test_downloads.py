@@ -18,6 +18,7 @@ from ihm.specs.xsd import files
 from router.core.clients import Client, Format, Naming
 from router.core.error_codes import Code
 from router.settings.config import Config
+from tests.support.specs import VHOSTS
 from tests.unit.validators.support import PACK_FOLDER, REFERENCE, pack
 
 pytestmark = pytest.mark.slow
@@ -58,7 +59,7 @@ def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
 @pytest.mark.parametrize("name", NAMES)
 def test_a_sample_is_valid_by_the_schema_exactly_when_its_xml_is_by_the_xsd(config: Config, name: str) -> None:
     """The files as an editor downloads them."""
-    site, refused = Site(config), 0
+    site, refused = Site(config, VHOSTS), 0
     for case in models(name).manifest.use_cases:
         file = f"data/{name}/{case.model}"
         by_schema = jsonschema_rs.Draft7Validator(orjson.loads(site.read(f"{file}.schema.json")), validate_formats=True)
@@ -75,7 +76,7 @@ def test_a_sample_is_valid_by_the_schema_exactly_when_its_xml_is_by_the_xsd(conf
 
 def test_a_table_opens_in_a_french_spreadsheet(config: Config) -> None:
     """By its byte-order mark and its semicolons."""
-    site = Site(config)
+    site = Site(config, VHOSTS)
     assert site.read("data/v3/RC-EDA.csv").decode().startswith("\ufeffchamp;libellé;")
     assert "\r\nHubSante.lieu;L01.00.00;Domicile\r\n" in site.read("data/v3/codes.csv").decode()
 
@@ -96,11 +97,11 @@ def test_published_samples_are_valid_by_the_files_for_whole_messages(tmp_path: P
 
 
 def test_the_document_has_the_names_of_the_client_and_what_it_may_send(config: Config) -> None:
-    hub = document(models("v3"), config, None)
+    hub = document(models("v3"), config, VHOSTS, None)
     assert hub["channels"]["message-out"]["address"] == "{client}.out.message"
     assert hub["servers"]["15-v3"]["host"] == "hub.example:5671" and hub["servers"].keys() == {"15-v3"}
     assert "RS-EDA" in hub["components"]["messages"]
-    fire = document(models("v3"), config, Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML))
+    fire = document(models("v3"), config, VHOSTS, Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML))
     assert fire["channels"]["message-out"]["address"] == "fr.fire.b"
     assert fire["channels"]["ack-in"]["address"] == "fr.fire.b.ack"
     assert "in XML" in fire["info"]["description"] and "in XML" not in hub["info"]["description"]
@@ -110,7 +111,7 @@ def test_the_document_has_the_names_of_the_client_and_what_it_may_send(config: C
 
 @pytest.mark.parametrize("name", NAMES)
 def test_each_example_is_valid_by_its_payload(config: Config, name: str) -> None:
-    made = document(models(name), config, None)
+    made = document(models(name), config, VHOSTS, None)
     for title, message in made["components"]["messages"].items():
         schema = {**message["payload"], "components": made["components"]}
         (told,) = message["examples"]

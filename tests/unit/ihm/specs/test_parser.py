@@ -15,6 +15,7 @@ from router.core.clients import Client, Format, Naming
 from router.settings.config import Config
 from tests.support.hub import CHECKOUT, HUBEX
 from tests.support.needs import in_node
+from tests.support.specs import VHOSTS
 from tests.unit.validators.published_form import published
 from tests.unit.validators.support import PACK_FOLDER, PACKS
 
@@ -46,13 +47,13 @@ def test_no_document_has_an_error_for_the_parser_of_asyncapi(config: Config, tmp
     documents = []
     for each in (*(Models(PACK_FOLDER.parent / name) for name in PACKS), Models(imported)):
         documents.append(tmp_path / f"{each.folder.name}.json")
-        documents[-1].write_bytes(orjson.dumps(document(each, config, None)))
+        documents[-1].write_bytes(orjson.dumps(document(each, config, VHOSTS, None)))
     text = documents[-1].read_bytes()
     assert b'"ARRIVE"' in text and b'"declined"' in text and b'"refused"' not in text
     documents.append(tmp_path / "client.json")
     client = Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML)
-    documents[-1].write_bytes(orjson.dumps(document(Models(PACK_FOLDER), config, client)))
-    site = Site(config)  # the pages have it too
+    documents[-1].write_bytes(orjson.dumps(document(Models(PACK_FOLDER), config, VHOSTS, client)))
+    site = Site(config, VHOSTS)  # the pages have it too
     assert b'"ARRIVE"' in site.read("data/next/codes.json") and b"ARRIVE" in site.read("data/v3-next.json")
     assert b'"declined"' in site.read("data/next/models.json")
     modules = in_node(tmp_path / "node", "@asyncapi/parser@3")

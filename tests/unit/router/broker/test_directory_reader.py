@@ -8,10 +8,10 @@ from yarl import URL
 
 from router.broker.directory_reader import UNREADABLE, DirectoryLink
 from router.core.clients import Client
-from router.core.version import Version
+from router.core.version import Content, Version
 
 NOW = datetime(2025, 6, 15, tzinfo=UTC)
-VERSION = Version(number=7, by="me", at=NOW, shards=8, pack="v3", pack_sha256="0", clients=(Client("a"),))
+VERSION = Version(number=7, by="me", at=NOW, content=Content((Client("a"),)))
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from admin.topology.desired import desired_vhost
+from admin.topology.desired import desired_vhost, desired_vhosts
 from router.broker.foreign_policies import overruled
 from router.broker.objects import Policy
 from router.broker.queues import POLICY_PREFIX
@@ -40,9 +40,11 @@ def test_one_for_all_queues_is_one_fault() -> None:
 )
 def test_the_stream_of_the_directory_is_a_queue_too(definition: dict[str, str | int]) -> None:
     """The hub has no policy for it: one of any priority rules it."""
+    own, _ = desired_vhosts(config_in(), version(A))
     policy = Policy("weak", r"^hub\.dir", "all", 0, definition)
-    for found in (told(others=(policy,)), told(operators=(policy,))):
-        assert len(found) == 1 and "for hub.directory" in found[0]
+    for others, operators in (([policy], []), ([], [policy])):
+        (fault,) = overruled(own.name, own.policies, others, operators, own.queues)
+        assert "for hub.directory" in str(fault)
 
 
 def test_an_alternate_exchange_would_swallow_what_has_no_inbox() -> None:

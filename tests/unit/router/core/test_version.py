@@ -19,15 +19,17 @@ from router.core.version import (
     Version,
     changed_since,
     changes,
+    completed,
     content_of,
     is_due,
     merged,
     next_version,
     with_blocked,
 )
-from tests.unit.admin.topology.support import AT, A, B, version
+from router.core.vhosts import Perimeter
+from tests.unit.admin.topology.support import AT, LINK, VHOST, content, version
 
-C = Client("fr.health.c")
+A, B, C, NEW = (Client(f"fr.health.{name}", vhosts=(VHOST,)) for name in ("a", "b", "c", "new"))
 RULE = SharingRule("r", False, ("fr.health.*",))
 
 
@@ -37,11 +39,13 @@ def test_a_version_is_read_as_it_was_written() -> None:
     assert whole.number == 2 and whole.former == (Former(B, AT),)
 
 
-@pytest.mark.parametrize("place", ["", "clients", "former", "changes"])
+@pytest.mark.parametrize("place", ["", "content", "client", "vhost", "perimeter", "link", "former", "changes"])
 def test_what_a_newer_release_added_is_not_passed_over(place: str) -> None:
     """The next version of this release would be without it."""
-    plain = msgspec.json.decode(msgspec.json.encode(version(A, after=version(B))))
-    (plain[place][0] if place else plain)["new"] = 1
+    whole = version(A, after=version(B), links=(LINK,), perimeters=(Perimeter("15-X", ()),))
+    plain = msgspec.json.decode(msgspec.json.encode(whole))
+    found = (plain | plain["content"] | {"": plain})[place]
+    (found[0] if isinstance(found, list) else found)["new"] = 1
     with pytest.raises(msgspec.ValidationError, match="unknown field `new`"):
         msgspec.json.decode(msgspec.json.encode(plain), type=Version)
 
@@ -50,6 +54,7 @@ def test_each_client_has_one_line_about_its_last_change() -> None:
     first = version(A, B)
     second = version(replace(A, editor="X"), C, after=first, hours=1)
     assert {(change.name, change.did, change.number) for change in second.changes} == {
+        ("vhost v", Did.ADDED, 1),
         (A.id, Did.CHANGED, 2),
         (B.id, Did.REMOVED, 2),
         (C.id, Did.ADDED, 2),
@@ -61,12 +66,12 @@ def test_each_client_has_one_line_about_its_last_change() -> None:
 def test_of_removals_only_the_last_are_remembered() -> None:
     many = tuple(Client(f"c{number}") for number in range(REMOVALS_KEPT + 1))
     later = version(C, after=version(after=version(*many)))
-    assert [change.name for change in later.changes] == [*(client.id for client in many[1:]), C.id]
+    assert [change.name for change in later.changes] == ["vhost v", *(client.id for client in many[1:]), C.id]
 
 
 def test_another_order_of_the_clients_is_no_other_directory() -> None:
     first = version(A, B, C)
-    assert version(C, Client("new"), A, B, after=first).clients == (A, B, C, Client("new"))
+    assert version(C, NEW, A, B, after=first).content.clients == (A, B, C, NEW)
 
 
 # ---- others ---------------------------------------------------------------------------------------
@@ -75,7 +80,7 @@ def test_another_order_of_the_clients_is_no_other_directory() -> None:
 def test_what_others_did_is_what_a_file_would_undo() -> None:
     first = version(A, B)
     now = version(A, replace(B, editor="theirs"), C, after=first)
-    mine = Content((replace(A, editor="mine"), B))
+    mine = content(replace(A, editor="mine"), B)
     assert [change.name for change in changed_since(now, 1, mine)] == [B.id, C.id]
     assert merged(now, 1, mine).clients == (replace(A, editor="mine"), replace(B, editor="theirs"), C)
     assert changed_since(now, 2, mine) == () and merged(now, 2, mine) == mine
@@ -84,20 +89,20 @@ def test_what_others_did_is_what_a_file_would_undo() -> None:
 
 def test_a_client_that_others_removed_is_gone_and_one_that_the_file_removes_too_no_matter() -> None:
     now = version(A, after=version(A, B, C))
-    assert [change.name for change in changed_since(now, 1, Content((A, B)))] == [B.id]
-    assert merged(now, 1, Content((A, B))).clients == (A,)
+    assert [change.name for change in changed_since(now, 1, content(A, B))] == [B.id]
+    assert merged(now, 1, content(A, B)).clients == (A,)
 
 
 def test_a_policy_that_others_changed_stays_theirs() -> None:
     first = version(A)
-    theirs = next_version(first, Content((A,), Policy(rule=(RULE,))), shards=8, by="x@y", at=AT)
-    assert [change.name for change in changed_since(theirs, 1, Content((A, B)))] == [SHARING]
-    assert merged(theirs, 1, Content((A, B))) == Content((A, B), Policy(rule=(RULE,)))
+    theirs = version(A, after=first, sharing=Policy(rule=(RULE,)))
+    assert [change.name for change in changed_since(theirs, 1, content(A, B))] == [SHARING]
+    assert merged(theirs, 1, content(A, B)) == content(A, B, sharing=Policy(rule=(RULE,)))
 
 
 def test_a_base_that_the_hub_never_had_tells_nothing() -> None:
     """A file of another hub, or of a directory that was lost."""
-    assert [change.name for change in changed_since(version(A), 40, Content())] == [A.id]
+    assert [change.name for change in changed_since(version(A), 40, Content())] == ["vhost v", A.id]
 
 
 # ---- who has left something -----------------------------------------------------------------------
@@ -108,7 +113,7 @@ def test_a_base_that_the_hub_never_had_tells_nothing() -> None:
     [
         ((), True),
         ((replace(A, naming=Naming.FLAT),), True),
-        ((replace(A, vhosts=("v",)),), True),
+        ((replace(A, vhosts=("w",)),), True),
         ((replace(A, editor="X", blocked=True),), False),
     ],
     ids=["removed", "renamed", "off a vhost", "changed"],
@@ -122,15 +127,24 @@ def test_who_leaves_queues_is_remembered_for_a_day(after: tuple[Client, ...], le
 
 
 def test_a_vhost_more_leaves_nothing() -> None:
-    one = replace(A, vhosts=("v",))
-    for more in (A, replace(A, vhosts=("v", "w"))):
-        assert version(more, after=version(one)).former == ()
+    for receives in (("v",), ("w",)):
+        assert version(replace(A, vhosts=("v", "w"), receives=receives), after=version(A)).former == ()
+
+
+def test_a_table_without_vhosts_or_receives_keeps_its_routes_when_a_vhost_is_added() -> None:
+    def next_client(client: Client) -> Client:
+        return completed(replace(content(vhosts="vw"), clients=(client,)), version(A)).clients[0]
+
+    assert completed(replace(content(), clients=(Client(A.id),)), None).clients == (A,)
+    assert next_client(Client(A.id)) == A
+    assert next_client(Client(A.id, vhosts=("w", "v"))).receives == ("v",)
+    assert next_client(Client(B.id)).vhosts == (), "a new client must choose between two"
 
 
 def test_who_has_nothing_left_is_forgotten() -> None:
     first = version(after=version(A, B))
     (gone, stays) = first.former
-    assert next_version(first, Content(), shards=8, by="x@y", at=AT, gone=[gone]).former == (stays,)
+    assert next_version(first, content(), by="x@y", at=AT, gone=[gone]).former == (stays,)
 
 
 # ---- in words -------------------------------------------------------------------------------------
@@ -151,6 +165,9 @@ def test_every_difference_has_its_name() -> None:
     ):  # fmt: skip
         assert changes(before, after) == told
     assert content_of(None) == Content()
+    grown = content(vhosts="vw", links=(LINK,), shards=4)
+    assert changes(content(), grown) == ("+ vhost w", "+ link fr.fire.hub (v)", "~ shards")
+    assert changes(content(), Content(vhosts=(replace(grown.vhosts[0], pack="v2"),))) == ("~ vhost v (pack)",)
 
 
 def test_a_client_is_blocked_and_let_in_again() -> None:

@@ -8,7 +8,9 @@ from hypothesis import strategies as st
 
 from router.core.clients import Client, Naming, Ordering
 from router.core.sharing import Policy, SharingRule
-from router.core.version import SHARING, Content, Version, changed_since, changes, merged, next_version
+from router.core.version import Content, Version, changed_since, changes, merged, next_version
+from router.core.vhosts import HEALTH, Vhost
+from tests.unit.admin.topology.support import LINK
 
 NOW = datetime(2025, 6, 15, 15, 6, 40, tzinfo=UTC)
 VHOSTS = ("v", "w")
@@ -20,10 +22,19 @@ clients_of = st.builds(
     st.sampled_from(("fr.a", "fr.b", "fr.c", "fr.d")),
     naming=st.sampled_from(Naming),
     ordering=st.sampled_from(Ordering),
-    vhosts=st.sampled_from(((), ("v",), ("w",), ("v", "w"))),
+    vhosts=st.sampled_from((("v",), ("w",), ("v", "w"))),
 )
 policies = st.sampled_from((Policy(), Policy(rule=(NO,)), Policy(rule=(YES, NO)), Policy(exercise=("fr.*",))))
-contents = st.builds(Content, st.lists(clients_of, max_size=4, unique_by=lambda client: client.id).map(tuple), policies)
+contents = st.builds(
+    Content,
+    st.lists(clients_of, max_size=4, unique_by=lambda client: client.id).map(tuple),
+    policies,
+    st.tuples(
+        st.just(Vhost("v", "v3", HEALTH)), st.sampled_from([Vhost("w", pack, "15-GPS") for pack in ("v2", "v3")])
+    ),
+    links=st.sampled_from(((), (LINK,))),
+    shards=st.sampled_from((4, 8)),
+)
 histories = st.lists(contents, min_size=1, max_size=6)
 
 
@@ -32,12 +43,12 @@ def written(history: list[Content]) -> list[Version]:
     made: list[Version] = []
     for minute, content in enumerate(history):
         at = NOW + timedelta(minutes=minute)
-        made.append(next_version(made[-1] if made else None, content, shards=4, by="me", at=at))
+        made.append(next_version(made[-1] if made else None, content, by="me", at=at))
     return made
 
 
 def names_in(*held: Content) -> set[str]:
-    return {SHARING, *(client.id for content in held for client in content.clients)}
+    return {name for content in held for name in content.entries()}
 
 
 # ---- what the next version says --------------------------------------------------------------------
@@ -47,7 +58,9 @@ def names_in(*held: Content) -> set[str]:
 def test_a_change_is_that_of_the_last_version_in_which_it_says_something_else(history: list[Content]) -> None:
     expected: dict[str, int] = {}
     for number, (before, after) in enumerate(zip((Content(), *history), history, strict=False), 1):
-        expected |= {name: number for name in names_in(before, after) if before.get(name) != after.get(name)}
+        expected |= {
+            name: number for name in names_in(before, after) if before.entries().get(name) != after.entries().get(name)
+        }
     last = written(history)[-1]
     assert {change.name: change.number for change in last.changes} == expected
     assert len(last.changes) == len(expected)
@@ -70,11 +83,11 @@ def test_a_merge_undoes_nobodys_change_and_keeps_all_else(
     base = data.draw(st.integers(0, len(history)))
     since = {change.name for change in now.changes if change.number > base}
     theirs = {change.name for change in changed_since(now, base, wanted)}
-    assert theirs == {name for name in since if history[-1].get(name) != wanted.get(name)}
+    assert theirs == {name for name in since if history[-1].entries().get(name) != wanted.entries().get(name)}
     made = merged(now, base, wanted)
     assert changed_since(now, base, made) == ()
     for name in names_in(wanted, *history):
-        assert made.get(name) == (history[-1] if name in since else wanted).get(name)
+        assert made.entries().get(name) == (history[-1] if name in since else wanted).entries().get(name)
     assert len({client.id for client in made.clients}) == len(made.clients)
 
 
@@ -88,9 +101,9 @@ def test_whoever_was_on_a_vhost_is_known_there_and_its_queues_too(history: list[
     for vhost in VHOSTS:
         ever = {client.id for content in history for client in content.clients if client.is_on(vhost)}
         here = [client for client in history[-1].clients if client.is_on(vhost)]
-        directory = last.directory(vhost, "fr.health.hub")
+        directory = last.directories("fr.health.hub")[vhost]
         assert set(directory.clients) == set(here)
-        assert directory.removed == ever - {client.id for client in here}
+        assert directory.removed & ever == ever - {client.id for client in history[-1].clients}
         assert all(directory.owners.get(client_id) is not None for client_id in ever)
         known = [*here, *(former.client for former in last.former if former.client.is_on(vhost))]
         queues = {
@@ -112,7 +125,5 @@ def test_another_order_of_the_rules_is_told_beside_a_new_one() -> None:
 @given(contents, contents)
 def test_nothing_is_told_where_nothing_changed_and_something_where_it_did(before: Content, after: Content) -> None:
     """The order of clients means nothing; that of rules does, for the first that fits decides."""
-    same = before.sharing == after.sharing and {each.id: each for each in before.clients} == {
-        each.id: each for each in after.clients
-    }
+    same = before.entries() == after.entries()
     assert (changes(before, after) == ()) == same

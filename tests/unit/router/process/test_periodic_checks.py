@@ -4,11 +4,15 @@ import socket
 import threading
 from typing import Any
 
+import pytest
+
 from router.broker.management import Management, Unreachable
 from router.broker.monitor import Monitor
+from router.core.vhosts import Vhost
 from router.observe.events import Notice
 from router.process.periodic_checks import PeriodicChecks, ShippedLog, StuckDeadLetters
 from router.settings.sections import ElasticsearchConfig
+from router.status.health import Layout
 from tests.support.elasticsearch import Elasticsearch
 
 
@@ -26,12 +30,18 @@ class Api(Management):
         return [{"name": "a", "vhost": "15-18"} | each for each in queues]
 
 
-def test_letters_are_added_up_and_kept_while_the_api_is_away() -> None:
-    api = Api()
-    stuck = StuckDeadLetters(Monitor(api), ["15-18"])
+def test_letters_are_added_up_and_kept_while_the_api_is_away(monkeypatch: pytest.MonkeyPatch) -> None:
+    api, layout = Api(), Layout()
+    stuck = StuckDeadLetters(Monitor(api), lambda: layout)
+    stuck.check()
+    layout = Layout(1, (Vhost("15-18", "v3"),))
     assert stuck.messages() == {}, "not asked yet is not 0"
     stuck.check()
     assert stuck.messages() == {"15-18": 3}
+    api.stuck = 7
+    stuck.check()
+    assert stuck.messages() == {"15-18": 3}, "it is asked once a minute"
+    monkeypatch.setattr("router.process.periodic_checks.SLOW_PERIOD_SECONDS", 0.0)
     api.stuck = None
     stuck.check()
     assert stuck.messages() == {"15-18": 3}

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from router.names import HUB_VHOST
 from router.settings.config import Config, ConfigError, config_reference, find_config, load_config
 
 SECRET = "pa55-Word"
@@ -26,8 +27,7 @@ def refused(tmp_path: Path, text: str = "", **environ: str) -> ConfigError:
 
 def test_no_file_gives_the_defaults() -> None:
     config = load_config(None, {})
-    assert (config.broker.port, config.topology.shards, config.delivery.max_message_bytes) == (5672, 8, 1 << 20)
-    assert [(vhost.name, vhost.pack) for vhost in config.vhosts] == [("15-nexsis_v1.9", "v3")]
+    assert (config.broker.port, config.hub.vhost, config.delivery.max_message_bytes) == (5672, HUB_VHOST, 1 << 20)
     assert config.directory.file == Path.cwd() / "clients.toml"
 
 
@@ -39,13 +39,13 @@ def test_no_file_gives_the_defaults() -> None:
             "broker.prot",
             "host, port, public_address, user, password, password_file, ca_file, certificate_file, key_file",
         ),
-        ("[brocker]\nport = 1", "brocker", "broker, management, monitor, vhosts"),
+        ("[brocker]\nport = 1", "brocker", "broker, management, monitor, packs"),
         ('[broker]\nport = "5672"', "broker.port", "a whole number from 1 to 65535"),
         ("[broker]\nport = 70000", "broker.port", "a whole number from 1 to 65535"),
         ("[broker]\nport = true", "broker.port", "a whole number from 1 to 65535"),
         ("[broker]\nport = 1.0e3", "broker.port", "a whole number from 1 to 65535"),
         ("[broker]\nhost = ''", "broker.host", "text that is not empty"),
-        ("[topology]\nshards = 101", "topology.shards", "a whole number from 1 to 100"),
+        ("[topology]\nshards = 101", "topology.shards", "`hubex topology migrate`"),
         ("[workers]\nprefetch = 0", "workers.prefetch", "a whole number from 1 to 2000"),
         ("[workers]\ndrain_seconds = nan", "workers.drain_seconds", "a number from 0 to 3600"),
         ("[delivery]\ninbox_ttl_seconds = 86401", "delivery.inbox_ttl_seconds", "from 1 to 86400"),
@@ -62,11 +62,7 @@ def test_no_file_gives_the_defaults() -> None:
         ),
         ("[management]\nurl = 'http://localhost.example'", "management.url", "https://, or http:// on loopback"),
         ("broker = 1", "broker", "a table with the keys host, port"),
-        ("vhosts = 1", "vhosts", "a list of tables with the keys name, pack"),
-        ("vhosts = []", "vhosts", "at least one table"),
-        ("[[vhosts]]\nname = 'a'", "vhosts[0].pack", "text like"),
-        ("[[vhosts]]\nname = 'a'\npack = '../x'", "vhosts[0].pack", "text like"),
-        ("[[vhosts]]\nname='a'\npack='v3'\n[[vhosts]]\nname='a'\npack='v2'", "vhosts[1].name", "a name of its own"),
+        ("[[vhosts]]\nname = 'a'\n[[links]]", "vhosts, links", "`hubex topology migrate`"),
         ("[directory]\nextra_ids = [1]", "directory.extra_ids", "a list of: text"),
         ("[directory]\nfile = ''", "directory.file", "the path of a file"),
         ("[broker]\nuser = 'hubex-admin'", "management.user", "an administrator apart"),
@@ -141,7 +137,6 @@ def test_the_environment_wins_over_the_file(tmp_path: Path) -> None:
         HUBEX_BROKER__PORT="5700",
         HUBEX_BROKER__PASSWORD="0123",
         HUBEX_DELIVERY__CONFIRM_TIMEOUT_SECONDS="0.5",
-        HUBEX_VHOSTS='[{"name": "v", "pack": "v2"}]',
         HUBEX_DIRECTORY__EXTRA_IDS='["A_b"]',
         HUBEX_WORKERS="7",
         HUBEX_CONFIG="x",
@@ -152,7 +147,6 @@ def test_the_environment_wins_over_the_file(tmp_path: Path) -> None:
     )
     assert (config.broker.port, config.broker.user, config.broker.secret()) == (5700, "u", "0123")
     assert config.delivery.confirm_timeout_seconds == 0.5
-    assert [(vhost.name, vhost.pack) for vhost in config.vhosts] == [("v", "v2")]
     assert config.directory.extra_ids == ("A_b",) and config.workers.count == 1
 
 
@@ -172,13 +166,13 @@ def test_a_whole_section_may_be_json_and_its_keys_win_over_it(tmp_path: Path) ->
     "variable, value, allowed",
     [
         ("HUBEX_BROKER__PROT", "1", "HUBEX_BROKER__HOST, HUBEX_BROKER__PORT"),
-        ("HUBEX_BROCKER__PORT", "1", "HUBEX_VHOSTS, HUBEX_HUB__<KEY>, HUBEX_BROKER__<KEY>"),
+        ("HUBEX_BROCKER__PORT", "1", "HUBEX_HUB__<KEY>, HUBEX_BROKER__<KEY>"),
         ("HUBEX_BROCKER__PORT", "1", "HUBEX_WORKERS__<KEY>"),
         ("HUBEX_broker__port", "1", "HUBEX_BROKER__<KEY>"),
         ("HUBEX_BROKER__PORT", "many", "a whole number from 1 to 65535"),
         ("HUBEX_BROKER__PORT", "", "a whole number from 1 to 65535"),
         ("HUBEX_DIRECTORY__EXTRA_IDS", "a,b", "a list of: text (lists and tables as JSON)"),
-        ("HUBEX_VHOSTS", "[", "JSON"),
+        ("HUBEX_BROKER", "[", "JSON"),
     ],
 )
 def test_a_wrong_variable_is_refused_with_what_is_allowed(
@@ -253,9 +247,7 @@ def test_the_reference_names_every_key_with_a_meaning_and_its_true_default() -> 
     lines: dict[str, list[str]] = {}
     for key, default, _ in rows:
         section, _, name = key.rpartition(".")
-        lines.setdefault(f"[[{section[:-2]}]]" if section.endswith("[]") else f"[{section}]", []).append(
-            f"{name} = {default}"
-        )
+        lines.setdefault(f"[{section}]", []).append(f"{name} = {default}")
     text = "\n".join(line for section, keys in lines.items() for line in (section, *keys))
     assert tomllib.loads(text)["broker"]["port"] == 5672
     assert json.loads(next(default for key, default, _ in rows if key == "directory.file")) == "clients.toml"

@@ -2,12 +2,15 @@
 
 import os
 from pathlib import Path
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
 from router.core.clients import Client, Format, IdRules, Naming
 from router.core.sharing import Policy, SharingRule
+from router.core.version import Content
+from router.core.vhosts import HEALTH, Perimeter, Vhost
 from router.settings.directory_file import (
     DirectoryFile,
     DirectoryFileError,
@@ -16,6 +19,7 @@ from router.settings.directory_file import (
     write_directory,
     write_directory_file,
 )
+from tests.unit.admin.topology.support import LINK
 
 CLIENTS = (
     Client("fr.health.hub.samu050", editor='Éditeur "X" \\ \x7f'),
@@ -87,7 +91,7 @@ def test_every_wrong_key_and_value_is_listed(tmp_path: Path) -> None:
     assert faults(path) == [
         "client[0].naming: is text; allowed: in-out, flat",
         "client[0].editr: unknown key; allowed: "
-        "id, editor, naming, format, test, ordering, vhosts, groups, blocked, max_message_bytes, speaks_for",
+        "id, editor, naming, format, test, ordering, vhosts, receives, groups, blocked, max_message_bytes, speaks_for",
         "client[1].format: is text; allowed: json, xml",
         "client[1].id: is missing; allowed: text",
         "client[2].test: is text; allowed: true or false",
@@ -125,9 +129,9 @@ use_cases = ["RC-EDA"]
 def test_a_policy_is_read_and_survives_a_write(tmp_path: Path) -> None:
     path = write(tmp_path, "[[client]]\nid='a'\ngroups=['north']\n" + POLICY)
     file = read_directory_file(path)
-    assert file.sharing == Policy(("group:north",), (SharingRule("r", False, ("a",), None, ("RC-EDA",)),))
-    write_directory(path, (*file.client, Client("b")))
-    assert read_directory_file(path) == replace(file, client=(*file.client, Client("b")))
+    assert file.content.sharing == Policy(("group:north",), (SharingRule("r", False, ("a",), None, ("RC-EDA",)),))
+    write_directory(path, (*file.content.clients, Client("b")))
+    assert read_directory_file(path).content == replace(file.content, clients=(*file.content.clients, Client("b")))
     assert path.read_text().endswith(POLICY)
 
 
@@ -226,5 +230,83 @@ def test_the_version_is_written_above_all_tables_whatever_their_layout(
 def test_what_a_command_cannot_change_it_leaves(tmp_path: Path, text: str) -> None:
     path = write(tmp_path, text)
     with pytest.raises(DirectoryFileError, match="cannot be changed by a command"):
-        write_directory_file(path, DirectoryFile(1, (Client("a", vhosts=("y",)),)))
+        write_directory_file(path, DirectoryFile(1, Content((Client("a", vhosts=("y",)),))))
     assert path.read_text() == text
+
+
+# ---- vhosts, perimeters, links and shards ---------------------------------------------------------
+
+TABLES = """# ours
+
+shards = 4 # one for each core
+
+# in use
+[[vhost]]
+name = "v"
+pack = "v2" # until May
+perimeter = "15-15"
+
+# for a trial
+[[perimeter]]
+name = "15-X"
+use_cases = ["RS-EDA"]
+
+# the fire service
+[[link]]
+client = "fr.fire.hub"
+host = "mq.fire.example"
+vhost = "v"
+ca_file = "/ca.pem"
+certificate_file = "/link.pem"
+
+# Rouen
+[[client]]
+id = "a"
+"""
+
+
+@pytest.mark.parametrize(
+    ("change", "old", "new"),
+    [
+        ({"shards": 8}, "shards = 4", "shards = 8"),
+        ({"vhosts": (Vhost("v", "v3", HEALTH),)}, 'pack = "v2" # until May', 'pack = "v3"'),
+        (
+            {"vhosts": (Vhost("v", "v2", HEALTH), Vhost("w", "v3", "15-X"))},
+            "# for a trial",
+            '[[vhost]]\nname = "w"\npack = "v3"\nperimeter = "15-X"\n\n# for a trial',
+        ),
+        ({"perimeters": (Perimeter("15-X", ()),)}, '["RS-EDA"]', "[]"),
+        ({"links": (replace(LINK, port=1),)}, '"/link.pem"\n', '"/link.pem"\nport = 1\n'),
+        ({"links": ()}, TABLES[TABLES.index("# the fire") : TABLES.index("# Rouen")], ""),
+    ],
+    ids=("shards", "a pack", "a new vhost", "a perimeter", "a link's port", "no link"),
+)
+def test_a_change_of_one_table_leaves_all_other_lines(
+    tmp_path: Path, change: dict[str, Any], old: str, new: str
+) -> None:
+    path = write(tmp_path, TABLES)
+    write_directory(path, read_directory(path), **change)
+    assert path.read_text() == TABLES.replace(old, new)
+
+
+def test_a_whole_directory_is_read_as_it_was_written(tmp_path: Path) -> None:
+    content = read_directory_file(write(tmp_path, TABLES)).content
+    file = DirectoryFile(7, replace(content, links=(LINK, replace(LINK, vhost="w"))))
+    write_directory_file(tmp_path / "new.toml", file)
+    assert read_directory_file(tmp_path / "new.toml") == file
+
+
+@pytest.mark.parametrize(
+    ("text", "fault"),
+    [
+        ("shards = 101", "shards: is 101; allowed: a whole number from 1 to 100"),
+        ("vhost = 1", "vhost: is a number; allowed: a list of tables with the keys name, pack, perimeter"),
+        ("[[vhost]]\nname = 'a'", "vhost[0].pack: is missing"),
+        ("[[vhost]]\nname = 'a'\npack = '../x'", "vhost[0].pack: is text; allowed: text like"),
+        (TABLES.replace("mq.fire.example", "mq/x?y"), "link[0].host: is text"),
+        (TABLES.replace("/ca.pem", "ca.pem"), "link[0].ca_file: is text"),
+    ],
+)
+def test_a_wrong_table_is_refused_with_its_place(tmp_path: Path, text: str, fault: str) -> None:
+    (found,) = faults(write(tmp_path, text))
+    assert found.startswith(fault)

@@ -1,8 +1,9 @@
 """What the parts mean for the whole."""
 
 import pytest
+from msgspec.structs import replace
 
-from router.status.health import Health, HubStatus, Part, PartKind, Phase, WorkerStatus, hub_parts, report
+from router.status.health import Health, HubStatus, Layout, Part, PartKind, Phase, WorkerStatus, hub_parts, report
 
 UP, DEGRADED, DOWN = Health.UP, Health.DEGRADED, Health.DOWN
 HUB = Part(PartKind.HUB, "hubex", UP)
@@ -53,3 +54,16 @@ def test_the_hub_is_what_its_workers_are() -> None:
     assert of_hub(worker(0), now=6.0) == (DOWN, "its supervisor hangs")
     replica = hub_parts(HubStatus(0.0, Phase.RUNNING, (worker(3, False, "no connection"),)), 1.0)[1]
     assert replica == Part(PartKind.REPLICA, "worker 3", DOWN, "no connection")
+
+
+def test_the_directory_is_degraded_while_any_worker_does_not_serve_all_of_it() -> None:
+    def of_directory(*workers: WorkerStatus) -> list[tuple[Health, str]]:
+        parts = hub_parts(HubStatus(0.0, Phase.RUNNING, workers), 1.0)
+        return [(part.health, part.why) for part in parts if part.kind is PartKind.DIRECTORY]
+
+    older, newer = (replace(worker(0), layout=Layout(number)) for number in (6, 7))
+    lacking = replace(newer, faults=("vhost w lacks its pack",))
+    assert of_directory(worker(0, False)) == []
+    assert of_directory(older, newer) == [(UP, "version 7")]
+    assert of_directory(newer, lacking, lacking) == [(DEGRADED, "vhost w lacks its pack")]
+    assert report(hub_parts(HubStatus(0.0, Phase.RUNNING, (newer, lacking)), 1.0)).health is DEGRADED

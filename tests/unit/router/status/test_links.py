@@ -9,12 +9,14 @@ from admin.topology.desired import desired_vhost
 from router.broker.management import Management, NotFound, Unreachable
 from router.broker.monitor import Monitor
 from router.status.broker_reader import STALE_SECONDS, BrokerReader
-from router.status.health import Health, Part, PartKind
+from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
 from tests.support.connections import NOW, OVER_TLS
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, version
 
-CONFIG = replace(config_in(VHOST), links=(LINK,))
+CONFIG = config_in()
+LINKED = version(A, FIRE, links=(LINK,))
+LAYOUT = Layout(1, LINKED.content.vhosts, (LINK,), 8)
 NAMES = [f"hub-link-{way}-fr.fire.hub-{kind}" for way in ("to", "from") for kind in ("message", "ack", "info")]
 
 
@@ -37,13 +39,13 @@ def links_in(reader: BrokerReader) -> list[Part]:
 
 
 def link_parts(api: Api) -> list[Part]:
-    reader = BrokerReader(CONFIG, Monitor(api), "replica")
+    reader = BrokerReader(CONFIG, Monitor(api), "replica", lambda: LAYOUT)
     reader.check()
     return links_in(reader)
 
 
 def test_a_link_is_up_when_all_its_shovels_run() -> None:
-    assert {shovel.name for shovel in desired_vhost(CONFIG, VHOST, version(A, FIRE)).shovels} == set(NAMES)
+    assert {shovel.name for shovel in desired_vhost(CONFIG, VHOST, LINKED).shovels} == set(NAMES)
     running = dict.fromkeys(NAMES, "running")
     for states, health, why in (
         (running | {"another": "starting"}, Health.UP, "mq.fire.example:5671"),
@@ -61,7 +63,7 @@ def test_a_link_is_up_when_all_its_shovels_run() -> None:
 
 def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale_and_the_metric_keeps_its_value() -> None:
     api, now = Api(dict.fromkeys(NAMES, "running")), 0.0
-    reader = BrokerReader(CONFIG, Monitor(api), "replica", lambda: now)
+    reader = BrokerReader(CONFIG, Monitor(api), "replica", lambda: LAYOUT, lambda: now)
     assert reader.samples("hubex_link_up") == {}, "not asked yet is not down"
     assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered yet"]
     reader.check()
@@ -78,8 +80,18 @@ def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale_and_the_metric
     assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered for 45 s"]
 
 
+def test_health_follows_a_link_that_is_added_and_removed() -> None:
+    layout = replace(LAYOUT, links=())
+    reader = BrokerReader(CONFIG, Monitor(Api(dict.fromkeys(NAMES, "running"))), "replica", lambda: layout)
+    for links in ((), (LINK,), ()):
+        layout = replace(LAYOUT, links=links)
+        reader.check()
+        assert [part.health for part in links_in(reader)] == [Health.UP] * len(links)
+        assert len(reader.samples("hubex_link_up")) == len(links)
+
+
 def test_without_a_monitoring_user_nothing_is_known() -> None:
-    (part,) = BrokerReader(CONFIG, None, "replica").parts()
+    (part,) = BrokerReader(CONFIG, None, "replica", lambda: LAYOUT).parts()
     assert (part.health, part.why) == (Health.DEGRADED, "not known: monitor.password is not set")
 
 
@@ -87,6 +99,6 @@ def test_a_linked_client_has_one_line() -> None:
     own = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}
     connections = [{**own, "connected_at": 1_000 * at} for at in range(1, 7)] + [OVER_TLS]
     for state, shown in (("running", ("1970-01-01 00:00:01", f"{LINK.host}:5671", "link")), ("starting", None)):
-        links = [*link_states(CONFIG, Monitor(Api(dict.fromkeys(NAMES, state))))]
+        links = [*link_states([LINK], Monitor(Api(dict.fromkeys(NAMES, state))))]
         (row,) = (each.row() for each in states_of(VHOST, [FIRE], connections, [], NOW, links))
         assert row[2:5] == (shown or ("not connected", "-", "broken link"))
