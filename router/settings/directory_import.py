@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from router.core.clients import USUAL_IDS, Client, Format, IdRules, Naming, faults_of
 from router.core.routes import first_of_each_perimeter
+from router.core.vhosts import FIRE
 from router.names import HEALTH_PREFIX
 from router.settings.directory_file import DirectoryFileError
 from router.settings.strict import SettingsFault
@@ -148,7 +149,7 @@ class _Clients(Struct):
 
 def import_clients_yaml(text: str, perimeters: Mapping[str, str], ids: IdRules = USUAL_IDS) -> tuple[Client, ...]:
     """The clients of a newer deployed directory, each on the vhosts that are called `<perimeter>_v<version>` as its own
-    perimeters and versions. `perimeters`: those of the configured vhosts, by name.
+    perimeters and versions. `perimeters`: those of the directory's vhosts, by name.
 
     A health client is on vhosts of the fire service only if it speaks their models itself (`directCISU`): the hub
     converts for all others. Of several versions it receives in the newest, as on the national hub. Raises
@@ -164,9 +165,9 @@ def import_clients_yaml(text: str, perimeters: Mapping[str, str], ids: IdRules =
         named = [f"{each.name}_v{version}" for each in told.perimeters for version in each.versions]
         vhosts = [name for name in named if name in perimeters]
         if told.client_id.startswith(HEALTH_PREFIX) and not (told.direct_cisu or told.direct_cisu_too):
-            vhosts = [name for name in vhosts if perimeters[name] == "15-15"] or vhosts
+            vhosts = [name for name in vhosts if perimeters[name] != FIRE] or vhosts
         if not vhosts:
-            faults.append(SettingsFault(told.client_id, "is on no vhost of the configuration", ", ".join(perimeters)))
+            faults.append(SettingsFault(told.client_id, "is on no vhost of the directory", ", ".join(perimeters)))
         form = Format.XML if told.use_xml else Format.JSON
         newest_first = sorted(vhosts, key=lambda name: [*map(int, re.findall("[0-9]+", name.rpartition("_v")[2]))])[
             ::-1

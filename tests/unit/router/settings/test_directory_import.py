@@ -92,7 +92,7 @@ def test_each_client_is_on_the_vhosts_of_its_perimeters_and_versions() -> None:
 
 
 def test_a_client_without_a_vhost_and_another_file_are_refused() -> None:
-    with pytest.raises(DirectoryFileError, match="fr.fire.b: is on no vhost of the configuration; allowed: 15-15_v2.1"):
+    with pytest.raises(DirectoryFileError, match="fr.fire.b: is on no vhost of the directory; allowed: 15-15_v2.1"):
         import_clients_yaml(YAML, {"15-15_v2.1": "15-15"})
     for text in ("clients: 1", "a: [", "[]"):
         with pytest.raises(DirectoryFileError, match="cannot be read"):
