@@ -1,9 +1,9 @@
 """Moves vhosts, links and the number of dispatch queues from an older `hubex.toml` into the directory's file."""
 
+import tomllib
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-import tomlkit
 from msgspec.structs import replace
 
 from router.conversions.convert import GENERATIONS
@@ -29,11 +29,17 @@ def migrate(path: Path, environ: Mapping[str, str]) -> list[str]:
     moved = moved_keys(table)
     vhosts, links = table.pop("vhosts", _FORMER_DEFAULT), table.pop("links", [])
     shards = table["topology"].pop("shards") if "topology.shards" in moved else Content().shards
-    config = config_of(table, path.absolute().parent, environ)
+    config = config_of(dict(table), path.absolute().parent, environ)
     target = config.directory.file
     file = read_directory_file(target, config.ids) if target.exists() else DirectoryFile()
-    if file.content.vhosts and not moved:
-        return ["nothing to change"]
+    rest = _without_moved_keys(path.read_text(encoding="utf-8-sig"))
+    if _plain(tomllib.loads(rest)) != _plain(table):
+        raise ConfigError(SettingsFault(str(path), "cannot be changed by a command", "one line for each key"))
+    if file.content.vhosts:  # it was migrated on another machine, or by a command that died
+        if not moved:
+            return ["nothing to change"]
+        write_atomically(path, rest.encode())
+        return [f"{target.name} has its vhosts already and stays as it is. {path.name} has lost {', '.join(moved)}."]
     faults: list[SettingsFault] = []
     older = read_struct(Content, {"vhost": vhosts, "link": links, "shards": shards}, "", faults)
     if older is None:
@@ -43,7 +49,7 @@ def migrate(path: Path, environ: Mapping[str, str]) -> list[str]:
     clients = tuple(_with_routes(client, listed, newest_first) for client in file.content.clients)
     content = replace(file.content, vhosts=listed, links=older.links, shards=older.shards, clients=clients)
     write_directory_file(target, replace(file, content=content), config.ids)
-    _remove_keys(path, moved)
+    write_atomically(path, rest.encode())
     done = f"{target.name} now has the vhosts, links and shards. Check it, then run `hubex topology apply`."
     return [*_notes(config, content), done]
 
@@ -73,9 +79,23 @@ def _notes(config: Config, content: Content) -> Iterable[str]:
             yield f"check: {client.id} will speak only for itself; if it is a hub, give it speaks_for"
 
 
-def _remove_keys(path: Path, moved: Iterable[str]) -> None:
-    document = tomlkit.parse(path.read_text(encoding="utf-8-sig"))
-    for key in moved:
-        section, _, name = key.rpartition(".")
-        del (document[section] if section else document)[name]
-    write_atomically(path, tomlkit.dumps(document).encode())
+def _without_moved_keys(text: str) -> str:
+    """Return the text of a valid file without the lines of the moved keys. Lines with only a comment stay."""
+    kept, header, statement = "", "", ""
+    for line in text.splitlines(keepends=True):
+        statement += line
+        try:
+            has_key = bool(tomllib.loads(statement))
+        except tomllib.TOMLDecodeError:
+            continue  # a value of several lines
+        is_header = statement.lstrip().startswith("[")
+        header = statement if is_header else header
+        if not has_key or not moved_keys(tomllib.loads(header if is_header else header + statement)):
+            kept += statement
+        statement = ""
+    return kept
+
+
+def _plain(table: Mapping[str, object]) -> dict[str, object]:
+    """Return a file's table without its empty sections."""
+    return {key: value for key, value in table.items() if value != {}}
