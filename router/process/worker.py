@@ -247,7 +247,8 @@ class Worker:
 
     async def _drained(self, stops: list[asyncio.Task[None]], runs: list[asyncio.Task[None]]) -> None:
         await asyncio.gather(*stops, return_exceptions=True)
-        await asyncio.wait(runs, timeout=3.0)
+        if runs:
+            await asyncio.wait(runs, timeout=3.0)
 
     # ---- metrics and log -------------------------------------------------------------------------
 

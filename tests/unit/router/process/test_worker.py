@@ -1,27 +1,34 @@
-"""What a worker makes of the versions of the clients directory, without a broker: new rules are taken whole, or the old
+"""What a worker makes of the versions of the directory, without a broker: new rules are taken whole, or the old
 ones stay and the log says why."""
 
 import asyncio
 import json
 import shutil
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
 
+from router.broker.directory_reader import UNREADABLE
 from router.core.clients import Client
 from router.core.version import Version
 from router.observe.recorder import Recorder
 from router.observe.spans import TracingRecorder
 from router.process.worker import Worker
 from router.settings.config import load_config
-from router.settings.pack_folders import shipped_packs
-from router.settings.packs import Packs
+from router.settings.pack_folders import pack_folder, shipped_packs
+from router.settings.packs import pack_digest
+from router.status.health import Layout
 from tests.support.log_lines import read
-from tests.unit.admin.topology.support import A, B, version
+from tests.unit.admin.topology import support
+from tests.unit.admin.topology.support import A, B
 
 VHOSTS = ("one", "two")
+version = partial(support.version, vhosts=VHOSTS)
 Play = Callable[[], Awaitable[None]]
 
 
@@ -34,9 +41,12 @@ class Stage:
             shutil.copytree(shipped_packs() / "v3", folder / "packs" / "next")
             self.manifest(pack="next")
         path = folder / "hubex.toml"
-        vhosts = "".join(f'[[vhosts]]\nname = "{name}"\npack = "next"\n' for name in VHOSTS)
-        path.write_text(f'{vhosts}[broker]\nport = 1\n[log]\ntarget = "{self.log}"\n[packs]\nfolder = "packs"\n')
+        path.write_text(f'[broker]\nport = 1\n[log]\ntarget = "{self.log}"\n[packs]\nfolder = "packs"\n')
         self.worker = Worker(load_config(path, environment), 0)
+        self.follower = self.worker._directory
+        self.told: tuple[bool, str, Layout, tuple[str, ...]] = False, "", Layout(), ()
+        """What the supervisor was told last: ready, why not, the layout and the faults."""
+        self.worker._link.ready = lambda *told: setattr(self, "told", told)  # type: ignore[method-assign, assignment]
 
     def manifest(self, **changes: object) -> None:
         path = self.folder / "packs" / "next" / "manifest.json"
@@ -56,19 +66,32 @@ class Stage:
 
         asyncio.run(whole())
 
-    async def comes(self, now: Version, *vhosts: str, pack: str = "next") -> None:
-        """As the directory's stream brings it. The other vhosts have none yet."""
-        for other in set(VHOSTS) - self.worker._versions.keys():
-            self.worker._all_rules.failed(other, for_good=True)
-        digest, _ = Packs(self.folder / "packs").load(pack) if (self.folder / "packs" / pack).exists() else ("", None)
-        for vhost in vhosts or VHOSTS:
-            self.worker._versions[vhost] = replace(now, pack=pack, pack_sha256=digest)
-            await self.worker._use(vhost)
+    def applied(self, now: Version, **packs: str) -> Version:
+        """Return the version as `topology apply` writes it here. `packs` are by vhost; all others have `next`."""
+        vhosts = tuple(replace(each, pack=packs.get(each.name, "next")) for each in now.content.vhosts)
+        digests = {each.pack: pack_digest(pack_folder(each.pack, self.folder / "packs")) for each in vhosts}
+        return replace(now, content=replace(now.content, vhosts=vhosts), pack_digests=digests)
+
+    async def comes(self, now: Version, **packs: str) -> None:
+        """Hand over a version as the directory's stream does."""
+        self.follower.take(self.applied(now, **packs))
+        await self.loaded()
 
     async def hangup(self) -> None:
-        """SIGHUP."""
-        self.worker._read_packs()
-        await asyncio.gather(*self.worker._tasks)
+        """Do what SIGHUP does."""
+        self.follower.read_packs()
+        await self.loaded()
+
+    async def loaded(self) -> None:
+        """Run the follower until it has loaded all that is due, and waits for more."""
+        due = self.follower._due
+
+        async def wait() -> None:
+            if not due.is_set():
+                raise asyncio.CancelledError
+
+        with patch.object(due, "wait", wait), suppress(asyncio.CancelledError):
+            await self.follower.run()
 
     def clients(self) -> dict[str, list[str]]:
         return {name: list(each.rules.directory.by_id) for name, each in self.worker._sessions.items()}
@@ -84,6 +107,13 @@ class Stage:
         return [line["text"] for line in lines if not name or line["name"] == name]
 
 
+@pytest.fixture(autouse=True)
+def _collections_as_usual(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep a worker from changing the garbage collector of the tests' process."""
+    for name in ("collect_everything", "exclude_from_collections"):
+        monkeypatch.setattr(f"router.process.worker.{name}", lambda: None)
+
+
 @pytest.fixture
 def stage(tmp_path: Path) -> Iterator[Stage]:
     made = Stage(tmp_path)
@@ -91,67 +121,86 @@ def stage(tmp_path: Path) -> Iterator[Stage]:
     made.worker._log.close()
 
 
-def test_the_first_version_starts_a_vhost_and_each_newer_one_replaces_its_rules(stage: Stage) -> None:
-    here = replace(B, vhosts=("one",))
-    first = version(A, here)
+def test_the_first_version_starts_the_vhosts_and_each_newer_one_replaces_their_rules(stage: Stage) -> None:
+    first = version(A, replace(B, vhosts=("one",)))
     second = version(replace(A, editor="X"), Client("fr.health.c"), after=first)
 
     async def play() -> None:
-        assert "hubex topology apply" in stage.worker._why["one"]
-        await stage.comes(first, "one")
-        assert stage.clients() == {"one": [A.id, B.id]}, "the other vhost waits for its own"
-        await stage.comes(first, "two")
+        stage.worker._report_state()
+        assert not stage.told[0] and "hubex topology apply" in stage.told[1]
+        await stage.comes(first)
+        assert stage.clients() == {"one": [A.id, B.id], "two": [A.id]}
         session = stage.worker._sessions["one"]
-        assert stage.clients()["two"] == [A.id]
-        await stage.comes(second)
-        assert stage.worker._sessions["one"] is session
-        assert stage.clients() == dict.fromkeys(VHOSTS, [A.id, "fr.health.c"])
-        assert session.rules.directory.removed == {B.id}
+        stage.follower.take(stage.applied(second))
+        assert stage.clients() == dict.fromkeys(VHOSTS, [A.id, "fr.health.c"]), "at once"
+        assert stage.worker._sessions["one"] is session and session.rules.directory.removed == {B.id}
+        await stage.comes(second)  # again, as after a lost connection
+        assert stage.told[2] == Layout(2, stage.applied(second).content.vhosts, (), 8)
 
     stage.play(play)
-    said = stage.notices("directory_used")
-    assert said[0] == f"version 1 of the clients directory, by somebody@here: + client {A.id}, + client {B.id}"
     told = f"~ client {A.id} (editor), - client {B.id}, + client fr.health.c"
-    assert said[2:] == [f"version 2 of the clients directory, by somebody@here: {told}"] * 2
+    assert stage.notices("directory_used") == [
+        f"version 1 of the directory, by somebody@here: + vhost one, + vhost two, + client {A.id}, + client {B.id}",
+        f"version 2 of the directory, by somebody@here: {told}",
+    ]
 
 
-def test_of_many_versions_the_last_is_used(stage: Stage) -> None:
+def test_of_many_versions_before_the_packs_are_loaded_the_last_is_used(stage: Stage) -> None:
     async def play() -> None:
-        await stage.comes(version(A), "one")
-        link = stage.worker._directory_link("one")
         for number in range(2, 7):
-            link._take(replace(version(*(Client(f"c{n}") for n in range(number))), number=number, pack="next"))
-        await asyncio.gather(*stage.worker._tasks)
+            stage.follower.take(stage.applied(version(*(Client(f"c{n}") for n in range(number)))))
+        await stage.loaded()
         assert len(stage.clients()["one"]) == 6
 
     stage.play(play)
-    assert len(stage.notices("directory_used")) == 2
+    assert len(stage.notices("directory_used")) == 1
 
 
-def test_another_number_of_shards_ends_the_worker(stage: Stage) -> None:
+def test_a_new_vhost_gets_a_session_and_the_worker_stays_ready_meanwhile(stage: Stage) -> None:
+    async def play() -> None:
+        await stage.comes(version(A, vhosts=["one"]))
+        stage.worker._session_status("one", True, "")
+        stage.follower.take(stage.applied(version(A)))
+        assert list(stage.clients()) == ["one", "two"]
+        assert stage.told[::3] == (True, ("vhost two is not served yet: its session is starting",))
+        stage.worker._session_status("two", True, "")
+        assert stage.told[::3] == (True, ())
+        stage.worker._session_status("two", False, "no connection")
+        assert stage.told[:2] == (False, "two: no connection")
+
+    stage.play(play)
+
+
+@pytest.mark.parametrize("other", [version(A, B, shards=5), version(A, B, vhosts=["one"])], ids=["shards", "dropped"])
+def test_other_dispatch_queues_end_the_worker_at_once(stage: Stage, other: Version) -> None:
     """Its supervisor starts it again. Until then the old rules hold."""
 
     async def play() -> None:
         await stage.comes(version(A))
         assert not stage.worker._stop.is_set()
-        await stage.comes(version(A, shards=5), "two")
+        stage.follower.take(stage.applied(other))
         assert stage.worker._stop.is_set() and stage.worker._sessions["two"].rules.shards == 8
+        assert stage.clients() == dict.fromkeys(VHOSTS, [A.id])
 
     stage.play(play)
 
 
-def test_what_cannot_be_read_changes_nothing(stage: Stage) -> None:
+def test_what_cannot_be_read_changes_nothing_and_is_a_fault_until_a_version_comes(stage: Stage) -> None:
     async def play() -> None:
-        link = stage.worker._directory_link("one")
-        link._received(b'{"number":1,"key of a newer release":1}')
-        assert "a newer release" in stage.worker._why["one"]
-        await stage.comes(version(A), "one")
-        link._received(b"{}")
-        assert stage.clients() == {"one": [A.id]}
+        stage.follower.failed(UNREADABLE)
+        assert stage.told[:2] == (False, UNREADABLE)
+        await stage.comes(version(A))
+        assert stage.told[3] == ()
+        for _ in range(2):
+            stage.follower.failed(UNREADABLE)
+        assert stage.clients()["one"] == [A.id] and stage.told[3] == (UNREADABLE,)
 
     stage.play(play)
-    (told,) = stage.notices("directory_unread")
-    assert "a newer release" in told and told.endswith("the last version stays in force")
+    assert stage.notices("directory_unread") == [UNREADABLE, f"{UNREADABLE}; the last version stays in force"]
+
+
+def test_a_worker_without_a_session_drains_without_an_error(stage: Stage) -> None:
+    stage.play(lambda: stage.worker._drained([], []))
 
 
 # ---- model packs ----------------------------------------------------------------------------------
@@ -160,7 +209,7 @@ def test_what_cannot_be_read_changes_nothing(stage: Stage) -> None:
 def test_a_vhost_gets_the_pack_that_its_version_names(stage: Stage) -> None:
     async def play() -> None:
         await stage.comes(version(A))
-        await stage.comes(version(A), "two", pack="v2")
+        await stage.comes(version(A), two="v2")
         assert stage.packs() == {"one": "next", "two": "v2"}
 
     stage.play(play)
@@ -181,15 +230,19 @@ def test_new_files_of_a_pack_are_read_at_the_next_sighup_or_version(stage: Stage
         assert versions() == {"7.1"}
 
     stage.play(play)
-    assert len(stage.notices("pack_differs")) == 2, "the version in force was written with other files"
+    assert len(stage.notices("pack_differs")) == 1, "the version in force was written with other files"
 
 
 def test_without_its_pack_a_vhost_does_not_start_and_says_why(stage: Stage) -> None:
     async def play() -> None:
-        await stage.comes(version(A), "one", pack="gone")
-        assert not stage.clients() and "'gone'" in stage.worker._why["one"]
-        await stage.comes(version(A), "one")
-        assert stage.packs() == {"one": "next"}
+        await stage.comes(version(A), one="gone", two="gone")
+        assert not stage.clients() and not stage.told[0] and "'gone'" in stage.told[1]
+        await stage.comes(version(A), two="gone")
+        (fault,) = stage.told[3]
+        assert stage.packs() == {"one": "next"} and fault.startswith("vhost two lacks its pack: model pack 'gone'")
+        shutil.copytree(stage.folder / "packs" / "next", stage.folder / "packs" / "gone")
+        await stage.hangup()
+        assert list(stage.packs()) == ["one", "two"] and not list(stage.follower.faults())
 
     stage.play(play)
 
@@ -200,7 +253,7 @@ def test_a_pack_that_cannot_be_used_stays_out_and_clients_come_all_the_same(stag
     async def play() -> None:
         await stage.comes(version(A))
         pack = stage.worker._sessions["one"].rules.pack
-        await stage.comes(version(A, B), "one", pack="gone")
+        await stage.comes(version(A, B), one="gone")
         # Each refusal would fail on its way back to its sender.
         stage.manifest(use_cases=[case for case in manifest["use_cases"] if case["root"] != "error"])
         await stage.hangup()
@@ -214,9 +267,10 @@ def test_a_pack_that_cannot_be_used_stays_out_and_clients_come_all_the_same(stag
 def test_an_error_of_our_own_is_told_and_the_old_rules_stay(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     async def play() -> None:
         await stage.comes(version(A))
-        monkeypatch.setattr("router.process.worker.rules_of", lambda *_: 1 / 0)
-        await stage.comes(version(A, B), "one")
+        monkeypatch.setattr("router.process.directory_follower.rules_of", lambda *_: 1 / 0)
+        await stage.comes(version(A, B))
         assert stage.clients()["one"] == [A.id]
+        assert stage.told[3] == ("version 1 cannot be used: internal error: ZeroDivisionError",)
 
     stage.play(play)
     assert stage.notices("directory_refused") == ["internal error: ZeroDivisionError"]
@@ -224,7 +278,9 @@ def test_an_error_of_our_own_is_told_and_the_old_rules_stay(stage: Stage, monkey
 
 @pytest.mark.parametrize(("url", "recorder"), [("", Recorder), ("http://127.0.0.1:1/v1/traces", TracingRecorder)])
 def test_without_a_collector_nothing_of_it_is_in_the_data_path(tmp_path: Path, url: str, recorder: type) -> None:
-    worker = Stage(tmp_path, HUBEX_OTLP__URL=url).worker
+    stage = Stage(tmp_path, HUBEX_OTLP__URL=url)
+    stage.play(lambda: stage.comes(version(A)))
+    worker = stage.worker
     assert {type(each) for each in worker._recorders.values()} == {recorder}
     assert (worker._spans is not None) == bool(url)
     if worker._spans is not None:

@@ -1,0 +1,44 @@
+"""Where a client receives after `hubex clients move`."""
+
+import pytest
+
+from admin.clients.move import moved
+from router.core.clients import Client
+from router.core.version import Content, NotPossible
+from router.core.vhosts import FIRE, HEALTH, Vhost
+
+PERIMETERS = {"old": HEALTH, "new": HEALTH, "fire": FIRE, "gps": "15-GPS", "closed": HEALTH}
+VHOSTS = tuple(Vhost(name, "v3", perimeter) for name, perimeter in PERIMETERS.items())
+A = Client("fr.health.a", vhosts=("old", "new", "fire", "gps"), receives=("old", "gps"))
+
+
+@pytest.mark.parametrize(
+    ("to", "away_from", "receives"),
+    [
+        ("new", "", ("new", "gps")),
+        ("old", "", ("old", "gps")),
+        ("fire", "", ("old", "fire", "gps")),
+        ("fire", "old", ("fire", "gps")),
+    ],
+)
+def test_a_move_changes_one_perimeter_keeps_all_rights_and_goes_back(
+    to: str, away_from: str, receives: tuple[str, ...]
+) -> None:
+    there = moved(Content((A,), vhosts=VHOSTS), A.id, to, away_from)
+    assert (there.vhosts, there.receives) == (A.vhosts, receives)
+    assert moved(Content((there,), vhosts=VHOSTS), A.id, "old", "fire") == A
+
+
+@pytest.mark.parametrize(
+    ("client", "to", "away_from", "why"),
+    [
+        ("fr.health.b", "new", "", "fr.health.b is not in the directory"),
+        (A.id, "typo", "", "unknown vhost 'typo'"),
+        (A.id, "closed", "", "run `hubex clients add fr.health.a --vhost closed` first"),
+        (A.id, "new", "gps", "new cannot take the place of 'gps'"),
+        (A.id, "new", "typo", "new cannot take the place of 'typo'"),
+    ],
+)
+def test_a_move_that_would_leave_it_without_a_route_is_refused(client: str, to: str, away_from: str, why: str) -> None:
+    with pytest.raises(NotPossible, match=why):
+        moved(Content((A,), vhosts=VHOSTS), client, to, away_from)

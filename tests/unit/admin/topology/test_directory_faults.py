@@ -1,0 +1,78 @@
+"""A wrong directory is refused with all its faults, each with its place."""
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from admin.topology.directory_faults import directory_faults
+from router.core.clients import Client
+from router.core.version import Content, Former
+from router.core.vhosts import HEALTH, Perimeter, Vhost
+from router.names import HUB_VHOST
+from tests.unit.admin.topology.support import AT, FIRE, LINK, A, config_in
+
+VHOSTS = (
+    Vhost("v", "v2", HEALTH),
+    Vhost("w", "v3", HEALTH),
+    Vhost("fire", "v3", "15-18"),
+    Vhost("gps", "v3", "15-GPS"),
+)
+
+
+def faults(*clients: Client, former: tuple[Former, ...] = (), **others: Any) -> list[str]:
+    content = replace(Content(clients, vhosts=VHOSTS), **others)
+    return [str(fault).partition("; allowed")[0] for fault in directory_faults(config_in(), content, former)]
+
+
+@pytest.mark.parametrize(
+    ("vhosts", "receives", "fault"),
+    [
+        ("v fire gps", "", ""),
+        ("v w", "w", ""),
+        ("v fire", "v", ""),
+        ("v fire", "fire", ""),
+        ("", "", "names no vhosts"),
+        ("v typo", "", "is on an unknown vhost 'typo'"),
+        ("v w", "", "receives 15-15 on v and w"),
+        ("v gps", "v", "receives 15-GPS on no vhost"),
+        ("v", "w", "receives on 'w', which is not in its vhosts"),
+    ],
+)
+def test_a_client_receives_on_one_vhost_for_each_of_its_perimeters(vhosts: str, receives: str, fault: str) -> None:
+    client = replace(A, vhosts=tuple(vhosts.split()), receives=tuple(receives.split()))
+    assert faults(client) == ([f"client {A.id}: {fault}"] if fault else [])
+
+
+def test_all_faults_are_named_at_once() -> None:
+    vhosts = (*VHOSTS, VHOSTS[0], Vhost("x", "v3"), Vhost("y", "v3", "15-X"), Vhost(HUB_VHOST, "v3", HEALTH))
+    *of_vhosts, of_id, of_route = faults(Client("A", vhosts=("v", "w")), vhosts=vhosts)
+    assert of_vhosts == [
+        "vhost v: is listed more than once",
+        "vhost x: names no perimeter",
+        "vhost y: has the unknown perimeter '15-X'",
+        f"vhost {HUB_VHOST}: is the hub's own (hub.vhost)",
+    ]
+    assert of_id.startswith("client 'A': an id matches") and of_route == "client A: receives 15-15 on v and w"
+
+
+def test_a_directory_needs_a_vhost_and_may_have_perimeters_of_its_own() -> None:
+    assert faults(vhosts=()) == ["vhost: the directory has none"]
+    assert faults(vhosts=(Vhost("y", "v3", "15-X"),), perimeters=(Perimeter("15-X", ("RS-EDA",)),)) == []
+
+
+def test_a_link_needs_its_vhost_and_there_a_client_that_speaks_for_others() -> None:
+    partner, place = replace(FIRE, vhosts=("v",)), "link fr.fire.hub (v)"
+    assert faults(partner, links=(LINK,)) == []
+    assert faults(partner, links=(LINK, LINK)) == [f"{place}: is listed more than once"]
+    assert faults(partner, links=(replace(LINK, vhost="x"),)) == ["link fr.fire.hub (x): names an unknown vhost"]
+    for clients in ((), (replace(partner, vhosts=("w",)),)):
+        assert faults(*clients, links=(LINK,)) == [f"{place}: no such client is on this vhost"]
+    assert faults(replace(partner, speaks_for=()), links=(LINK,)) == [f"{place}: its client speaks for nobody"]
+
+
+def test_nobody_gets_the_inboxes_of_a_removed_client_but_another_partner_gets_its_parties() -> None:
+    former = (Former(replace(FIRE, vhosts=("v",)), AT),)
+    (fault,) = faults(Client(f"{FIRE.id}.in", vhosts=("v",)), former=former)[:1]
+    assert "is also that of client" in fault
+    assert faults(replace(FIRE, id="fr.fire.other", vhosts=("v",)), former=former) == []

@@ -1,0 +1,77 @@
+"""`hubex route` on a directory of three vhosts: the inbox and the conversion, or the refusal and its rule."""
+
+import orjson
+import pytest
+
+from client.messages import sample_case
+from router.core.clients import Client
+from router.core.sharing import Policy, SharingRule
+from router.core.version import Content, Version
+from router.core.vhosts import FIRE, HEALTH, Vhost
+from router.settings.config import Config
+from tests.support.shell import Shell
+from tests.unit.admin.topology.support import AT
+from tests.unit.validators.support import case_of
+
+A, OLD, CONFINED, BLOCKED = (f"fr.health.{name}" for name in ("a", "old", "confined", "blocked"))
+CONTENT = Content(
+    (
+        Client(A, vhosts=("v2", "v3"), receives=("v3",)),
+        Client(OLD, vhosts=("v2",)),
+        Client(CONFINED, vhosts=("v3",)),
+        Client(BLOCKED, vhosts=("v3",), blocked=True),
+        Client("fr.fire.hub", vhosts=("fire",), speaks_for=("fr.fire",)),
+    ),
+    Policy(rule=(SharingRule("no-cases", False, recipients=(CONFINED,), use_cases=("RC-EDA",)),)),
+    (Vhost("v2", "v2", HEALTH), Vhost("v3", "v3", HEALTH), Vhost("fire", "v3", FIRE)),
+)
+
+
+@pytest.fixture(autouse=True)
+def _hub(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def directory_in_force(_: Config) -> Version:
+        return Version(number=1, by="me", at=AT, content=CONTENT)
+
+    monkeypatch.setattr("cli.route.directory_in_force", directory_in_force)
+    (shell.folder / "whole.json").write_bytes(sample_case())
+    (shell.folder / "bare.json").write_bytes(orjson.dumps({"createCase": case_of(orjson.loads(sample_case()))}))
+
+
+def route(shell: Shell, sender: str, recipient: str, *others: str) -> tuple[int, list[str]]:
+    code, lines, err = shell("route", "--from", sender, "--to", recipient, *others)
+    return code, [" ".join(line.split()) for line in (*lines, *err.splitlines())]
+
+
+def test_each_vhost_of_the_sender_has_its_answer_and_reports_go_where_it_receives(shell: Shell) -> None:
+    code, lines = route(shell, A, OLD)
+    inbox, reports = f"inbox {OLD}.in.message in v2, json", f"reports to {A}.in.info in v3"
+    assert code == 0 and lines[:4] == ["sent on v2 (15-15, v2)", inbox, "conversion none", reports]
+    assert lines[4:6] == ["sent on v3 (15-15, v3)", inbox] and "v2" in lines[6] and lines[7:] == [reports]
+
+
+def test_the_rule_that_forbids_is_named(shell: Shell) -> None:
+    assert "forbidden RC-EDA (rule no-cases)" in route(shell, OLD, CONFINED)[1]
+    code, lines = route(shell, A, CONFINED, "whole.json", "--vhost", "v3")
+    assert code == 1 and "rule no-cases" in lines
+
+
+@pytest.mark.parametrize("file", ("whole.json", "bare.json"))
+def test_a_case_from_behind_a_partner_hub_is_converted(shell: Shell, file: str) -> None:
+    code, lines = route(shell, "fr.fire.sdis-50", A, file)
+    assert code == 0 and lines[:2] == ["sent on fire (15-18, v3)", f"inbox {A}.in.message in v3"], lines
+    assert lines[2].startswith("conversion ") and "none" not in lines[2]
+
+
+@pytest.mark.parametrize(
+    ("sender", "recipient", "code", "said"),
+    [
+        (OLD, "fr.health.nobody", 1, "refused 501"),
+        (BLOCKED, A, 1, f"refused {BLOCKED} is blocked"),
+        ("fr.health.nobody", A, 2, "hubex: fr.health.nobody cannot send on any vhost"),
+    ],
+)
+def test_what_would_not_be_delivered_ends_with_its_reason(
+    shell: Shell, sender: str, recipient: str, code: int, said: str
+) -> None:
+    ended, lines = route(shell, sender, recipient)
+    assert ended == code and any(line.startswith(said) for line in lines), lines

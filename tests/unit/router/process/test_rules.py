@@ -1,0 +1,42 @@
+"""The rules that a worker makes of a version of the directory."""
+
+import pytest
+from msgspec.structs import replace
+
+from router.core.clients import Client
+from router.core.sharing import Policy, Refused, SharingRule
+from router.process.rules import rules_of
+from router.settings.config import Config
+from tests.unit.admin.topology.support import A, version
+from tests.unit.validators.support import pack
+
+SENDER = Client("fr.health.sender", groups=("g",))
+NO = Policy(rule=(SharingRule("no", False, senders=("group:g",)),))
+
+
+def test_the_groups_of_a_removed_client_still_confine_what_it_has_sent() -> None:
+    other = replace(SENDER, id="fr.health.other")
+    now = version(other, A, after=version(SENDER, other, A), sharing=NO, shards=4)
+    made = rules_of(Config(), now, {"v": pack()})["v"]
+    assert (made.shards, made.directory.removed) == (4, {SENDER.id})
+    for sender in (SENDER.id, other.id):
+        assert made.sharing.refused(sender, sender, A.id, A.id, ("RC-EDA",), False) == Refused("no", "RC-EDA")
+
+
+@pytest.mark.parametrize(("were", "are"), [((), ("g",)), (("g",), ())])
+def test_a_client_that_has_left_a_vhost_is_judged_there_by_the_groups_that_it_has_now(
+    were: tuple[str, ...], are: tuple[str, ...]
+) -> None:
+    before = version(replace(SENDER, vhosts=("v",), groups=were), vhosts="vw")
+    now = version(replace(SENDER, vhosts=("w",), groups=are), after=before, vhosts="vw", sharing=NO)
+    sharing = rules_of(Config(), now, {"v": pack()})["v"].sharing
+    assert bool(sharing.refused(SENDER.id, SENDER.id, A.id, A.id, ("RS-EDA",), False)) is bool(are)
+
+
+def test_a_vhost_without_its_pack_has_no_rules_and_its_clients_keep_their_routes() -> None:
+    now = version(replace(A, vhosts=("x",)), vhosts="vwx")
+    made = rules_of(Config(), now, {"v": pack("v2"), "w": pack("v3"), "dropped": pack()})
+    assert {name: list(each.other_vhosts) for name, each in made.items()} == {"v": ["w"], "w": ["v"]}
+    assert made["v"].other_vhosts["w"].pack is made["w"].pack is pack("v3")
+    route = made["v"].directory.route(A.id)
+    assert route is not None and route.vhost == "x", "else its messages would be refused, not retried"
