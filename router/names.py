@@ -47,6 +47,8 @@ class RetryQueue(Struct, frozen=True):
     ttl_ms: int
 
 
+KEPT_MAX_MS: Final = 24 * 3600 * 1000
+"""The hub keeps no message for longer than this after it first saw it."""
 RETRY_QUEUES: Final = (
     RetryQueue("hub.retry.1s", 1_000),
     RetryQueue("hub.retry.10s", 10_000),

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from router import names
 from router.broker.objects import Exchange, Policy, Queue
 from router.core.clients import Client
-from router.core.delivery import KEPT_MAX_MS
 from router.settings.config import Config
 from router.settings.sections import MIB
 
@@ -81,7 +80,7 @@ def hub_policies(config: Config) -> Iterable[Policy]:
         yield _dead_lettering(f"rung-{name}", pattern, limits.rung_max_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
     unreadable = _dead_letters(names.UNREADABLE) | {"delivery-limit": DEAD_LETTER_DELIVERY_LIMIT}
     yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), limits.dead_max_bytes, **unreadable)
-    a_day = {"message-ttl": KEPT_MAX_MS}
+    a_day = {"message-ttl": names.KEPT_MAX_MS}
     yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), limits.dead_max_bytes, **a_day)
     yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), limits.unknown_max_bytes, names.DEAD_SHARD)
     yield _queue_policy(

@@ -29,7 +29,7 @@ from router.core.decisions import (
     Rules,
     Wait,
 )
-from router.core.delivery import KEPT_MAX_MS, NORMAL_PRIORITY_MAX, Delivery, Role
+from router.core.delivery import NORMAL_PRIORITY_MAX, Delivery, Role
 from router.core.directory import Directory
 from router.core.envelope import (
     Envelope,
@@ -440,7 +440,7 @@ def _from_dead_parked(delivery: Delivery, rules: Rules, now: float) -> Decision:
     facts = Facts(distribution_id=redacted(reference))
     unreported = properties.text(names.HEADER_UNREPORTED) if properties is not None else ""
     reason = names.REASON_REPORT_RETRIED if unreported else names.REASON_PARKED_EXPIRED
-    if client is None or delivery.left_ms(now) < -KEPT_MAX_MS:
+    if client is None or delivery.left_ms(now) < -names.KEPT_MAX_MS:
         return Discard(reason, client_id, facts)
     text = parked_cause(delivery, unreported)
     return Discard(reason, client_id, facts, Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts))

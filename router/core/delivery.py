@@ -14,8 +14,6 @@ from router.amqp.properties import Properties, parse
 from router.core.decisions import Convert, Decision, Relay, Wait
 from router.errors import MalformedProperties
 
-KEPT_MAX_MS: Final = 24 * 3600 * 1000
-"""The hub keeps no message for longer than this after it first saw it."""
 NORMAL_PRIORITY_MAX: Final = 4
 """A quorum queue delivers messages with a higher AMQP priority ahead of the others (docs/delivery.md#order)."""
 AGAIN_SECONDS: Final = 1.0
@@ -161,7 +159,7 @@ class Delivery(Struct, eq=False):
     def left_ms(self, now: float) -> int:
         """For how long the hub may still keep it; below 1 when that time is over. `now` is epoch seconds."""
         now_ms = int(now * 1000)
-        return KEPT_MAX_MS - max(0, now_ms - (self.first_seen_ms or now_ms))
+        return names.KEPT_MAX_MS - max(0, now_ms - (self.first_seen_ms or now_ms))
 
     @property
     def died_in_inbox(self) -> bool:

@@ -15,7 +15,7 @@ from router.conversions.context import own_id
 from router.core.clients import Client
 from router.core.decide import parked_cause
 from router.core.decisions import POISON_PARK_COUNT, Forward, Park, Refuse, Relay, Rules
-from router.core.delivery import KEPT_MAX_MS, Delivery, Role
+from router.core.delivery import Delivery, Role
 from router.core.envelope import read_envelope, scan_sender
 from router.core.error_codes import Code
 from router.core.formats import CONTENT_TYPE, written_in
@@ -230,7 +230,7 @@ def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> in
         read = read_envelope(delivery.body, form, pack)
         if read is not None:
             return min(max(1, int((read[1] - now) * 1000)), most_ms)
-    return most_ms if most_ms < KEPT_MAX_MS else None
+    return most_ms if most_ms < names.KEPT_MAX_MS else None
 
 
 def _report(

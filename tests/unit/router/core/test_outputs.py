@@ -15,7 +15,7 @@ from router.core import outputs
 from router.core.clients import Client, Format
 from router.core.decide import decide, park
 from router.core.decisions import Facts, Forward, Refuse, Relay
-from router.core.delivery import KEPT_MAX_MS, Delivery, Role
+from router.core.delivery import Delivery, Role
 from router.core.error_codes import Code
 from router.core.outcomes import OutputKind
 from router.core.outputs import MAX_HISTORY_CHARACTERS, Output
@@ -213,16 +213,19 @@ def test_the_report_about_a_parked_message_of_an_unknown_client_goes_where_its_k
         (0.4, 1),  # written with whole seconds: now
         (-5, 1),
         (DAY_SECONDS - 1, (DAY_SECONDS - 1) * 1000),
-        (DAY_SECONDS + 1, KEPT_MAX_MS),
-        (3 * DAY_SECONDS, KEPT_MAX_MS),
-        (60 * DAY_SECONDS, KEPT_MAX_MS),
-        (7000 * 365 * DAY_SECONDS, KEPT_MAX_MS),  # more than a century: RabbitMQ 3.10.8 closes the channel with 406
+        (DAY_SECONDS + 1, names.KEPT_MAX_MS),
+        (3 * DAY_SECONDS, names.KEPT_MAX_MS),
+        (60 * DAY_SECONDS, names.KEPT_MAX_MS),
+        (
+            7000 * 365 * DAY_SECONDS,
+            names.KEPT_MAX_MS,
+        ),  # more than a century: RabbitMQ 3.10.8 closes the channel with 406
     ),
 )
 def test_what_is_parked_is_kept_until_it_expires_and_at_most_a_day(expires_in: float, expected_ms: int) -> None:
     copy, _ = parked(delivery(body(dateTimeExpires=when(expires_in))), "retry_queue_full")
     assert decoded(copy.first, copy.last).expiration == str(expected_ms)
-    assert KEPT_MAX_MS == DAY_SECONDS * 1000
+    assert names.KEPT_MAX_MS == DAY_SECONDS * 1000
 
 
 @pytest.mark.parametrize("reason", ("retry_queue_full", names.REASON_POISON))
