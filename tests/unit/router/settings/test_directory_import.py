@@ -85,7 +85,9 @@ majorModelVersionPerVhost: {15-15_v1.5: v1}
 
 def test_each_client_is_on_the_vhosts_of_its_perimeters_and_versions() -> None:
     assert import_clients_yaml(YAML, PERIMETERS) == (
-        Client("fr.health.a", "X", Naming.FLAT, Format.XML, vhosts=("15-15_v1.5", "15-15_v2.1")),
+        Client(
+            "fr.health.a", "X", Naming.FLAT, Format.XML, vhosts=("15-15_v1.5", "15-15_v2.1"), receives=("15-15_v2.1",)
+        ),
         Client("fr.health.direct", "", Naming.FLAT, Format.JSON, vhosts=("15-15_v2.1", "15-nexsis_v1.9")),
         Client("fr.fire.b", "", Naming.FLAT, Format.JSON, vhosts=("15-nexsis_v1.9",)),
     )
