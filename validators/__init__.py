@@ -1,4 +1,4 @@
-"""Schema to validator: model packs, their verdicts, and what is wrong with a message in plain words.
+"""Validates messages against a pack of schemas, and explains their faults in plain words.
 
 Three engines check a message, each for what it does best: docs/validation.md#engines.
 """

@@ -1,10 +1,11 @@
-"""The accept path: msgspec decodes a message into Structs made from the model, and one function checks the texts in it.
+"""The fast path of validation: msgspec decodes a message into Structs generated from the model, and one generated
+function checks its strings.
 
-It may leave to the slow path what the model accepts, and never accepts what the model refuses. It leaves: unknown
-fields, which an open class may have; 1.0 for an integer; integers beyond 64 bits; 29 February.
+It never accepts an invalid message, but leaves some valid ones to the slow path: unknown fields of an open class, 1.0
+for an integer, integers beyond 64 bits, 29 February.
 
-The function is written out as Python code, without a loop over fields. Called by the decoder, a pattern would cost
-twice as much. Here all date-times of a message are checked in one go.
+The function is generated as Python source without a loop over fields, and checks all date-times at once. Patterns would
+cost twice as much inside the decoder.
 """
 
 import re
@@ -22,7 +23,7 @@ from validators.patterns import Matcher, matcher
 MODEL_DATE_TIME: Final = r"\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}[\-+]\d{2}:\d{2}"
 """The pattern that the national models give to date-times, without its anchors."""
 MAX_LINES: Final = 5_000
-"""Of a function. The national models' longest has some hundred; a class used in many places is written out in each."""
+"""The limit on a generated function. The national models need a few hundred lines; shared classes are inlined."""
 
 _INT64: Final = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 _DATE_TIME: Final = STRICT_WITHOUT_FRACTION.removeprefix(r"\A").removesuffix(r"\Z")
@@ -32,7 +33,7 @@ _is_date_time: Final = re.compile(STRICT).match
 
 
 class Field(NamedTuple):
-    """A field of a Struct: its attribute, what is in it, whether it is always there."""
+    """A field of a generated Struct."""
 
     attribute: str
     node: Node
@@ -44,17 +45,19 @@ Fields = Mapping[int, list[Field]]
 
 
 def are_date_times(texts: list[str]) -> bool:
-    """Whether each is a date-time in the form of the national models. Joined by line feeds, so the length must fit too:
-    one text might hold two lines."""
+    """Return whether all texts are date-times in the national models' format.
+
+    They are matched joined by newlines, so the total length is checked too: one text might hold two lines.
+    """
     lines = "\n".join(texts)
     return not texts or (len(lines) + 1 == _DATE_TIME_LENGTH * len(texts) and _DATE_TIMES(lines) is not None)
 
 
 class StructMaker:
-    """Makes the Struct of each class once. A type of None: the accept path cannot judge it.
+    """Generates one Struct for each class of a model.
 
-    Patterns and date-times are not in the types: `check_of` writes them into its function.
-    `listed`: a text that draws on a nomenclature takes the codes of its list only.
+    The types do not check patterns and date-times: `check_of` does. With `listed`, a string that uses a nomenclature
+    accepts only that nomenclature's codes.
     """
 
     def __init__(self, listed: bool = False) -> None:
@@ -64,7 +67,7 @@ class StructMaker:
         """The fields of each class that has a Struct, by the node's id."""
 
     def type_of(self, node: Node) -> Any:
-        """What msgspec decodes a node into, or None."""
+        """Return the type that msgspec decodes a node into, or None if only the slow path can check it."""
         match node:
             case Text():
                 return self._text(node)
@@ -82,7 +85,7 @@ class StructMaker:
                 return self._made[id(node)]
 
     def binds(self, node: Text) -> bool:
-        """Whether its type does not say all: it has a pattern, or is a date-time."""
+        """Return whether the string needs a check beyond its type: a pattern or a date-time."""
         return node.codes is None and not self._takes_its_list(node) and (node.date_time or node.pattern is not None)
 
     def _text(self, node: Text) -> Any:
@@ -104,7 +107,7 @@ class StructMaker:
             made = self.type_of(inner)
             if made is None and required:
                 return None
-            if made is not None:  # without it, a message that carries the field is unknown here: the slow path
+            if made is not None:  # an omitted field counts as unknown, which sends the message to the slow path
                 fields[name] = (made, required)
         self.fields[id(node)] = [
             Field(f"f{at}", node.fields[name], required) for at, (name, (_, required)) in enumerate(fields.items())
@@ -113,7 +116,7 @@ class StructMaker:
 
 
 def _listed(node: Text) -> Any:
-    """The codes of the nomenclature that the schema takes too: one look into a table, whatever the pattern."""
+    """Return a Literal of the nomenclature's codes that the schema also accepts, which replaces the pattern."""
     fitting = [
         code
         for code in sorted(node.nomenclature_codes or ())
@@ -133,7 +136,7 @@ def _list_of(items: Any, low: int, high: int | None) -> Any:
 
 
 def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
-    """A Struct of JSON fields `{name: (type, required)}` that knows no other. Absent is None; a null is refused."""
+    """Create a Struct from `{name: (type, required)}`. It refuses unknown fields and nulls; absent fields are None."""
     renamed = {f"f{i}": field for i, field in enumerate(fields)}
     specs: list[Any] = [
         (attribute, fields[field][0]) if fields[field][1] else (attribute, fields[field][0], None)
@@ -143,9 +146,9 @@ def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
 
 
 def check_of(due: Iterable[str], parts: Iterable[Field], maker: StructMaker) -> Callable[[Any], bool]:
-    """A function of a Struct: whether the attributes `due` are there and all texts in `parts` match.
+    """Generate a function that checks that a Struct has the attributes `due` and that its strings in `parts` match.
 
-    False for everything where a function would be too long or too deep for Python: the slow path judges then.
+    If the source would be too long or too deep for Python, the function always returns False: the slow path decides.
     """
     writer = _Writer(maker)
     try:
@@ -161,7 +164,7 @@ def check_of(due: Iterable[str], parts: Iterable[Field], maker: StructMaker) -> 
 
 
 def only_one(choices: Mapping[str, object]) -> Callable[[Any], Any]:
-    """A function of a Struct: the choice whose attribute is the only one there, else None."""
+    """Generate a function that returns the choice whose attribute is the only one set on a Struct, or None."""
     lines, names = [" found = None"], {}
     for number, (attribute, choice) in enumerate(choices.items()):
         names[f"choice_{number}"] = choice
@@ -177,7 +180,7 @@ def _made(lines: Iterable[str], names: dict[str, Any]) -> Callable[[Any], Any]:
 
 
 class _TooLong(Exception):
-    """Classes within classes within classes."""
+    """The generated function would exceed `MAX_LINES`."""
 
 
 class _Writer:
@@ -190,7 +193,7 @@ class _Writer:
         self._variables = 0
 
     def lines(self, variable: str, parts: Iterable[Field], depth: int) -> None:
-        """The checks of a Struct in `variable`."""
+        """Write the checks for the Struct in `variable`."""
         for field in parts:
             if self._is_bound(field.node):
                 inner = self._variable()
@@ -215,7 +218,7 @@ class _Writer:
                 self.lines(variable, self._maker.fields[id(node)], depth)
 
     def _is_bound(self, node: Node) -> bool:
-        """Whether there is anything to check in it."""
+        """Return whether the node contains a pattern or a date-time."""
         if isinstance(node, Array):
             return self._is_bound(node.items)
         if isinstance(node, Text):
@@ -236,20 +239,20 @@ class _Writer:
         return f"v{self._variables}"
 
     def add(self, depth: int, line: str) -> None:
-        """One line of the function."""
+        """Append one line to the function."""
         if len(self.source) >= MAX_LINES:
             raise _TooLong
         self.source.append(f"{' ' * depth}{line}")
 
 
 class KnownWhole(tuple[str, ...]):
-    """The model of a content of one element of which the models know every field."""
+    """The models of a content that has one element and no unknown field."""
 
     __slots__ = ()
 
 
 class _Case:
-    """A use case of the accept path. `matches(message)`: whether its header is there where due, and its texts match."""
+    """A use case on the fast path. `matches(message)` checks its required header and its strings."""
 
     def __init__(self, model: str, due: list[str], parts: list[Field], maker: StructMaker) -> None:
         self.model, self.alone = model, KnownWhole((model,))
@@ -261,16 +264,19 @@ class _Case:
 
 
 def _noted(struct: Any, note: Callable[[Any], None]) -> Any:
-    """The same Struct, of which `note` gets each that the decoder makes: also those that a later field of the same name
-    replaces, which it does not tell of."""
+    """Subclass a Struct so that `note` is called for each decoded instance.
+
+    This reveals duplicate fields, which the decoder overwrites silently.
+    """
     return msgspec.defstruct(struct.__name__, (), bases=(struct,), namespace={"__post_init__": note}, gc=False)
 
 
 class Acceptor:
-    """One decoder for the raw content of a message, whatever its use cases. Of one thread."""
+    """The fast-path decoder for the raw content of a message, for all use cases. Not thread-safe."""
 
     def __init__(self, header: Object, use_cases: dict[str, tuple[str, bool, Object]], listed: bool = False) -> None:
-        """`use_cases`: model name, with header or not, root class; by root element. `listed`: as `StructMaker`."""
+        """Build the decoder. `use_cases` maps each root element to its model name, whether it has a header, and its
+        class."""
         maker = StructMaker(listed)
         made_header = {name: maker.type_of(node) for name, node in header.fields.items()}
         usable = all(made_header[name] is not None for name in header.required)
@@ -293,11 +299,12 @@ class Acceptor:
         self._case_of = only_one(cases)
 
     def accept(self, content: bytes | msgspec.Raw) -> tuple[str, ...] | None:
-        """The models of the content's elements, or None: the slow path is to judge. Raises nothing."""
+        """Return the model of each content element, or None if the slow path must decide. Never raises."""
         try:
             # UTF-8 is checked by the decoder, in every name and text: no field is unknown, so none is skipped here.
             elements = self._decode(content)
-            if len(self._made) != 2 * len(elements):  # one message with one use case in each, or something stands twice
+            # each element has one message and one use case; more means a duplicate field
+            if len(self._made) != 2 * len(elements):
                 return None
         except (msgspec.DecodeError, ValueError, RecursionError):
             return None

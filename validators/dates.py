@@ -1,4 +1,4 @@
-"""The one date-time function of the hub: RFC 3339, in the Structs, the slow path, the router and the tests.
+"""The hub's only parser of RFC 3339 date-times.
 
 The law: an offset is required, `T` and `Z` may be lower case, a leap second (`:60`) and the year 0000 are refused, the
 day must exist in its month. Digits are ASCII. A fraction may be of any length; beyond the microsecond it is dropped.
@@ -17,9 +17,9 @@ _CLOCK: Final = r"(?:[01][0-9]|2[0-3]):[0-5][0-9]"
 _OFFSET: Final = rf"[+-]{_CLOCK}"
 
 STRICT_WITHOUT_FRACTION: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9]{_OFFSET}\Z"
-"""A regular expression that takes only date-times, and all in the national models' pattern but those of 29 February."""
+"""Matches the valid date-times in the national models' format, except those of 29 February."""
 STRICT: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9](?:\.[0-9]+)?(?:Z|{_OFFSET})\Z"
-"""A regular expression that takes only date-times, and all but those of 29 February or in lower case."""
+"""Matches valid date-times, except those of 29 February or in lower case."""
 
 _SHAPE: Final = re.compile(
     rf"[0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[Tt][0-9]{{2}}:[0-9]{{2}}:[0-9]{{2}}(?:\.[0-9]+)?(?:[Zz]|{_OFFSET})"
@@ -29,11 +29,11 @@ _EPOCH: Final = datetime(1970, 1, 1)
 _read: Final = datetime.fromisoformat
 REMEMBERED_CHARACTERS: Final = 25
 REMEMBERED: Final = 4096
-"""Where messages are many, even those of an outage, most have a second in common with others. 1 MB at most."""
+"""The cache size, 1 MB at most. Under load most messages share their second with others."""
 
 
 def parse_date_time(text: str) -> float:
-    """Epoch seconds of an RFC 3339 date-time; ValueError (without the text) for anything else."""
+    """Parse an RFC 3339 date-time into epoch seconds. Raises ValueError, which does not quote the text."""
     return _parsed_once(text) if len(text) <= REMEMBERED_CHARACTERS else _parsed(text)
 
 
@@ -47,7 +47,7 @@ def _parsed(text: str) -> float:
 
 
 def _correction(rest: str) -> float:
-    """What to take off the seconds of the text before its fraction and offset."""
+    """Return the seconds to subtract for the fraction and the UTC offset in `rest`."""
     zulu = rest[-1] in "Zz"
     fraction, offset = (rest[:-1], "+00:00") if zulu else (rest[:-6], rest[-6:])
     seconds = int(offset[1:3]) * 3600 + int(offset[4:6]) * 60
@@ -58,7 +58,7 @@ _parsed_once: Final = lru_cache(REMEMBERED)(_parsed)
 
 
 def is_date_time(text: str) -> bool:
-    """Whether `parse_date_time` reads it."""
+    """Return whether the text is an RFC 3339 date-time."""
     try:
         parse_date_time(text)
     except ValueError:
@@ -67,9 +67,11 @@ def is_date_time(text: str) -> bool:
 
 
 def to_the_second(text: str) -> str:
-    """The same moment, the fraction dropped, its offset as `+HH:MM`: what the national models take in JSON, and what
-    XML readers take (there no offset is beyond 14 hours: such a one is reckoned to `+00:00`). ValueError for what is no
-    date-time, or comes to lie outside the years 1 to 9999."""
+    """Format a date-time without its fraction and with a `+HH:MM` offset, as the national models require.
+
+    Offsets beyond 14 hours, which XML forbids, are converted to UTC. Raises ValueError for an invalid date-time or a
+    result outside the years 1 to 9999.
+    """
     if _SHAPE(text) is None:
         raise ValueError("not an RFC 3339 date-time with its offset")
     offset = "+00:00" if text[-1] in "Zz" else text[-6:]

@@ -1,7 +1,7 @@
-"""What a file holds, for the command line: a whole message, the body of one use case under its root, or the body alone.
+"""Validates and converts files for the command line: a whole message, or one use case with or without its root.
 
-The law: the format is told by the content (`<` begins XML). An object of one field, with a use case's name or an object
-inside, is the body of a use case; every other is a whole message. Only JSON can lack the root: its model is given.
+A file that begins with `<` is XML. An object with a single field is one use case if that field has a use case's name or
+holds an object; anything else is a whole message. Only JSON may omit the root; the caller then names the model.
 """
 
 from typing import Any, Final, Literal
@@ -23,8 +23,11 @@ _BLANKS: Final = b" \t\r\n"
 
 
 class Document(msgspec.Struct, frozen=True):
-    """One file, judged. `models`: of each content element, or of the body; of a refused one, what it seems to be.
-    `json`: its JSON text, whole or with the root, None where there is none to speak of."""
+    """A validated file.
+
+    `models` has the model of each content element, guessed if the file is invalid. `json` is its JSON text including
+    the root, or None if it could not be parsed.
+    """
 
     format: Format
     whole: bool
@@ -39,12 +42,12 @@ class _Content(msgspec.Struct):
 
 
 def format_of(body: bytes) -> Format:
-    """By the first character that is no blank."""
+    """Detect the format from the first non-blank character."""
     return "xml" if body.removeprefix(BYTE_ORDER_MARK).lstrip(_BLANKS)[:1] == b"<" else "json"
 
 
 def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
-    """What `body` holds, and all that is wrong with it. `rootless`: the use case of JSON bodies without their root."""
+    """Validate a file and return it with all its faults. `rootless` is the use case of a JSON body without its root."""
     try:
         if format_of(body) == "xml":
             return _xml(pack, body)
@@ -60,8 +63,10 @@ def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
 
 
 def converted(pack: Pack, document: Document, to: Format, rootless: UseCase | None = None) -> bytes:
-    """A valid document in the other format; a body to JSON without its root where `rootless` is its use case. Raises
-    Unwritable: XML cannot carry it."""
+    """Convert a valid document to the format `to`. JSON omits the root if the document's use case is `rootless`.
+
+    Raises Unwritable if XML cannot represent the document.
+    """
     text = document.json or b""
     if to == "json":
         bare = rootless is not None and not document.whole and document.models == (rootless.model,)
@@ -70,7 +75,7 @@ def converted(pack: Pack, document: Document, to: Format, rootless: UseCase | No
 
 
 def verdict(document: Document, lang: Lang) -> dict[str, Any]:
-    """A document's verdict as a table, as `hubex validate --format json` and the test interface give it."""
+    """Return the validation result as `hubex validate --format json` and the test interface show it."""
     return {
         "valid": not document.faults,
         "model": ", ".join(document.models) or None,
@@ -115,7 +120,7 @@ def _xml(pack: Pack, body: bytes) -> Document:
 
 
 def _root_name(body: bytes) -> str | None:
-    """The root element's name without its namespace, or None: the reader will say what is wrong."""
+    """Return the root element's local name, or None for malformed XML, which the reader reports later."""
     try:
         return etree.QName(parse_xml(body).root).localname
     except ContentFaults:

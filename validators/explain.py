@@ -1,6 +1,6 @@
-"""The fault collection: walks a refused value along the model's nodes and lists everything that is wrong with it.
+"""Lists every fault of an invalid value by walking it along the model's nodes.
 
-Agrees with the verdict (`verdict`): it finds a fault exactly when that refuses. The tests hold both to it.
+It finds a fault exactly when `verdict` refuses the value; tests check this.
 """
 
 from typing import Any
@@ -28,7 +28,7 @@ def collect(value: Any, node: Node, path: str, findings: Findings) -> None:
 
 
 def expected_kind(node: Node) -> str:
-    """The JSON kind that a node takes."""
+    """Return the JSON type that a node expects."""
     match node:
         case Object():
             return "object"

@@ -1,4 +1,4 @@
-"""What is wrong with a message, as data: where, which rule, what is allowed, what kind of thing was found.
+"""Validation faults as data: the path, the rule, what is allowed, and the type that was found.
 
 No fault carries a value of the payload. The names of unknown fields are the payload's too: they appear in paths only,
 escaped to ASCII and cut to 64 characters.
@@ -14,7 +14,7 @@ import msgspec
 RULES: Final = (
     "json",  # the bytes are no JSON text (depth, numbers out of range and lone surrogates included)
     "utf8",  # the bytes are not UTF-8
-    "type",  # another kind of value is due
+    "type",  # a value of the wrong type
     "required",  # a field is missing
     "unknown",  # a field that the model does not know
     "enum",  # a code outside its list
@@ -23,8 +23,8 @@ RULES: Final = (
     "min_items",
     "max_items",
     "use_case",  # not exactly one use case
-    "repeated",  # a field that stands twice in one object (`repeats`)
-    "model",  # refused by the model, no nearer cause known
+    "repeated",  # a field that occurs twice in one object (`repeats`)
+    "model",  # refused by the model, with no more precise cause
     "nomenclature",  # a warning: a code outside the list that its field draws on (`nomenclatures`)
     "xml",  # the bytes are no XML text
     "doctype",  # a DOCTYPE
@@ -33,14 +33,14 @@ RULES: Final = (
     "order",  # an element after one that must follow it
     "attribute",  # an attribute that is not known there
     "text",  # a text between elements
-    "torn",  # a text that goes on behind a comment or the like
+    "torn",  # a text that continues after a comment or a processing instruction
     "namespace_alias",  # a warning: an earlier namespace, which is read and never written
-    "open",  # what is free in an open class, on the way to XML
-    "xml_list",  # a list that repeated elements do not give back
+    "open",  # extra fields of an open class, which cannot be written as XML
+    "xml_list",  # a list that would not survive a round trip through XML
     "xml_name",  # a name that is no XML name
     "xml_int",  # a whole number beyond 32 bits, which XML readers do not take
     "left_out",  # a warning: what XML may hold and JSON has no place for
-    "xml_text",  # a text with a character that XML 1.0 has not
+    "xml_text",  # a text with a character that XML 1.0 forbids
     "values",  # more values than a body may hold (`limits`)
     "more",  # further faults that were counted and not listed: `expected` is how many (at least, from `MAX_COUNTED` on)
 )
@@ -49,7 +49,7 @@ MAX_NAME_LENGTH: Final = 64
 MAX_FAULTS: Final = 500
 """How many faults are listed; beyond, they are counted."""
 MAX_COUNTED: Final = 10_000
-"""How many are counted; beyond, the search ends: a message made to be wrong everywhere must not cost more."""
+"""The search stops after this many faults, which limits the cost of a malicious message."""
 
 _PLAIN_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}").fullmatch
 
@@ -65,7 +65,7 @@ class Fault(msgspec.Struct, frozen=True):
 
 
 class ContentFaults(Exception):
-    """A content refused. `faults` is never empty; the text of the exception carries no payload."""
+    """The content is invalid. `faults` is never empty; the exception's text contains no payload."""
 
     def __init__(self, faults: Sequence[Fault]) -> None:
         super().__init__(f"{len(faults)} faults")
@@ -84,7 +84,7 @@ class Findings:
         self._more = 0
 
     def add(self, path: str, rule: str, expected: str, found: str) -> None:
-        """Keep or count one fault; EnoughFaults when the search may end."""
+        """Keep or count one fault. Raises EnoughFaults at `MAX_COUNTED`."""
         if len(self._faults) < MAX_FAULTS:
             self._faults.append(Fault(path, rule, expected, found))
         else:
@@ -93,17 +93,17 @@ class Findings:
                 raise EnoughFaults
 
     def full(self) -> bool:
-        """Whether further faults are only counted (their path need not be made)."""
+        """Return whether further faults are only counted, so that they need no path."""
         return len(self._faults) >= MAX_FAULTS
 
     def faults(self) -> tuple[Fault, ...]:
-        """All faults, in the order of the message; a last one of rule "more" when some were only counted."""
+        """Return the faults in message order, ending with a "more" fault if some were only counted."""
         more = (Fault("$", "more", str(self._more), ""),) if self._more else ()
         return (*self._faults, *more)
 
 
 def kind_of(value: object) -> str:
-    """The JSON kind of a parsed value."""
+    """Return the JSON type of a parsed value."""
     if value is None:
         return "null"
     if isinstance(value, bool):
@@ -116,7 +116,7 @@ def kind_of(value: object) -> str:
 
 
 def field_path(path: str, name: str) -> str:
-    """The path of a field below `path`; a name that is not plain is quoted, escaped to ASCII and cut."""
+    """Append a field name to `path`. Unusual names are quoted, escaped to ASCII and truncated."""
     if _PLAIN_NAME(name) is not None:
         return f"{path}.{name}"
     short = name if len(name) <= MAX_NAME_LENGTH else name[:MAX_NAME_LENGTH] + "…"

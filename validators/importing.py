@@ -1,9 +1,9 @@
-"""From the form in which the national models are published to a model pack.
+"""Converts the national models, as they are published, into a model pack.
 
-That form: a folder with one JSON Schema a model, code lists within; an envelope whose `embeddedJsonContent` is a
-`oneOf` over `<root>: {$ref: <file>}`, with the header's file beside it (`allOf`) where the use case has the header.
-The header alone may be a use case too, in the base namespace: where the `oneOf` has it, the pack has it.
-Namespaces are not part of it: they are made as in a pack at hand. Neither are nomenclatures.
+The published form is a folder with one JSON Schema per model, code lists inline, and an envelope whose
+`embeddedJsonContent` is a `oneOf` over `<root>: {$ref: <file>}`, with the header's file beside it (`allOf`) where the
+use case has the header. The header alone may be a use case too, in the base namespace: where the `oneOf` has it, the
+pack has it. It has no nomenclatures and no namespaces; namespaces are modelled on an existing pack.
 """
 
 import re
@@ -38,7 +38,7 @@ _ENVELOPE_ORDER: Final = (
 
 
 class ImportFaults(Exception):
-    """Models that make no pack; `faults` says everything that was found wrong, one line each."""
+    """The models cannot be imported. `faults` has one line for each reason."""
 
     def __init__(self, faults: list[str]) -> None:
         super().__init__("; ".join(faults))
@@ -46,10 +46,10 @@ class ImportFaults(Exception):
 
 
 def import_models(files: Mapping[str, bytes], name: str, pattern: Manifest, base_namespace: str) -> dict[str, Schema]:
-    """The files of the pack `name`, by their path in its folder. `files`: the published ones by name.
+    """Convert the published `files` into the files of the pack `name`, keyed by relative path.
 
-    `pattern`: the pack whose namespaces those of the same root elements are made like, below `base_namespace`; another
-    root element's is its name. Raises ImportFaults; what the dialect does not take is for `load_pack` to find.
+    Root elements that the pack `pattern` knows get a namespace like theirs, under `base_namespace`; others get their
+    own name. Raises ImportFaults. Unsupported keywords are left for `load_pack` to find.
     """
     return _Import(files, name, pattern, base_namespace).made()
 
@@ -115,7 +115,7 @@ class _Import:
         return ""
 
     def _made_envelope(self, published: Schema, header: str, cases: list[_Branch]) -> Schema:
-        """The envelope with its use cases in the form of our packs: exactly one root element, and its branch."""
+        """Rewrite the envelope so that a message has exactly one root element and matches that element's branch."""
         made = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
         definitions = made["definitions"]
         for place in (made, *definitions.values()):
@@ -169,17 +169,15 @@ def _in_order(field: tuple[str, Any]) -> int:
 
 
 def file_of(model: str) -> str:
-    """The file of a model."""
     return model + SUFFIX
 
 
 def model_of(file: str) -> str:
-    """The model of a file."""
     return file.removesuffix(SUFFIX)
 
 
 def _embedded_of(envelope: Schema) -> str | None:
-    """The definition that `content[].jsonContent.embeddedJsonContent` leads to; None where it leads nowhere."""
+    """Return the name of the definition at `content[].jsonContent.embeddedJsonContent`, or None."""
     place: Any = envelope
     for name in ("content", "jsonContent", "embeddedJsonContent"):
         inner = _field(place, name)
@@ -191,7 +189,7 @@ def _embedded_of(envelope: Schema) -> str | None:
 
 
 def _branches_of(envelope: Schema) -> list[_Branch]:
-    """The use cases of an envelope, in its order; none when it is no envelope."""
+    """Return the use cases of an envelope in order; none if the schema is not an envelope."""
     name = _embedded_of(envelope)
     return [] if name is None else list(_branches({"$ref": DEFINITION + name}, None, envelope, MAX_NESTING))
 
@@ -214,7 +212,7 @@ def _branches(schema: Any, header: str | None, envelope: Schema, depth: int) -> 
 
 
 def _header(part: Any) -> str | None:
-    """The header's file, where a part of an `allOf` is the message or is about it."""
+    """Return the header's file if this part of an `allOf` refers to it, directly or through `message`."""
     return _other_file(part) or _other_file(_field(part, "message"))
 
 
@@ -236,7 +234,7 @@ def _other_file(schema: Any) -> str | None:
 
 
 def _resolved(schema: Any, envelope: Schema) -> Any:
-    """What a chain of `$ref` into the envelope's definitions leads to."""
+    """Follow a chain of `$ref` through the envelope's definitions and return its target."""
     definitions = envelope.get("definitions")
     for _ in range(MAX_NESTING):
         reference = schema.get("$ref") if isinstance(schema, dict) else None
@@ -248,14 +246,14 @@ def _resolved(schema: Any, envelope: Schema) -> Any:
 
 
 class _CodeLists:
-    """The code lists of models as they are taken out. `files`: each list's schema by its path in the pack."""
+    """Extracts inline code lists from models. `files` maps each list's path in the pack to its schema."""
 
     def __init__(self) -> None:
         self.files: dict[str, Schema] = {}
         self._same: dict[bytes, str] = {}
 
     def model(self, model: str, published: Mapping[str, Any]) -> Schema:
-        """A model's schema as a pack has it: without the annotations that only its publisher reads."""
+        """Return a model's schema without its publisher's annotations, and with its code lists extracted."""
         made: Schema = {"$schema": DRAFT, "$id": file_of(model), **self._kept(published)}
         self._convert_fields(made, f"{model}.root", file_of(model))
         definitions = made.pop("definitions", None)
@@ -292,7 +290,7 @@ class _CodeLists:
             made["properties"] = {name: self._converted(it, f"{place}.{name}", file) for name, it in fields.items()}
 
     def _list(self, schema: Schema, place: str) -> str:
-        """The file of a list; one file for lists that are the same in every word."""
+        """Store a code list and return its path. Identical lists share one file."""
         same = orjson.dumps(schema, option=orjson.OPT_SORT_KEYS)
         if same not in self._same:
             path = f"{CODES_FOLDER}/{_UNSAFE.sub('_', place)}.json"

@@ -1,4 +1,4 @@
-"""From a folder to a model pack: everything that is wrong with any of its files is found before it is refused."""
+"""Loads a model pack from a folder, and reports all faults of all its files at once."""
 
 from pathlib import Path
 from typing import Final
@@ -30,7 +30,7 @@ class PackError(Exception):
 
 
 def load_pack(folder: Path) -> Pack:
-    """The pack of a folder; PackError naming every fault when it is not whole."""
+    """Load the pack in a folder. Raises PackError, which lists every fault."""
     return _Loader(folder).load()
 
 
@@ -100,7 +100,8 @@ class _Loader:
         return Model(entry.model, node, Verdict(schema, self._codes, opaque))
 
     def _check_way(self, envelope: Object, file: str) -> None:
-        """Where the messages are: a message that is not found would be judged by nobody."""
+        """Check that the envelope requires every field on the path to `message`; else a message could escape
+        validation."""
         node: Node | None = envelope
         for name in WAY_TO_MESSAGE:
             if not isinstance(node, Object) or name not in node.required:
@@ -127,7 +128,7 @@ class _Loader:
 
 
 def _content_only(envelope: Schema) -> Schema:
-    """The envelope's schema without the fields beside `content`."""
+    """Reduce the envelope's schema to its `content` field."""
     fields = envelope.get("properties")
     if not isinstance(fields, dict) or "content" not in fields:
         return {}

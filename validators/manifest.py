@@ -49,7 +49,7 @@ class ManifestError(Exception):
 
 
 def read_manifest(text: bytes) -> Manifest:
-    """The manifest of a JSON text. Raises ManifestError."""
+    """Parse a manifest. Raises ManifestError."""
     try:
         value = msgspec.json.decode(text)
     except (msgspec.DecodeError, ValueError) as error:
@@ -65,7 +65,7 @@ def read_manifest(text: bytes) -> Manifest:
 
 
 def _check(value: Any, struct: type[msgspec.Struct], path: str, faults: list[str]) -> None:
-    """The faults of one object, each field by itself: the decoder would stop at the first."""
+    """Add the faults of one object, field by field, because the decoder would stop at the first."""
     if not isinstance(value, dict):
         faults.append(f"{path}: an object is due")
         return

@@ -1,5 +1,7 @@
-"""A model as a tree of nodes, read once from its JSON Schema (`dialect`): what the Structs and the fault collection
-derive from. Field order is the schema's property order. A class that occurs in several places is one shared node."""
+"""A model as a tree of nodes, built once from its JSON Schema by `schema.py`.
+
+Fields keep the schema's order. A class that occurs in several places is one shared node.
+"""
 
 from dataclasses import dataclass, field
 
@@ -14,7 +16,7 @@ class Text:
     nomenclature: str | None = None
     """The nomenclature that the field draws on."""
     nomenclature_codes: frozenset[str] | None = None
-    """Its codes, where the schema lets others pass: a text that is none of them is a warning. None: no warning here."""
+    """The nomenclature's codes, if the schema also allows others: those cause a warning. None disables the warning."""
 
 
 @dataclass(frozen=True, eq=False)

@@ -34,14 +34,14 @@ class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Watch:
-    """Which fields of some models draw on a list, so that a valid value is walked only where one may be."""
+    """An index of the fields that use a nomenclature, so that only those branches of a value are walked."""
 
     def __init__(self, roots: Iterable[Object]) -> None:
         classes: dict[int, Object] = {}
         for root in roots:
             _gather(root, classes)
         self._fields: dict[int, list[tuple[str, str, Node]]] = {}
-        """By class: each field that leads to such a field, with its piece of path."""
+        """For each class, the fields that lead to a nomenclature, each with its path segment."""
         before = -1
         while before < len(self._fields):  # classes may contain themselves
             before = len(self._fields)
@@ -51,8 +51,10 @@ class Watch:
                     self._fields[key] = leading
 
     def warnings(self, value: Any, node: Node, path: str, found: list[Fault]) -> None:
-        """Add to `found` the warnings about a parsed value of the model `node`, up to `MAX_WARNINGS`. What is not of
-        the model's kinds is passed over: that is a fault."""
+        """Add a warning to `found` for each code outside its nomenclature, up to `MAX_WARNINGS`.
+
+        Values of the wrong type are skipped: validation reports them.
+        """
         if len(found) >= MAX_WARNINGS:
             return
         if isinstance(node, Text):
@@ -86,6 +88,5 @@ def _gather(node: Node, classes: dict[int, Object]) -> None:
 
 
 def field_of(warning: Fault) -> str:
-    """The field that a warning is about, for counting: its path below the message, without indices
-    (`createCase.qualification.whatsHappen.code`)."""
+    """Return a warning's path below the message, without indices, for counting: `createCase.qualification.code`."""
     return _BEFORE_THE_FIELD.sub("", warning.path)

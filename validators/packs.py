@@ -34,13 +34,15 @@ class Model(NamedTuple):
 
 
 class Pack:
-    """The checks of one model pack. Nothing but `ContentFaults` is raised, whatever the bytes."""
+    """Validates messages against one model pack. Raises only `ContentFaults`, whatever the input."""
 
     def __init__(
         self, manifest: Manifest, envelope: Model, content: Model, header: Model, use_cases: Mapping[str, Model]
     ) -> None:
-        """`envelope` judges whole messages, `content` an object of the `content` field alone, both with the messages
-        inside as any object. `use_cases`: the models by root element."""
+        """Build the pack. `use_cases` maps root elements to models.
+
+        `envelope` validates whole messages and `content` only that field; neither looks inside `message`.
+        """
         self.manifest = manifest
         self.name = manifest.pack
         self.version = manifest.version
@@ -51,7 +53,7 @@ class Pack:
         self._accept_listed = Acceptor(header.node, roots, listed=True).accept
         self._watch = Watch([header.node, *(model.node for model in use_cases.values())])
         self.xml = XmlForm(manifest, *self.classes())
-        """Its messages and use cases in XML: read into JSON text, written from it."""
+        """Converts this pack's messages and use cases between XML and JSON."""
 
     def compile(self) -> None:
         """Compile the verdict functions now and not at the first refusal of each model: 0.2 s."""
@@ -59,24 +61,24 @@ class Pack:
             _ = model.valid.function
 
     def classes(self) -> tuple[Object, Object, dict[str, Object]]:
-        """The root classes of the envelope, of the header, and of each use case by its root element."""
+        """Return the root classes of the envelope, of the header, and of each use case by its root element."""
         cases = {root: model.node for root, model in self._use_cases.items()}
         return self._envelope.node, self._header.node, cases
 
     def check(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
-        """The use-case model of each content element ("RC-EDA", …) of a valid content.
+        """Validate the content and return the model of each element ("RC-EDA", …).
 
         `content` is the raw JSON of the envelope's `content` field. Raises ContentFaults with every fault otherwise.
         """
         return self._accept(content) or self._check_slowly(content)
 
     def judge(self, content: bytes | msgspec.Raw) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
-        """`check` and `warnings` in one: for most messages one decoding, which finds nothing to warn of."""
+        """Return the results of `check` and `warnings`, decoding most messages only once."""
         models = self._accept_listed(content)
         return (models, ()) if models is not None else (self.check(content), self.warnings(content))
 
     def check_envelope(self, body: bytes) -> tuple[Fault, ...]:
-        """The faults of a whole message's envelope, the content's elements not looked into; () when there are none."""
+        """Return the faults of a message's envelope, without looking into its content elements."""
         try:
             value = parse(body)
             twice = self._repeats(noted(body, value))
@@ -90,7 +92,7 @@ class Pack:
         return ()
 
     def check_message(self, body: bytes) -> tuple[Fault, ...]:
-        """All faults of a whole message, the envelope's first; () when there are none."""
+        """Return all faults of a whole message, the envelope's first."""
         try:
             value = parse(body)
             self._models_of(value, self._envelope, self._repeats(noted(body, value)))
@@ -99,9 +101,9 @@ class Pack:
         return ()
 
     def warnings(self, content: bytes | msgspec.Raw) -> tuple[Fault, ...]:
-        """The codes of a valid content that are outside their nomenclature (`nomenclatures`), `content` as in `check`.
+        """Return a warning for each code of a valid content that is outside its nomenclature.
 
-        Paths are those of `check`; () for what cannot be parsed.
+        `content` and the paths are as in `check`. Unparsable content has no warnings.
         """
         found: list[Fault] = []
         try:
@@ -115,7 +117,7 @@ class Pack:
         return tuple(found)
 
     def check_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
-        """All faults of the parsed body of one use case, by its root element; `path` is that of the body."""
+        """Return all faults of the parsed body of the use case `root`, which lies at `path`."""
         model = self._use_cases[root]
         if model.valid(body):
             return ()
@@ -125,17 +127,17 @@ class Pack:
         return findings.faults() or (Fault(path, "model", model.name, "object"),)
 
     def warnings_of_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
-        """As `warnings`, of the parsed body of one use case."""
+        """Return the nomenclature warnings for the parsed body of one use case."""
         found: list[Fault] = []
         self._watch.warnings(body, self._use_cases[root].node, path, found)
         return tuple(found)
 
     def models_in(self, value: Any) -> tuple[str, ...]:
-        """The models that a parsed whole message seems to hold, by their root elements, valid or not."""
+        """Guess the models of a parsed message from its root elements, without validating it."""
         return tuple(model.name for _, message in _messages(value) for model in self._cases_in(message).values())
 
     def all_faults(self, reading: XmlReading) -> tuple[Fault, ...]:
-        """All faults of a whole message read from XML, XML's own first; () when there are none."""
+        """Return all faults of a message read from XML, beginning with the XML-specific ones."""
         return reading.all_faults(self.check_message(reading.json))
 
     def _check_slowly(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
@@ -147,7 +149,8 @@ class Pack:
         return tuple(repeats(value, frozenset(self._use_cases)))
 
     def _models_of(self, value: Any, outline: Model, twice: tuple[Fault, ...]) -> tuple[str, ...]:
-        """The models of the messages in a value. Raises ContentFaults when any of it is invalid, or `twice`."""
+        """Return the model of each message in a value. Raises ContentFaults if it is invalid or `twice` is not
+        empty."""
         if not twice and outline.valid(value):
             models = [self._model_of(message) for _, message in _messages(value)]
             if None not in models:
@@ -158,7 +161,7 @@ class Pack:
         return {root: model for root, model in self._use_cases.items() if root in message}
 
     def _model_of(self, message: dict[str, Any]) -> str | None:
-        """The use-case model of a valid message, else None."""
+        """Return the use-case model of a valid message, or None for an invalid one."""
         present = self._cases_in(message)
         if len(present) != 1:
             return None
@@ -192,7 +195,7 @@ class Pack:
 
 
 def _messages(value: Any) -> Iterator[tuple[str, dict[str, Any]]]:
-    """The messages in a value's content, with their paths; what is no message is passed over."""
+    """Yield the path and value of each message in the content, skipping malformed elements."""
     content = value.get("content") if isinstance(value, dict) else None
     for index, element in enumerate(content if isinstance(content, list) else ()):
         found, path = element, f"$.content[{index}]"

@@ -1,4 +1,4 @@
-"""`pattern` of JSON Schema as Python's `re`: with the meaning that it has in ECMA-262, and never slow.
+"""Translates JSON Schema patterns (ECMA-262) into Python regular expressions that run in linear time.
 
 Python's engine backtracks: on 64 characters made for it, `^([a-zA-Z0-9_-]+\\.?){4,10}$`, the id of the national models,
 runs for minutes. So this id is written in another way (`_separated_words`), and a pattern is taken only if no text can
@@ -21,7 +21,7 @@ Chars = frozenset[str]
 
 MAX_REPEAT: Final = 1000
 MAX_ATTEMPTS: Final = 64
-"""In how many ways a pattern may try to match from one place."""
+"""The limit on backtracking: the number of ways in which a pattern may try to match at one position."""
 
 _NONE: Final[Chars] = frozenset()
 _SPACES: Final = "\t-\r \xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000\ufeff"
@@ -35,12 +35,14 @@ _SIGNS: Final[dict[str, tuple[int, int | None]]] = {"*": (0, None), "+": (1, Non
 
 
 class PatternError(ValueError):
-    """A pattern that is not taken; the text says why."""
+    """An unsupported or dangerous pattern; the text says why."""
 
 
 class _Part(NamedTuple):
-    """`atom`, `low` to `high` times (None: without end): one character, or a group of `options`. `first` and `last`:
-    the characters that it may begin and end with."""
+    """An `atom` repeated `low` to `high` times (None: unbounded). It is one character or a group of `options`.
+
+    `first` and `last` are the characters that it may begin and end with.
+    """
 
     atom: str
     first: Chars
@@ -51,7 +53,7 @@ class _Part(NamedTuple):
 
     @property
     def text(self) -> str:
-        """What `re` reads. A group is left as early as possible: the ids of the national models are found faster so."""
+        """The part in Python's syntax. Groups are lazy, which matches the national models' ids faster."""
         if self.low == self.high == 1:
             return self.atom
         lazy = "?" if self.options and self.low != self.high else ""
@@ -63,7 +65,7 @@ _Parts = tuple[_Part, ...]
 
 @lru_cache(maxsize=1024)
 def matcher(pattern: str) -> Matcher:
-    """The search for a pattern. Raises PatternError."""
+    """Compile a pattern into a search function. Raises PatternError."""
     reader = _Reader(pattern)
     texts: list[str] = []
     attempts, anchored = 0.0, True
@@ -90,7 +92,7 @@ class _Reader:
     def __init__(self, pattern: str) -> None:
         self.rest = pattern
         self._length = len(pattern)
-        # One character at least of each set that the pattern can tell from others.
+        # At least one character from each set that the pattern can distinguish.
         told = {min(ord(char) + more, 0x10FFFF) for char in pattern + _SPACES for more in (0, 1)}
         self.alphabet = frozenset(map(chr, told | set(range(128))))
 
@@ -158,7 +160,7 @@ def _in_class(text: str) -> str:
 
 
 def _edge(parts: _Parts, step: int, beyond: Chars = _NONE) -> Chars:
-    """The characters with which `parts` may begin (`step` 1) or end (-1); `beyond`: those behind, if all may lack."""
+    """Return the characters that `parts` may begin (`step` 1) or end (-1) with; add `beyond` if all are optional."""
     found = _NONE
     for part in parts[::step]:
         found |= part.first if step == 1 else part.last
@@ -168,8 +170,10 @@ def _edge(parts: _Parts, step: int, beyond: Chars = _NONE) -> Chars:
 
 
 def _guard(parts: _Parts, alphabet: Chars) -> tuple[str, Chars]:
-    """What to put before a pattern that may begin anywhere, and the characters that may then stand before it. One that
-    begins with `[a-z]+` need not be tried inside a word: what it finds there, it finds from the word's beginning."""
+    """Return a look-behind for an unanchored pattern, and the characters that may then precede a match.
+
+    A pattern that begins with `[a-z]+` need not be tried inside a word: it would also match from the word's start.
+    """
     while parts and len(parts[0].options) == 1 and parts[0].low:
         parts = parts[0].options[0]
     if parts and not parts[0].options and parts[0].high is None:
@@ -178,9 +182,11 @@ def _guard(parts: _Parts, alphabet: Chars) -> tuple[str, Chars]:
 
 
 def _attempts(parts: _Parts, before: Chars, rest: _Parts = (), again: Chars | None = None, *, searched: bool) -> float:
-    """In how many ways `parts` may be tried from one place, `inf` if the number grows with the text. `before`: the
-    characters that may stand there; `rest`: what follows; `again`: with what a group that repeats begins once more
-    (inside it there may be one way only); `searched`: the pattern is tried from every place."""
+    """Count the ways in which `parts` may be tried at one position; return `inf` if the number grows with the text.
+
+    `before` are the characters that may precede them and `rest` the parts that follow. `again` are the first characters
+    of an enclosing repeated group, inside which only one way is allowed. `searched` means unanchored.
+    """
     total = 1.0
     for at, part in enumerate(parts):
         behind = parts[at + 1 :] + rest
@@ -197,7 +203,8 @@ def _attempts(parts: _Parts, before: Chars, rest: _Parts = (), again: Chars | No
             if clash and once_more is not None:
                 return inf
             total *= sum(each) if clash else max(each)
-        if part.low != part.high and part.first & right:  # to go on, or to leave
+        # the next character could continue this part or start the next
+        if part.low != part.high and part.first & right:
             if again is not None or (part.high is None and any(map(_is_endless, behind))):
                 return inf
             total *= 1 if part.high is None else part.high - part.low + 1
@@ -209,8 +216,10 @@ def _is_endless(part: _Part) -> bool:
 
 
 def _separated_words(parts: _Parts) -> str | None:
-    """`^(C+D?){m,n}$`, D not in C, in a form that takes linear time: at most n words of C with D between them and
-    perhaps at the end, and at least m characters of C in all. None for other patterns."""
+    """Rewrite `^(C+D?){m,n}$`, with D not in C, to run in linear time; return None for other patterns.
+
+    It matches at most n words of C, separated and optionally ended by D, with at least m characters of C in all.
+    """
     match parts:
         case (_Part(options=((word, mark),), low=low, high=high),):
             plain = not word.options and not mark.options and not word.first & mark.first

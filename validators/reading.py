@@ -1,7 +1,7 @@
-"""From a body's bytes to the value of a JSON text. What cannot be read is refused with what its bytes seem to be.
+"""Parses a JSON body. The fault for an unreadable body says what its bytes seem to be.
 
-How many values a body holds is told before anything of it is read, since what is read costs by the value. The limit is
-generous: the largest published sample has a few hundred values.
+Values are counted before parsing, because the cost grows with their number. The limit is generous: the largest
+published sample has a few hundred values.
 """
 
 from typing import Any, Final
@@ -12,8 +12,8 @@ import orjson
 from validators.faults import ContentFaults, Fault
 
 MAX_VALUES: Final = 32_768
-"""JSON values, or XML elements, of one body. Each may cost up to 3 µs (read, explained, judged, named, written in the
-other format): some 200 ms in all (tests/unit/fuzz/test_cost.py)."""
+"""The limit on JSON values or XML elements in one body. Each may cost up to 3 µs in each step (parsing, validating,
+explaining, converting): about 200 ms in all (tests/unit/fuzz/test_cost.py)."""
 CROWDED: Final = Fault("$", "values", str(MAX_VALUES), "more")
 COMPRESSED: Final = {b"\x1f\x8b": "gzip", b"\x78\x01": "deflate", b"\x78\x9c": "deflate", b"\x78\xda": "deflate"}
 WIDE: Final = "UTF-16"
@@ -24,7 +24,7 @@ _WIDE_MARKS: Final = (b"\xff\xfe", b"\xfe\xff")
 
 
 def is_crowded_json(text: bytes) -> bool:
-    """Whether a JSON text has more than `MAX_VALUES` values, the signs in its strings not counted."""
+    """Return whether a JSON text has more than `MAX_VALUES` values, ignoring punctuation inside strings."""
     if len(text) < _SPARE_BYTES or _signs(text) <= MAX_VALUES:
         return False
     without_escapes = text.replace(b"\\\\", b"").replace(b'\\"', b"")
@@ -32,20 +32,19 @@ def is_crowded_json(text: bytes) -> bool:
 
 
 def is_crowded_xml(text: bytes) -> bool:
-    """Whether an XML text has more than `MAX_VALUES` elements, comments and the like among them."""
+    """Return whether an XML text has more than `MAX_VALUES` elements, comments and processing instructions."""
     return len(text) >= _SPARE_BYTES and text.count(b"<") - text.count(b"</") > MAX_VALUES
 
 
 def _signs(text: bytes) -> int:
-    """Each begins a value, or one more; an empty list or object counts twice."""
+    """Estimate the number of values by counting commas and opening brackets. An empty container counts twice."""
     return text.count(b",") + text.count(b"[") + text.count(b"{")
 
 
 def parse(body: bytes | msgspec.Raw) -> Any:
-    """The value of a JSON text; ContentFaults when it is none, or not in UTF-8. The last of two equal names wins.
+    """Parse a UTF-8 JSON text, or raise ContentFaults. The last of two equal names wins.
 
-    Refused besides what the grammar refuses: a byte-order mark, more than 1024 levels, a number beyond a double, a lone
-    surrogate.
+    Also refuses a byte-order mark, more than 1024 levels, numbers beyond a double, and lone surrogates.
     """
     refuse_other_encodings(body)
     try:
@@ -58,8 +57,10 @@ def parse(body: bytes | msgspec.Raw) -> Any:
 
 
 def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
-    """ContentFaults for bytes that are not UTF-8. `found`: how they are compressed, `WIDE`, or the place (line and
-    column in bytes, from 1)."""
+    """Raise ContentFaults unless the body is UTF-8.
+
+    The fault's `found` is the compression format, `WIDE`, or the position as line:column (in bytes, from 1).
+    """
     try:
         str(body, "utf-8")
     except UnicodeDecodeError as error:
@@ -70,11 +71,11 @@ def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
 
 
 def refuse_wide(body: bytes) -> None:
-    """ContentFaults for UTF-16 that is UTF-8 too: a fault of its syntax would help nobody."""
+    """Raise ContentFaults for UTF-16 that happens to be valid UTF-8, where a syntax error would mislead."""
     if _is_wide(body):
         raise ContentFaults([Fault("$", "utf8", "UTF-8", WIDE)])
 
 
 def _is_wide(body: bytes) -> bool:
-    """Whether it is UTF-16, marked or not. Without its mark, Latin text in it is UTF-8 with NULs."""
+    """Return whether the body is UTF-16: it starts with a byte-order mark or a NUL byte."""
     return body[:2] in _WIDE_MARKS or b"\0" in body[:2]

@@ -1,9 +1,8 @@
-"""Fields that stand twice in one object: some JSON readers take the first, others the last, and some take `Message` for
-`message`.
+"""Finds duplicate JSON fields. Some parsers keep the first, others the last, and some read `Message` as `message`.
 
-The law: nothing stands twice where the hub itself judges, for a recipient might read another sender, address or use
-case there than the hub did: in the envelope and its address, on the way to `message`, and of the use cases in it.
-Deeper, the last one counts.
+Law: duplicates are refused wherever the hub bases a decision on a field, since a recipient might otherwise see another
+sender, address or use case than the hub did. That covers the envelope, its address, the path to `message`, and the use
+cases in it. Deeper down, the last one wins.
 """
 
 import json
@@ -20,16 +19,18 @@ _PATH_TO_ADDRESS: Final = ("descriptor", "explicitAddress")
 
 
 class _Ambiguous(dict[str, Any]):
-    """An object with these names `twice` or more; it has the last value of each."""
+    """An object with duplicate names, listed in `twice`. It holds the last value of each."""
 
     twice: tuple[str, ...]
 
 
 def noted(text: bytes, value: Any) -> Any:
-    """`value`, read from this JSON text, or where anything stands twice in it the same for `repeats` to look through.
-    Raises ContentFaults where it is nested too deep (some 900 levels)."""
+    """Return `value`, or if `text` has duplicate fields, a copy in which they are marked for `repeats`.
+
+    Raises ContentFaults if the text is nested too deeply (about 900 levels).
+    """
     try:
-        # Written again, it has as many quotes, or something was passed over: for a third of what the other look costs.
+        # A dropped duplicate changes the number of quotes. This test costs a third of parsing again.
         if orjson.dumps(value).count(b'"') == text.count(b'"') and b"\\u0022" not in text:
             return value
     except TypeError:  # nested too deep to be written
@@ -41,7 +42,7 @@ def noted(text: bytes, value: Any) -> Any:
 
 
 def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:
-    """What stands twice in a whole message of `noted`, or in an object of its `content` alone."""
+    """Yield a fault for each duplicate in a message, or in its `content` alone, as marked by `noted`."""
     yield from _on_the_way(value, "$", _PATH_TO_ADDRESS, None)
     content = value.get("content") if isinstance(value, dict) else None
     for index, element in enumerate(content if isinstance(content, list) else ()):
@@ -49,7 +50,7 @@ def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:
 
 
 def _on_the_way(value: Any, path: str, names: tuple[str, ...], in_last: frozenset[str] | None) -> Iterator[Fault]:
-    """In a value and in each that `names` lead to; in the last one only the names `in_last`, None: all."""
+    """Yield the duplicates in each object along `names`. In the last object only `in_last` count (None: all)."""
     for name in names:
         yield from _in(value, path, None, frozenset((name,)))
         value, path = value.get(name) if isinstance(value, dict) else None, f"{path}.{name}"
@@ -57,7 +58,7 @@ def _on_the_way(value: Any, path: str, names: tuple[str, ...], in_last: frozense
 
 
 def _in(value: Any, path: str, counted: frozenset[str] | None, judged: frozenset[str]) -> Iterator[Fault]:
-    """In one object, of the names `counted` (None: all); and what is one of `judged` but for its case."""
+    """Yield the duplicates among `counted` (None: all), and the names that differ from one of `judged` only in case."""
     if isinstance(value, _Ambiguous):
         for name in value.twice:
             if counted is None or name in counted:

@@ -1,4 +1,4 @@
-"""From JSON Schema draft-07 to nodes: the part of the language that the models use, and nothing silently ignored.
+"""Reads JSON Schema draft-07 into nodes. It supports the subset that the models use, and ignores nothing silently.
 
 A keyword outside the dialect that could change a verdict is a fault of the pack. All faults of a file are found in one
 reading. `$ref` leads to a class of the same file (`#/definitions/…`) or to a code list in a file of its own. The one
@@ -39,8 +39,11 @@ class SchemaReader:
         codes: Mapping[str, Text] | None = None,
         opaque: frozenset[str] = frozenset(),
     ) -> None:
-        """`nomenclatures`: the codes of each; `codes`: code lists by the file name that `$ref` uses; `opaque`:
-        definitions whose inside is not read (any object fits)."""
+        """Prepare to read a schema.
+
+        `nomenclatures` maps names to codes, and `codes` maps `$ref` file names to code lists. The definitions in
+        `opaque` are not read: they accept any object.
+        """
         self.faults: list[str] = []
         self._file = file
         self._schema = schema
@@ -50,7 +53,7 @@ class SchemaReader:
         self._classes: dict[str, Object] = {name: Object(name, closed=False) for name in opaque}
 
     def root(self) -> Object:
-        """The model's root class."""
+        """Read the model's root class."""
         root = Object("root")
         if self._schema.get("type") == "object":
             self._fill(root, self._schema, "#")
@@ -59,7 +62,7 @@ class SchemaReader:
         return root
 
     def code_list(self) -> Text:
-        """The file as a code list."""
+        """Read the file as a code list."""
         self._check_keywords(self._schema, "string", "#")
         if self._schema.get("type") != "string" or "enum" not in self._schema:
             self._fault("#", "a code list is a string with an enum")
@@ -130,7 +133,7 @@ class SchemaReader:
         return self._classes[name]
 
     def _unnamed(self, name: str, schema: Schema) -> Node:
-        """A definition that is no class: each place has its own node."""
+        """Read a definition that is not a class. Each reference to it gets its own node."""
         where = f"{DEFINITION}{name}"
         if name in self._open:
             self._fault(where, "leads to itself")
@@ -180,7 +183,7 @@ class SchemaReader:
     def _nomenclature(
         self, name: Any, listed: tuple[str, ...] | None, where: str
     ) -> tuple[str | None, frozenset[str] | None]:
-        """Its name, and its codes where `listed` lets others pass."""
+        """Return the nomenclature's name, and its codes if the enum `listed` also allows others."""
         if name is None:
             return None, None
         known = self._nomenclatures.get(name) if isinstance(name, str) else None

@@ -32,7 +32,7 @@ def _en(kind: str) -> str:
 
 
 def _listed(expected: str, max_length: int = MAX_EXPECTED_LENGTH) -> str:
-    """A list of names or codes, cut at a comma when it is long."""
+    """Truncate a long list of names or codes at a comma."""
     if len(expected) <= max_length:
         return expected
     return expected[:max_length].rpartition(", ")[0] + ", …"
@@ -44,7 +44,7 @@ def _use_cases(fault: Fault, none: str, several: str) -> str:
 
 
 def _place(fault: Fault, line: str, column: str) -> str:
-    """ ", line 3, column 14" where that is known."""
+    """Return ", line 3, column 14", or "" if the position is unknown."""
     at, _, behind = fault.found.partition(":")
     return f", {line} {at}, {column} {behind}" if behind else ""
 
@@ -153,7 +153,7 @@ SENTENCES: Final = {"fr": _FRENCH, "en": _ENGLISH}
 
 
 def sentence(fault: Fault, lang: Lang) -> str:
-    """One fault in plain words: where, then what, without a full stop."""
+    """Describe a fault in plain words, beginning with its path, without a full stop."""
     what = explanation(fault, lang)
     if fault.rule == "more":
         return what
@@ -161,14 +161,14 @@ def sentence(fault: Fault, lang: Lang) -> str:
 
 
 def explanation(fault: Fault, lang: Lang) -> str:
-    """One fault in plain words without where it is."""
+    """Describe a fault in plain words, without its path."""
     return SENTENCES[lang][fault.rule](fault)
 
 
 def error_cause(
     faults: Sequence[Fault], lang: Lang = "fr", limit: int = DEFAULT_MAX_FAULTS, max_chars: int = DEFAULT_MAX_CHARS
 ) -> str:
-    """The faults as sentences, at most `limit` of them and `max_chars` characters, then how many were left out."""
+    """Describe up to `limit` faults in at most `max_chars` characters, and say how many were left out."""
     listed = [fault for fault in faults if fault.rule != "more"]
     left_out = sum(int(fault.expected) for fault in faults if fault.rule == "more")
     room = max_chars - len(_and_more(10**9, lang))

@@ -1,4 +1,4 @@
-"""The verdict on what the accept path leaves: one fastjsonschema function a model, compiled from its JSON Schema.
+"""The slow path of validation: one fastjsonschema function per model, compiled from its JSON Schema.
 
 Patterns and date-times are handed to our own functions (`patterns`, `dates`) as formats, so that they mean the same on
 all paths.
@@ -18,8 +18,10 @@ ANY_OBJECT: Final[Schema] = {"type": "object"}
 
 
 class Verdict:
-    """Whether a parsed value is valid against one model. `codes`: the code lists by the name that `$ref` uses;
-    `opaque`: definitions of which any object is valid."""
+    """A callable that validates a parsed value against one model.
+
+    `codes` maps `$ref` names to code lists. The definitions in `opaque` accept any object.
+    """
 
     def __init__(self, schema: Schema, codes: Mapping[str, Schema], opaque: frozenset[str] = frozenset()) -> None:
         self._schema = schema
@@ -28,7 +30,7 @@ class Verdict:
         self._formats: dict[str, Matcher] = {}
 
     def __call__(self, value: Any) -> bool:
-        """The verdict; raises nothing but RecursionError (a value nested too deep for the model's own depth)."""
+        """Return whether the value is valid. Raises only RecursionError, for a value that is nested too deeply."""
         try:
             self.function(value)
         except fastjsonschema.JsonSchemaValueException:
@@ -37,7 +39,7 @@ class Verdict:
 
     @cached_property
     def function(self) -> Callable[[Any], Any]:
-        """Compiled when first asked for: tens of milliseconds for a large model."""
+        """The validator, compiled on first use: tens of milliseconds for a large model."""
         schema = self._translated(self._schema)
         schema["$schema"] = "http://json-schema.org/draft-07/schema#"
         schema.pop("$id", None)
@@ -47,7 +49,7 @@ class Verdict:
         return made
 
     def _translated(self, schema: Schema) -> dict[str, Any]:
-        """The schema as the compiler takes it, in one text with its code lists."""
+        """Return the schema for fastjsonschema, with code lists inlined and patterns replaced by formats."""
         reference = schema.get("$ref")
         if reference is not None:
             return dict(schema) if reference.startswith(DEFINITION) else self._translated(self._codes[reference])
@@ -64,7 +66,7 @@ class Verdict:
         return out
 
     def _format(self, pattern: str | None, date_time: bool) -> str:
-        """The name of a format for a pattern, a date-time or both."""
+        """Register a format that checks a pattern, a date-time or both; return its name."""
         name = f"format-{len(self._formats)}"
         match = is_date_time if pattern is None else matcher(pattern)
         both = pattern is not None and date_time

@@ -28,22 +28,25 @@ _TEXT: Final = ord("S")
 _IS_RESERVED: Final = re.compile(RESERVED_HEADERS).match
 
 MAX_HEADER_BYTES: Final = 16 * 1024
-"""A client's own headers; longer ones are malformed. A content header is one frame: the hub's headers must fit behind
-the client's within frame_max, or the broker cuts the connection for the message, each time anew. Hub and broker
-headers, forged ones too, are held to the same, each by itself: a message that is retried never becomes malformed."""
+"""The limit on a client's own headers; a message with more is malformed.
+
+A content header is one frame, so the hub's headers must fit after the client's within frame_max. Otherwise the broker
+closes the connection at every attempt. Hub and broker headers, even forged ones, have the same limit, counted
+separately, so that a retry never makes a message malformed.
+"""
 MAX_VALUE_BYTES: Final = 4096
-"""A hub or broker header longer than this is none: depth costs time only when a value is decoded."""
+"""A longer hub or broker header is treated as absent, because decoding deeply nested values is slow."""
 MAX_TEXT_BYTES: Final = 512
-"""A client's longer text is left out. W3C Trace Context asks to pass on this much of `tracestate`."""
+"""Longer text headers of a client are dropped. W3C Trace Context asks to pass on this much of `tracestate`."""
 
 CACHED_BYTES: Final = 128
 CACHED: Final = 1024
-"""Clients write the same properties again and again, but for a time in whole seconds and, some, an id; and the table of
-those has but the broker's own header. 1 MB at most."""
+"""The number of parsed property lists and tables to cache, 1 MB at most. Clients repeat the same properties, except for
+a timestamp in whole seconds and sometimes an id."""
 
 
 class Table(NamedTuple):
-    """A field table by name. Messages with the same bytes share it, so nothing may change it."""
+    """The headers of a message, by name. Messages with the same bytes share one table: do not change it."""
 
     texts: dict[str, bytes]
     """The client's headers that are short texts: whole entries, ready to be written again."""
@@ -71,13 +74,16 @@ def entries(raw: bytes) -> Iterator[bytes]:
 
 
 def sorted_table(raw: bytes) -> Table:
-    """Sort a field table, given without its length. Raises MalformedProperties, IndexError and struct.error."""
+    """Split a field table, given without its length, into client texts and reserved headers.
+
+    Raises MalformedProperties, IndexError or struct.error.
+    """
     table, client_bytes = Table({}, {}), 0
     for header in entries(raw):
         value = 1 + header[0]
         name = header[1:value].decode("latin-1")
         if _IS_RESERVED(name):
-            # Of two, the broker writes the first anew (its delivery count) and leaves a client's own behind it.
+            # Keep the first of two: the broker writes its delivery count first, and leaves a forged one after it.
             table.reserved.setdefault(name, header[value:])
             continue
         client_bytes += len(header)
@@ -100,7 +106,7 @@ def is_short_text(raw: bytes) -> bool:
 
 
 def decoded(raw: bytes) -> Any:
-    """The value of a header, None if it is unreadable."""
+    """Decode the value of a header; return None if it is unreadable."""
     if len(raw) > MAX_VALUE_BYTES:
         return None
     try:
@@ -110,7 +116,7 @@ def decoded(raw: bytes) -> Any:
 
 
 def entry(name: str, value: int | bool | str) -> bytes:
-    """One encoded header: bool, 64-bit integer or long string (cut to what a header needs by the caller)."""
+    """Encode one header as a boolean, 64-bit integer or long string. The caller limits the string's length."""
     key = name.encode("ascii")
     start = bytes((len(key),)) + key
     if isinstance(value, bool):

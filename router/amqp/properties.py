@@ -31,8 +31,8 @@ _NUMBER_BYTES: Final = 8
 _NO_HEADERS: Final = Table({}, {})
 
 RECIPIENT_FRAME_BYTES: Final = 4096
-"""The smallest frame_max of AMQP. The broker cuts no content header into frames: a longer one ends the connection of a
-recipient that reads with it, each time anew."""
+"""The smallest frame_max that AMQP allows. The broker never splits a content header, so a longer one closes the
+connection of a recipient with this frame_max at every delivery."""
 CLIENT_HEADERS_MAX_BYTES: Final = 1536
 """The part of that frame for the headers of a client. Its two ids and the hub's usual headers take up to 512 each."""
 CONVERSION_MAX_BYTES: Final = 1024
@@ -43,8 +43,8 @@ class Properties(Struct, eq=False):
     """The properties of one delivery.
 
     `correlation_id` and `message_id` are encoded short strings, b"" where the client gave none or no text.
-    `timestamp_seconds`: when its client says that it published it, epoch seconds; 0 where it does not.
-    `expiration`: AMQP's, milliseconds as text.
+    `timestamp_seconds` is the publish time that the client claims, in epoch seconds, or 0. `expiration` is in
+    milliseconds, as text.
     """
 
     content_type: str | None = None
@@ -88,8 +88,10 @@ class Properties(Struct, eq=False):
 
 
 def parse(raw: bytes) -> Properties:
-    """Read the property list of a content header (flags first). Raises MalformedProperties, nothing else. Nothing may
-    change what it returns: messages with the same bytes share it."""
+    """Parse the property list of a content header (flags first). Raises only MalformedProperties.
+
+    Do not change the result: messages with the same bytes share it.
+    """
     try:
         return _read_once(raw) if len(raw) <= CACHED_BYTES else _read(raw)
     except (IndexError, StructError) as error:
@@ -188,4 +190,4 @@ def _short(text: str) -> bytes:
 
 
 pack_number = _U64.pack
-"""The 8 bytes that join the two halves of `numbered`."""
+"""Encodes the publish number as the 8 bytes between the two halves of `numbered`."""

@@ -1,10 +1,10 @@
-"""The hot half of an AMQP 0-9-1 byte stream, sans I/O: bytes in, deliveries and publish replies out.
+"""Parses deliveries and publisher confirms out of an AMQP 0-9-1 byte stream, without I/O.
 
-Law: on a data channel `basic.deliver`, its content, `basic.return`, `basic.ack` and `basic.nack` are taken out of the
-stream whole and in order; every other frame leaves in `feed`'s result byte for byte, in order, for aiormq's reader.
-But for one: the properties of a message that aiormq reads are wrapped, so that it does not decode them (`wrapped`).
-`channel.close` and what blocks the connection do both: aiormq answers them after the hub has seen them.
-A stream cut at any position gives the same events. A frame that cannot be is a FrameError, and the connection is over.
+Law: on a data channel, `basic.deliver`, `basic.return`, their content, `basic.ack` and `basic.nack` become events,
+whole and in order. `feed` returns every other frame unchanged and in order, for aiormq. The one exception is the
+properties of a message that aiormq reads: `wrapped` hides them from its decoder. `channel.close` and
+`connection.blocked` become events and also go to aiormq. The events are the same wherever the stream is split. An
+invalid frame raises FrameError, which ends the connection.
 """
 
 from functools import lru_cache
@@ -50,14 +50,14 @@ _RAW_ENTRY: Final = b"%c%bx" % (len(RAW_HEADER), RAW_HEADER.encode("ascii"))
 
 
 WRAPPING_BYTES: Final = 6 + len(_RAW_ENTRY) + 4
-"""By how much a content header grows."""
+"""The number of bytes that `wrapped` adds to a content header."""
 
 
 def wrapped(frame: bytes) -> bytes:
-    """A content header frame with its property list, as it came, as the value of one header, `RAW_HEADER`.
+    """Wrap the raw properties of a content header frame in a single header, `RAW_HEADER`.
 
-    aiormq decodes every property, and its connection ends with the first that Python cannot hold: a timestamp in
-    microseconds, a text that is not UTF-8. Who needs a property slices it out of the raw bytes, as the router does.
+    aiormq decodes every property and closes the connection at the first that Python cannot represent, such as a
+    timestamp in microseconds or text that is not UTF-8. Callers parse the raw bytes themselves.
     """
     if len(frame) <= _BEFORE_PROPERTIES_BYTES:
         raise FrameError("a frame shorter than its fields")
@@ -90,7 +90,7 @@ class Confirm(Struct, frozen=True, gc=False):
 
 
 class Closed(Struct, frozen=True, gc=False):
-    """The broker closed a channel: whatever is written on it after aiormq's answer costs the connection (504)."""
+    """The broker closed a channel. Writing on it after aiormq has answered closes the whole connection (504)."""
 
     channel: int
 
@@ -105,7 +105,7 @@ Event = Content | Confirm | Closed | Blocked
 
 
 class _Partial:
-    """Content whose frames have not all come: `begun` has everything but its properties and body."""
+    """A message whose frames have not all arrived. `begun` holds everything except properties and body."""
 
     __slots__ = ("begun", "chunks", "missing", "raw_properties")
 
@@ -119,8 +119,8 @@ class _Partial:
 class Inbound:
     """Parser of one connection's incoming bytes.
 
-    `max_frame_bytes` is the negotiated frame_max, to be set when it is known; `max_body_bytes` bounds the memory of one
-    content in the making.
+    `max_frame_bytes` is the negotiated frame_max, to be set when it is known; `max_body_bytes` limits the memory of one
+    incomplete message.
     """
 
     def __init__(self, max_frame_bytes: int, max_body_bytes: int) -> None:
@@ -134,10 +134,11 @@ class Inbound:
         self._hot: set[int] = set()
         self._partial: dict[int, _Partial] = {}
         self._returning: set[int] = set()
-        """aiormq's channels on which a message of its own comes back: it knows it by its `message_id`."""
+        """The aiormq channels that are receiving a returned message. Its properties stay unwrapped, because aiormq
+        matches it by `message_id`."""
 
     def take_channel(self, channel: int) -> None:
-        """From the next frame on, this channel's hot frames are events."""
+        """Turn this channel's deliveries, returns and confirms into events, from the next frame on."""
         self._hot.add(channel)
         self._partial.pop(channel, None)
 
@@ -196,8 +197,10 @@ class Inbound:
         return b"".join(others) if others else b""
 
     def _method(self, channel: int, data: bytes, at: int, end: int, events: list[Event]) -> int:
-        """Where to go on when the method frame, whose end octet is at `end`, is ours; else 0. Every read stays inside
-        the frame or the frame is refused."""
+        """Parse the method frame that ends at `end`; return the next offset, or 0 if the frame is for aiormq.
+
+        Raises FrameError if a field lies outside the frame.
+        """
         method = data[at : at + 4]
         if method == _DELIVER:
             at += 5 + data[at + 4]
@@ -230,9 +233,11 @@ class Inbound:
         end: int,
         events: list[Event],
     ) -> int:
-        """Begin a content with its names. Returns where to go on: behind all of it, when the next two frames in `data`
-        are its header and its only body frame, as for most. Everything else goes frame by frame, and what is wrong is
-        refused there."""
+        """Start reading a delivered or returned message; return the next offset.
+
+        Fast path: if `data` already holds its header and its only body frame, read the whole message. Otherwise
+        `_continue` reads and validates it frame by frame.
+        """
         exchange, routing_key = _names(data[at:end])
         at = end + 1
         if len(data) - at >= _SHORTEST_CONTENT_BYTES:
@@ -260,7 +265,7 @@ class Inbound:
         return at
 
     def _continue(self, content: _Partial, kind: int, payload: bytes) -> bool:
-        """Add a content frame; True when the content is whole."""
+        """Add a content frame; return whether the message is complete."""
         if content.raw_properties is None:
             if kind != HEADER:
                 raise FrameError("a delivery without its content header")
@@ -278,7 +283,7 @@ class Inbound:
 
 @lru_cache(maxsize=1024)
 def _names(raw: bytes) -> tuple[str, str]:
-    """Exchange and routing key: each client has its few."""
+    """Decode the exchange and the routing key. Cached, because each client uses only a few."""
     middle = 1 + raw[0]
     if middle + 1 + raw[middle] != len(raw):
         raise FrameError("a delivery of the wrong length")

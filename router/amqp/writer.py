@@ -15,7 +15,7 @@ _SHORT_STRING_BYTES: Final = 255  # AMQP short strings carry their length in one
 
 
 def publish_method(channel: int, exchange: str, routing_key: str, mandatory: bool = True) -> bytes:
-    """The method frame of a `basic.publish`; constant per channel and queue, so callers keep it."""
+    """Encode the method frame of a `basic.publish`. It is constant per channel and queue, so callers cache it."""
     name, key = exchange.encode("utf-8"), routing_key.encode("utf-8", "surrogateescape")
     if len(key) > _SHORT_STRING_BYTES:
         raise HubError("routing key longer than a short string")
@@ -48,7 +48,7 @@ def content(channel: int, properties: bytes, body: bytes, max_frame_bytes: int, 
 
 
 def ack(channel: int, tag: int, multiple: bool) -> bytes:
-    """`basic.ack` of one delivery, or of all up to `tag` when `multiple`."""
+    """Encode the `basic.ack` of one delivery, or of all up to `tag` if `multiple`."""
     return _ACK(METHOD, channel, 13, _BASIC, _ACK_METHOD, tag, multiple, FRAME_END)
 
 

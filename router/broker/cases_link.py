@@ -48,7 +48,7 @@ class CasesLink(PersistentLink):
             async with asyncio.timeout(timeout_seconds):
                 await self._open.wait()
                 if self._channel is None:
-                    return False  # it ended as soon as it was open
+                    return False  # the connection closed right after it opened
                 async with broker_errors():
                     await self._channel.basic_publish(
                         mark,
@@ -80,7 +80,7 @@ class CasesLink(PersistentLink):
     async def _taken(self, message: DeliveredMessage) -> None:
         if message.body in self._marks:
             self._marks[message.body].set()
-        with suppress(msgspec.DecodeError):  # a mark
+        with suppress(msgspec.DecodeError):  # marks are not records
             self._fleets.take(message.body)
         assert message.delivery_tag is not None
         await message.channel.basic_ack(message.delivery_tag)

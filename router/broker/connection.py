@@ -30,7 +30,7 @@ from router.settings.tls import handshake_failure
 
 CANCEL_AGAIN_SECONDS: Final = 0.1
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
-"""A balancer accepts for a node that hangs; then only this ends the attempt."""
+"""A load balancer accepts connections for a hung node; only this timeout ends such an attempt."""
 CLOSE_TIMEOUT_SECONDS: Final = 2.0
 """A graceful close can hang without quorum (measured); after this the socket is cut."""
 RPC_TIMEOUT_SECONDS: Final = 10.0
@@ -44,7 +44,7 @@ logging.getLogger("aiormq").setLevel(logging.CRITICAL)
 def amqp_url(
     host: str, port: int, vhost: str, user: str, password: str, *, tls: bool, heartbeat_seconds: int, name: str
 ) -> URL:
-    """The address of a connection, as aiormq takes it. The broker's operators see the connection as `name`.
+    """Build the connection URL for aiormq. Operators see the connection as `name` on the broker.
 
     With TLS the login is by certificate (EXTERNAL), and the password is not used.
     """
@@ -61,7 +61,7 @@ def amqp_url(
 
 
 def own_url(broker: BrokerConfig, vhost: str, user: str, password: str, name: str) -> URL:
-    """The address for a connection of the hub itself, as one of its own users."""
+    """Build the URL with which one of the hub's own users connects."""
     tls, heartbeat_seconds = broker.has_tls, broker.heartbeat_seconds
     return amqp_url(
         broker.host, broker.port, vhost, user, password, tls=tls, heartbeat_seconds=heartbeat_seconds, name=name
@@ -69,7 +69,7 @@ def own_url(broker: BrokerConfig, vhost: str, user: str, password: str, name: st
 
 
 class Link:
-    """A connection in use. `on_lost(why)` is called once when it goes, also when we cut it."""
+    """A connection to the broker. `on_lost(why)` is called once when it ends, even if we abort it."""
 
     def __init__(
         self,
@@ -151,7 +151,10 @@ class Link:
             )
 
     async def close_channel(self, channel: AbstractChannel) -> None:
-        """Close without `basic.cancel`: it breaks the order (docs/delivery.md#order). Raises nothing but a cancel."""
+        """Close the channel without `basic.cancel`, which would break the order (docs/delivery.md#order).
+
+        Raises only CancelledError.
+        """
         with contextlib.suppress(BrokerError):
             async with broker_errors(), asyncio.timeout(CLOSE_TIMEOUT_SECONDS):
                 await channel.close()
@@ -160,7 +163,7 @@ class Link:
             self._leave(channel.number)
 
     async def plain_channel(self) -> AbstractChannel:
-        """A new channel that aiormq handles alone. Raises BrokerError."""
+        """Open a channel that aiormq handles alone. Raises BrokerError."""
         async with broker_errors():
             channel = await self._connection.channel()
         self._leave(channel.number)
@@ -188,7 +191,7 @@ class Link:
             transport.resume_reading()
 
     def heartbeat_missed(self, now: float) -> bool:
-        """True when no byte came for two heartbeat intervals. Call it often; `now` is monotonic seconds.
+        """Return whether nothing has arrived for two heartbeat intervals. Call it often; `now` is monotonic seconds.
 
         While reading is paused nothing can come, so that time does not count.
         """
@@ -250,7 +253,7 @@ class PersistentLink:
             await asyncio.sleep(backoff.seconds())
 
     async def _use(self, link: Link) -> None:
-        """Returns when the connection is lost. Raises BrokerError."""
+        """Open the link and wait until the connection is lost. Raises BrokerError."""
         await link.open()
         channel = await self._opened(link)
         channel.closing.add_done_callback(lambda _: self._lost.set())
@@ -264,41 +267,40 @@ class PersistentLink:
                     await self._lost.wait()
 
     async def _opened(self, link: Link) -> AbstractChannel:
-        """Open the channel, and begin. Raises BrokerError."""
+        """Open the channel and start using it. Raises BrokerError."""
         raise NotImplementedError
 
     def _events(self, events: list[Event]) -> None:
-        """Deliveries and confirms, if the channel is from `Link.channel`."""
+        """Handle the deliveries and confirms of a channel from `Link.channel`."""
 
     def _tick(self, now: float) -> None:
-        """Called every `tick_seconds` while the connection is open."""
+        """Do periodic work, every `tick_seconds` while the connection is open."""
 
     def _failed(self, why: str) -> None:
-        """The connection was lost (""), or there was an error."""
+        """Handle an error, or a lost connection if `why` is empty."""
 
     def _closed(self) -> None:
-        """Called after each attempt, also after a cancel."""
+        """Clean up after each connection attempt, even a cancelled one."""
 
 
 def tls_reason(error: BaseException) -> str:
-    """Why the TLS handshake failed, in words; "" for any other error."""
+    """Explain a failed TLS handshake; return "" for any other error."""
     cause = error.__cause__
     return handshake_failure(cause) if isinstance(cause, ssl.SSLError) else ""
 
 
 def ignore(_: bool) -> None:
-    """An `on_writable` for connections that write too little to need flow control."""
+    """Ignore flow control: an `on_writable` for connections that write little."""
 
 
 def is_cancelled() -> bool:
-    """True when the calling task was cancelled, even if a library swallowed the CancelledError."""
+    """Return whether the current task was cancelled, even if a library swallowed the CancelledError."""
     task = asyncio.current_task()
     return task is not None and task.cancelling() > 0
 
 
 async def cancelled(*tasks: "asyncio.Task[Any]") -> None:
-    """Cancels the tasks and returns when all are done. Their errors are ignored. aiormq swallows a cancel now and then,
-    so it is repeated."""
+    """Cancel the tasks and wait for them, ignoring their errors. Repeat the cancel, since aiormq may swallow it."""
     left = set(tasks)
     while left:
         for task in left:

@@ -43,8 +43,10 @@ async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None]) -> 
 
 
 async def last_version(channel: AbstractChannel) -> Version:
-    """The version in force. Closes the channel. Raises what aiormq does, TimeoutError when none comes in 30 s, and
-    BrokerError when it cannot be read."""
+    """Read the current version of the directory, then close the channel.
+
+    Raises aiormq's errors, TimeoutError if nothing arrives in 30 s, and BrokerError if the version is unreadable.
+    """
     bodies: list[bytes] = []
     came = asyncio.Event()
 

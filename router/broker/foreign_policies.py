@@ -69,7 +69,7 @@ class _Object(Struct, frozen=True):
 def overruled(
     vhost: str, ours: Sequence[Policy], there: Iterable[Policy], operators: Iterable[Policy], queues: Iterable[Queue]
 ) -> Iterable[SettingsFault]:
-    """A fault for each foreign policy that would change how the hub's messages are kept."""
+    """Yield a fault for each foreign policy that would change how the hub's messages are kept."""
     objects = [_object(exchange.name, "exchange", {}, ours) for exchange in hub_exchanges()]
     for queue in queues:
         kind, limits = "quorum", {}
@@ -96,7 +96,7 @@ def _object(name: str, kind: str, limits: Definition, ours: Iterable[Policy]) ->
 
 
 def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[SettingsFault]:
-    """The keys that the policy would change for the objects that it applies to."""
+    """Yield a fault naming the keys that the policy would change on these objects, if there are any."""
     changed: dict[str, list[str]] = {}
     for each in ruled:
         for key in sorted(LOSING & policy.definition.keys()):

@@ -37,7 +37,8 @@ class ProbeLink:
         self._answer: asyncio.Future[Outcome] | None = None
 
     async def attempt(self, output: Output) -> Outcome:
-        """CONFIRMED, RETURNED, NACKED, SILENT after the confirm timeout, or LOST. A cancel cuts the connection."""
+        """Publish the output and return its outcome: SILENT after the confirm timeout. Cancelling aborts the
+        connection."""
         self._answer = asyncio.get_running_loop().create_future()
         self._returned = False
         try:

@@ -19,7 +19,7 @@ from router.settings.sections import Config
 
 TIMEOUT_SECONDS: Final = 10.0
 SHORT_TIMEOUT_SECONDS: Final = 5.0
-"""For the hub's own processes, which can do without an answer."""
+"""The timeout for the hub's own processes, which can work without an answer."""
 
 
 class ManagementError(Exception):
@@ -27,7 +27,7 @@ class ManagementError(Exception):
 
 
 class Unreachable(ManagementError):
-    """No answer, none in time, or none of a management API: the network's or the broker's fault."""
+    """The management API did not answer in time, or something else answered: the network's or the broker's fault."""
 
 
 class Unauthorized(ManagementError):
@@ -64,7 +64,7 @@ class Management:
         return f"Management({self.url!r}, {self.user!r})"
 
     def get(self, *path: str, **query: str) -> Any:
-        """The decoded answer. Each part of the path is one segment, encoded here. Raises ManagementError."""
+        """Send a GET and return the decoded answer. Each part of `path` is URL-encoded. Raises ManagementError."""
         return self._request("GET", path, None, f"?{urlencode(query)}" if query else "")
 
     def put(self, *path: str, body: object) -> None:
@@ -74,7 +74,7 @@ class Management:
         return self._request("POST", path, body)
 
     def delete(self, *path: str) -> None:
-        """Raises NotFound when there is nothing to delete."""
+        """Delete an object. Raises NotFound if it does not exist."""
         self._request("DELETE", path, None)
 
     def delete_if_there(self, *path: str) -> None:
@@ -125,7 +125,7 @@ class Management:
 
 
 def management_of(config: Config, timeout_seconds: float = TIMEOUT_SECONDS) -> Management:
-    """The management API as the administrator. Raises ConfigError when its secret cannot be read."""
+    """Return the management API as the administrator. Raises ConfigError if the secret is unreadable."""
     user = config.management
     return Management(user.url, user.user, user.secret(), ca_file=user.ca_file, timeout_seconds=timeout_seconds)
 
@@ -140,7 +140,7 @@ def monitor_api(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) 
 
 
 def _reason(error: urllib.error.HTTPError) -> str:
-    """The broker's own words, in one line."""
+    """Return the broker's reason for an HTTP error, in one line."""
     try:
         answer = json.loads(error.read())
         words = answer["reason"] if isinstance(answer, dict) else answer

@@ -100,7 +100,7 @@ class Consumer(Struct, frozen=True):
 
 
 class Connection(Struct, frozen=True):
-    """All fields are empty while it opens or closes."""
+    """A client connection. All fields are empty while it opens or closes."""
 
     user: str = ""
     vhost: str = ""
@@ -113,7 +113,7 @@ class ShovelState(Struct, frozen=True):
 
 
 class Monitor:
-    """Safe to use from several threads."""
+    """Read-only queries of the management API. Thread-safe."""
 
     def __init__(self, api: Management) -> None:
         self._api = api
@@ -164,7 +164,7 @@ class Monitor:
 
 
 def monitor_of(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Monitor | None:
-    """Return None where no monitoring user is configured. Raises ConfigError when its secret cannot be read."""
+    """Return the monitor, or None without a monitoring user. Raises ConfigError if the secret is unreadable."""
     api = monitor_api(config, timeout_seconds)
     return None if api is None else Monitor(api)
 
@@ -177,7 +177,7 @@ def _rows(row: type[Row], answer: Any) -> list[Row]:
 
 
 def _known(fields: dict[str, Any]) -> dict[str, Any]:
-    """Drop what the broker does not know, which it writes as null, [] or {}."""
+    """Drop the fields that have no value, which the broker writes as null, [] or {}."""
     return {
         name: _known(value) if isinstance(value, dict) else value
         for name, value in fields.items()

@@ -6,7 +6,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 SEGMENT_BYTES: Final = 4 * 1024 * 1024
-"""Of a stream, which deletes whole segments only, and never the newest."""
+"""The segment size of a stream. A stream deletes only whole segments, and never the newest."""
 
 
 class Exchange(Struct, frozen=True):
@@ -24,7 +24,7 @@ class Queue(Struct, frozen=True):
     single_active: bool = False
     stream_max_bytes: int = 0
     stream_max_age: str = ""
-    """Older segments of a stream go, in the broker's words ("1D")."""
+    """The age at which a stream deletes segments, in RabbitMQ's notation ("1D")."""
 
     @property
     def arguments(self) -> dict[str, Any]:
@@ -39,7 +39,7 @@ class Queue(Struct, frozen=True):
 
 
 class Binding(Struct, frozen=True):
-    """From an exchange to a queue."""
+    """A binding from an exchange to a queue."""
 
     source: str
     queue: str

@@ -11,12 +11,14 @@ from router.core.assignment import AWAY_SECONDS, QueueConsumers, worker_of
 from router.names import EVENTS, HUB_PREFIXES
 
 READ_TIMEOUT_SECONDS: Final = 2.0
-"""A worker that stops may have to wait for so long."""
+"""Short, because a stopping worker may have to wait this long."""
 
 
 class Consumers:
-    """Call `read` once a second. `changed(why)` is called when the API has not answered for 10 s, and with "" when it
-    answers again."""
+    """Polls the consumers of a vhost. Call `read` once a second.
+
+    `changed(why)` is called when the API has not answered for 10 s, and with "" when it answers again.
+    """
 
     def __init__(
         self,
@@ -32,8 +34,10 @@ class Consumers:
         self._away = False
 
     async def read(self) -> dict[str, QueueConsumers] | None:
-        """The hub's workers by queue; None when the API does not answer. After a cancel the request still runs until
-        its timeout."""
+        """Return the hub's workers by queue, or None if the API does not answer.
+
+        Cancelling does not stop the request, which runs until its timeout.
+        """
         why, seen = "", None
         try:
             seen = seen_in(await asyncio.to_thread(self._monitor.consumers, self._vhost), self._router_user)
@@ -53,10 +57,11 @@ class Consumers:
 
 
 def worker_behind(consumer: Consumer, router_user: str) -> str | None:
-    """Return the worker that a consumer is; None for anybody else's.
+    """Return the id of the worker behind a consumer, or None if the consumer is not the hub's.
 
     Anybody can choose a worker's tag, so the user decides. While the broker does not know the user yet, the queue does:
-    clients and listeners cannot consume from the hub's own."""
+    clients and listeners cannot consume from the hub's own.
+    """
     queue, user = consumer.queue.name, consumer.channel_details.user
     is_hubs_queue = queue.startswith(HUB_PREFIXES) and not queue.startswith(f"{EVENTS}.")
     return worker_of(consumer.consumer_tag) if is_hubs_queue and user in (router_user, "") else None
@@ -77,4 +82,4 @@ def seen_in(consumers: Iterable[Consumer], router_user: str) -> dict[str, QueueC
 
 
 async def nobody_tells() -> None:
-    """Replaces `Consumers.read` in a hub without a monitoring user."""
+    """Return nothing, in place of `Consumers.read` in a hub without a monitoring user."""

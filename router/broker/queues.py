@@ -13,7 +13,7 @@ from router.settings.sections import MIB
 
 POLICY_PREFIX: Final = "hub-"
 PRIORITY: Final = 100
-"""Of the hub's policies, whose patterns overlap in one case (`partner_policies`). Foreign ones need a lower one."""
+"""The priority of the hub's policies; only `partner_policies` have a higher one. Foreign ones need a lower one."""
 
 DELIVERY_LIMIT: Final = 20
 """For queues that dead-letter, above the router's own limit (docs/delivery.md#poison-messages)."""
@@ -27,7 +27,7 @@ DIRECTORY_MAX_BYTES: Final = 16 * MIB
 """Some hundred versions of a directory with a thousand clients."""
 DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
 CASES_MAX_BYTES: Final = 16 * MIB
-"""What some twenty thousand messages told of vehicles."""
+"""Room for the vehicle records of about twenty thousand messages."""
 
 INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
 """Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own queues."""
@@ -51,7 +51,7 @@ def hub_exchanges() -> Iterable[Exchange]:
 
 
 def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
-    """All queues except the inboxes."""
+    """Yield all queues of a vhost except the inboxes."""
     yield Queue(names.UNKNOWN_QUEUE)
     for name in names.DEAD_QUEUES:
         yield Queue(name, single_active=True)
@@ -94,8 +94,11 @@ def hub_policies(config: Config) -> Iterable[Policy]:
 
 
 def partner_policies(config: Config, clients: Iterable[Client]) -> Iterable[Policy]:
-    """For the inboxes of partner hubs. A shovel gives back what the far hub has no room for, and gets it again at once:
-    with a delivery limit it would go back to its sender within a moment."""
+    """Yield the policy that lifts the delivery limit on the inboxes of partner hubs.
+
+    A shovel requeues what the remote hub has no room for and gets it again at once, so a limit would be used up within
+    moments.
+    """
     inboxes = [inbox for client in clients if client.speaks_for for inbox in client.inboxes]
     if inboxes:
         ttl_ms, max_bytes = config.delivery.inbox_ttl_seconds * 1000, config.topology.inbox_max_bytes

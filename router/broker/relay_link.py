@@ -40,7 +40,7 @@ class RelayLink(PersistentLink):
         answered: Answered,
         failed: Callable[[str], None],
     ) -> None:
-        """`failed(why)`: the connection was lost, or cannot be opened."""
+        """Create the link. `failed(why)` is called when the connection is lost or cannot be opened."""
         super().__init__(url("relay"), tls)
         self.max_body_bytes = max_body_bytes
         self._timeout_seconds, self._answered, self._tell_failure = confirm_timeout_seconds, answered, failed
@@ -50,11 +50,11 @@ class RelayLink(PersistentLink):
         self._link: Link | None = None
         self._ledger: UnconfirmedOutputs | None = None
         self._waiting: list[Output] = []
-        """Until the connection is there."""
+        """Outputs that wait for the connection to open."""
         self._blocked_since: float | None = None
 
     def publish(self, outputs: Iterable[Output]) -> None:
-        """In one write, behind all that was published before."""
+        """Publish the outputs in one write, after all earlier ones."""
         if not self._tasks:
             self._spawn(self.run())
         now = time.monotonic()
@@ -79,7 +79,7 @@ class RelayLink(PersistentLink):
         self._link.write(b"".join(frames))
 
     async def close(self) -> None:
-        """Nobody waits for answers any more."""
+        """Close both connections without waiting for outstanding confirms."""
         await cancelled(*self._tasks)
         self._probing.abort()
 
@@ -89,7 +89,7 @@ class RelayLink(PersistentLink):
         task.add_done_callback(self._tasks.discard)
 
     def _answer_later(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Answer in the loop's next round, because whoever publishes is in the middle of a decision."""
+        """Report the outcomes in the loop's next iteration, because the caller is in the middle of a decision."""
         if answers:
             asyncio.get_running_loop().call_soon(self._answered, answers)
 
@@ -131,14 +131,14 @@ class RelayLink(PersistentLink):
             self._answered(answers)
 
     def _block(self, blocked: bool) -> None:
-        """Confirm timers stand still while the broker blocks publishers."""
+        """Stop the confirm timers while the broker blocks publishers; resume them afterwards."""
         now = time.monotonic()
         if not blocked and self._blocked_since is not None and self._ledger is not None:
             self._ledger.shift(now - self._blocked_since)
         self._blocked_since = now if blocked else None
 
     def _tick(self, now: float) -> None:
-        """Inboxes that are silent get nothing but one probe at a time from now on."""
+        """Open the circuit breaker of each inbox whose confirm is overdue, and abort the connection."""
         if self._ledger is None or self._link is None or self._blocked_since is not None:
             return
         late = self._ledger.older_than(now - self._timeout_seconds)

@@ -19,11 +19,11 @@ from router.amqp.reader import HEARTBEAT_FRAME, RAW_HEADER, Event, Inbound
 from router.errors import FrameError
 
 KEEPALIVE_SECONDS: Final = 1.0
-"""Between heartbeats that we give to aiormq. It does not see the events, and a busy broker sends no heartbeats."""
+"""The interval of the heartbeats that we feed to aiormq: it sees no events, and a busy broker sends no heartbeats."""
 
 
 def raw_properties(message: DeliveredMessage) -> bytes:
-    """The AMQP properties, as they were sent, of a message that aiormq read on a `FrameTransport`."""
+    """Return the undecoded AMQP properties of a message that aiormq read on a `FrameTransport`."""
     value = (message.header.properties.headers or {})[RAW_HEADER]
     assert isinstance(value, bytearray)
     return bytes(value)

@@ -1,7 +1,7 @@
-"""The walk that explains: reads whatever can be read of a tree, and names everything that only XML can be wrong about.
+"""The slow XML reader: it reads as much of a tree as it can and reports every XML-specific fault.
 
-What the pack's own checks will name is not named here but mapped so that they do: a text that is no number stays a
-text, an element that may not repeat becomes a list. What is named here as unknown is not mapped.
+Other faults are preserved in the JSON for the pack's checks to find: an invalid number stays a string, and an element
+that must not repeat becomes a list. Elements reported as unknown are dropped.
 """
 
 from collections import Counter
@@ -26,11 +26,11 @@ _LINK_TEXTS = frozenset(f"{{{XLINK}}}{name}" for name in ("role", "title", "labe
 _NONE = frozenset[str]()
 
 Way = str | tuple["Way", str, int | None]
-"""Where an element is: a path, or (the way to what it is in, field, index). A path is made of it for a fault only."""
+"""The location of an element: a path, or (parent's location, field, index). It is formatted only for a fault."""
 
 
 def explain(parsed: Parsed, slot: Slot, path: str) -> tuple[Any, tuple[Fault, ...], tuple[Fault, ...]]:
-    """The value of a root whose local name is the slot's, its faults and its warnings."""
+    """Read a root element that matches `slot`; return its value, faults and warnings."""
     walk = _Walk(parsed.torn)
     value: Any = {}
     try:
@@ -48,16 +48,16 @@ class _Walk:
         self.warnings: list[Fault] = []
 
     def add(self, way: Way, rule: str, expected: str, found: str) -> None:
-        """A fault; its path is made while it is listed."""
+        """Record a fault. Its path is formatted only if the fault will be listed."""
         self.findings.add("$" if self.findings.full() else _path(way), rule, expected, found)
 
     def warn(self, way: Way, rule: str, expected: str, found: str) -> None:
-        """As `add`, of what refuses nothing."""
+        """Record a warning."""
         if len(self.warnings) < MAX_FAULTS:
             self.warnings.append(Fault(_path(way), rule, expected, found))
 
     def namespace_of(self, element: etree._Element, slot: Slot, way: Way) -> str | None:
-        """The namespace that stands for the slot's in this element; None when it is the right one."""
+        """Check the element's namespace. Return None if it is the slot's; otherwise report it and return it."""
         found = etree.QName(element).namespace or ""
         if found == slot.namespace:
             return None
@@ -77,7 +77,7 @@ class _Walk:
         text = self._text(element, way)
         if slot.inner is None:
             if len(element):
-                return {}  # the pack's check says what is due instead
+                return {}  # the pack's check reports the expected type
             return text if slot.convert is None else slot.convert(text)
         if not len(element) and text.strip(BLANKS):
             return text
@@ -145,7 +145,7 @@ class _Walk:
 
     @staticmethod
     def _is_part(tag: str, local: str, made: Class) -> bool:
-        """Whether EDXL-DE takes this element there."""
+        """Return whether EDXL-DE allows this element in the class `made`."""
         return local in made.parts and _namespace(tag) == (
             EXTENSION_NAMESPACE if local == EXTENSION else made.namespace
         )
@@ -159,7 +159,7 @@ class _Walk:
                 self.add((way, slot.name, None), "unknown", ", ".join(sorted(cases)), "element")
 
     def _open(self, element: etree._Element, lists: frozenset[str], way: Way, level: int = 0) -> Any:
-        """Free content: its attributes, its other namespaces and the texts between its elements are left out."""
+        """Read free content, dropping attributes, foreign namespaces and text between elements with a warning."""
         children = list(element)
         if level and _has_text_between(element, children):
             self.warn(way, LEFT_OUT, "", "text")
@@ -181,12 +181,12 @@ class _Walk:
 
 
 def _has_text_between(element: etree._Element, children: list[etree._Element]) -> bool:
-    """Whether there is more than blanks between the elements."""
+    """Return whether there is non-blank text between the child elements."""
     return any(text and text.strip(BLANKS) for text in (element.text, *[child.tail for child in children]))
 
 
 def _repeated(names: list[str]) -> frozenset[str]:
-    """Those that are there more than once."""
+    """Return the names that occur more than once."""
     if len(names) < 2 or len(set(names)) == len(names):
         return _NONE
     return frozenset(name for name, count in Counter(names).items() if count > 1)
@@ -200,7 +200,7 @@ def _put(out: dict[str, Any], name: str, many: bool, value: Any) -> None:
 
 
 def _path(way: Way) -> str:
-    """The path of a way."""
+    """Format a location as a JSON path."""
     steps: list[str] = []
     while not isinstance(way, str):
         way, name, index = way

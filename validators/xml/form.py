@@ -1,4 +1,4 @@
-"""The XML form of one pack: messages and bare use cases, read and written. Everything is derived when it is made."""
+"""Reads and writes the XML of one pack's messages and bare use cases."""
 
 from collections.abc import Mapping, Sequence
 
@@ -18,15 +18,17 @@ from validators.xml.writing import Unwritable, Writer
 
 
 class XmlReading(msgspec.Struct, frozen=True):
-    """What an XML text says. `json`: the same as JSON text, as far as it could be mapped; `faults`: what only XML can
-    be wrong about; `warnings`: earlier namespaces that were read. Valid: no faults, and the pack accepts `json`."""
+    """The result of reading XML. The message is valid if there are no `faults` and the pack accepts `json`.
+
+    `json` is as much as could be converted. `faults` and `warnings` are the XML-specific ones only.
+    """
 
     json: bytes
     faults: tuple[Fault, ...]
     warnings: tuple[Fault, ...]
 
     def all_faults(self, judged: Sequence[Fault]) -> tuple[Fault, ...]:
-        """`faults`, then those of `judged`, the pack's faults of `json`: no place is named twice for one rule."""
+        """Return the XML faults followed by the pack's faults `judged`, without repeating a path and rule."""
         named = {(fault.path, fault.rule) for fault in self.faults}
         return (*self.faults, *(fault for fault in judged if (fault.path, fault.rule) not in named))
 
@@ -35,7 +37,7 @@ class XmlForm:
     """Reads and writes the XML of a pack. Safe to share: nothing changes after it is made."""
 
     def __init__(self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]) -> None:
-        """The root classes of the envelope, of the header, and of each use case by its root element."""
+        """Build the reader and the writer from the root classes of the envelope, the header and each use case."""
         tables = Tables(manifest, envelope, header, cases)
         self._root = tables.root
         self._cases = tables.cases
@@ -43,24 +45,24 @@ class XmlForm:
         self._reader, self._writer = QuickReader(slots), Writer(slots)
 
     def read_message(self, body: bytes) -> XmlReading:
-        """A whole message. Raises ContentFaults when there is nothing to map: no XML, a DOCTYPE, another root."""
+        """Read a whole message. Raises ContentFaults for malformed XML, a DOCTYPE or a wrong root element."""
         parsed = parse(body, self._root.namespace)
         self._known(parsed.root, {self._root.element: self._root})
         return self._read(parsed, self._root, "$")
 
     def read_case(self, body: bytes) -> XmlReading:
-        """A use case alone, by its root element; `json` is `{"<root>": {…}}`. Raises as `read_message`."""
+        """Read a bare use case into `{"<root>": {…}}`. Raises like `read_message`."""
         parsed = parse(body)
         slot = self._known(parsed.root, self._cases)
         reading = self._read(parsed, slot, f"$.{slot.name}")
         return msgspec.structs.replace(reading, json=b'{"%s":%s}' % (slot.name.encode(), reading.json))
 
     def write_message(self, body: bytes) -> bytes:
-        """The XML of a whole message, valid JSON of this pack. Raises Unwritable."""
+        """Convert a valid JSON message of this pack to XML. Raises Unwritable."""
         return self._writer.write(self._root.name, parse_json(body)).encode()
 
     def write_case(self, body: bytes) -> bytes:
-        """The XML of `{"<root>": {…}}`, a use case of this pack alone. Raises Unwritable."""
+        """Convert a bare use case, `{"<root>": {…}}`, to XML. Raises Unwritable."""
         value = parse_json(body)
         if not isinstance(value, dict) or len(value) != 1 or not value.keys() <= self._cases.keys():
             raise Unwritable("use_case", ", ".join(self._cases), "none")
@@ -84,5 +86,5 @@ class XmlForm:
             value, faults, warnings = explain(parsed, slot, path)
         try:
             return XmlReading(orjson.dumps(value), faults, warnings)
-        except orjson.JSONEncodeError:  # it writes 254 levels; 256 of XML may be twice as many in JSON, with lists
+        except orjson.JSONEncodeError:  # orjson writes 254 levels; with lists, 256 XML levels may need twice as many
             return XmlReading(msgspec.json.encode(value), faults, warnings)

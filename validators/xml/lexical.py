@@ -36,19 +36,19 @@ is_name: Final = re.compile(f"[{_NAME_START}][{_NAME_START}0-9.\u00b7\u0300-\u03
 
 
 def integer(text: str) -> int | str:
-    """`xs:int`; else the text."""
+    """Parse an `xs:int`; return the text itself if it is invalid."""
     stripped = text.strip(BLANKS)
     value = int(stripped) if _INTEGER(stripped) else None
     return text if value is None or not is_int(value) else value
 
 
 def is_int(value: int) -> bool:
-    """Whether `xs:int` holds it."""
+    """Return whether the value fits in an `xs:int`."""
     return -_MAX_INT - 1 <= value <= _MAX_INT
 
 
 def number(text: str) -> int | float | str:
-    """`xs:decimal`, which has no exponent; else the text. What no double holds stays a text too."""
+    """Parse an `xs:decimal` (no exponent); return the text itself if it is invalid or too large for a double."""
     stripped = text.strip(BLANKS)
     if _INTEGER(stripped):
         value = int(stripped)
@@ -61,7 +61,7 @@ def number(text: str) -> int | float | str:
 
 
 def decimal(value: float) -> str:
-    """A number as `xs:decimal`; a double has its point, by which it comes back as one."""
+    """Format a number as `xs:decimal`. A float keeps its point, so that it is read back as a float."""
     text = repr(value)
     if "e" not in text:
         return text
@@ -70,7 +70,7 @@ def decimal(value: float) -> str:
 
 
 def date_time(text: str) -> str:
-    """`xs:dateTime` with its offset, as the national models write it; else the text."""
+    """Normalize an `xs:dateTime` to the national models' format; return the text itself if it is invalid."""
     if len(text) == _MODEL_DATE_TIME_LENGTH and text[19] in "+-":
         return text
     stripped = text.strip(BLANKS)
@@ -81,14 +81,14 @@ def date_time(text: str) -> str:
 
 
 def token(text: str) -> str:
-    """`xs:token`: no blank at either end, one between words."""
+    """Collapse white space as `xs:token` does."""
     if " " not in text and text.isprintable():
         return text
     return " ".join(_WORDS(text))
 
 
 def language(text: str) -> str | None:
-    """`xs:language`, or None: it is none. `fr_FR`, which many libraries write, is `fr-FR`."""
+    """Return the text as an `xs:language`, or None. `fr_FR`, which many libraries write, becomes `fr-FR`."""
     if _LANGUAGE(text):
         return text
     plain = text.replace("_", "-")
@@ -96,12 +96,12 @@ def language(text: str) -> str | None:
 
 
 def boolean(text: str) -> bool | str:
-    """`xs:boolean`: true, false, 1, 0; else the text."""
+    """Parse an `xs:boolean` (true, false, 1, 0); return the text itself if it is invalid."""
     return _BOOLEANS.get(text.strip(BLANKS), text)
 
 
 def escaped(text: str) -> str | None:
-    """The text as element content, or None: it has a character that XML 1.0 cannot carry."""
+    """Escape text for an element; return None if it has a character that XML 1.0 forbids."""
     if _UNPLAIN(text) is None:
         return text
     if _FORBIDDEN(text) is not None:

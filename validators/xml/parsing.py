@@ -1,7 +1,7 @@
-"""From bytes to a tree, or ContentFaults. No DTD, no entity, no network, at most 256 levels (the parser's own limit).
+"""Parses XML safely: no DTD, no entities, no network, at most 256 levels (the parser's own limit).
 
-Comments and processing instructions say nothing to us and are dropped while parsing, but a text that goes on behind one
-is told: many readers stop there. A DOCTYPE is refused before the parser sees it, so that nothing in it is ever read.
+Comments and processing instructions are dropped, but text that continues after one is reported, because many readers
+stop there. A DOCTYPE is refused before the parser sees it.
 """
 
 import re
@@ -15,21 +15,21 @@ from validators.reading import CROWDED, is_crowded_xml, refuse_other_encodings, 
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(?:\s+|<\?.*?\?>|<!--.*?-->)*", re.DOTALL)
 _ENCODING: Final = re.compile(rb"(?:\xef\xbb\xbf)?<\?xml\s[^>]*?encoding\s*=\s*[\"']([^\"']*)[\"']")
 _READ_AS_UTF8: Final = (b"utf-8", b"utf8", b"us-ascii", b"utf-16")
-"""Encodings that UTF-8 may declare: Python writes `utf8`, and .NET `utf-16` over each text that it sends in UTF-8."""
+"""The declarations accepted on a UTF-8 body: Python writes `utf8`, and .NET writes `utf-16` even when it sends
+UTF-8."""
 BLANKS_FIRST: Final = "blanks"
 _LATE_DECLARATION: Final = re.compile(rb"(?:\xef\xbb\xbf)?\s+<\?xml\s").match
 MAX_NAMESPACE_BYTES: Final = 512
-"""Each element's name is given to us with its namespace in front: long ones would cost their length times the elements.
-The longest of the models has 45."""
-_SPARE_BYTES: Final = 32 * 1024  # a shorter body has no room for both: it costs some 20 ms at most
+"""lxml prefixes every element's name with its namespace, so a long one is costly. The models' longest has 45 bytes."""
+_SPARE_BYTES: Final = 32 * 1024  # a shorter body costs about 20 ms at most, whatever its namespaces
 _LONG_NAMESPACE: Final = re.compile(
-    # Linear: nothing that a repeat takes is the beginning of another attempt, but quotes, which end one.
+    # Runs in linear time: the repeated parts cannot start another match, and a quote ends one.
     rb"xmlns(?::[^\s=<:]*)?\s*=\s*(?:\"[^\"<]{%d}|'[^'<]{%d})" % (MAX_NAMESPACE_BYTES + 1, MAX_NAMESPACE_BYTES + 1)
 ).search
 
 
 class Parsed(NamedTuple):
-    """A tree, and its `torn` texts: the elements whose text some readers end too early."""
+    """A parsed tree. `torn` are the elements whose text is interrupted, which some readers would truncate."""
 
     root: etree._Element
     torn: frozenset[etree._Element] = frozenset()
@@ -59,12 +59,15 @@ _TORN: Final = etree.XPath(
     "preceding-sibling::comment() or preceding-sibling::processing-instruction()"
     " or (namespace-uri(..) = $envelope and preceding-sibling::text())]]"
 )
-"""Texts behind a comment or an instruction; in the envelope, by which the hub judges, also those of which a part is
-CDATA. Elsewhere senders may write them so: a CDATA section that has `]]>` in it takes two."""
+"""Finds text that continues after a comment or processing instruction, and in the envelope also after CDATA. CDATA may
+split text elsewhere, since text that contains `]]>` needs two sections."""
 
 
 def parse(body: bytes, envelope: str = "") -> Parsed:
-    """The tree. Blanks between elements may be dropped, those of a text never are. `envelope`: its namespace."""
+    """Parse XML, or raise ContentFaults. `envelope` is the envelope's namespace.
+
+    White space between elements may be dropped; white space in a text never is.
+    """
     if is_crowded_xml(body):
         raise ContentFaults([CROWDED])
     refuse_other_encodings(body)
@@ -90,7 +93,7 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
 
 
 def _split(body: bytes, envelope: str) -> Parsed:
-    """Read twice: what tears texts is there in one tree and gone from the other, which is given."""
+    """Parse twice, with and without comments and CDATA, to find torn texts. Return the tree without them."""
     root, whole = etree.fromstring(body, _EXACT), etree.fromstring(body, _WHOLE)
     torn = set(cast("list[etree._Element]", _TORN(whole, envelope=envelope)))
     if not torn:

@@ -1,4 +1,4 @@
-"""Where a fault is, for who wrote XML: by elements (`/edxlDistribution/descriptor/language`), as XPath counts them."""
+"""Turns the JSON paths of faults into XPath (`/edxlDistribution/descriptor/language`), for senders of XML."""
 
 import re
 from collections.abc import Iterable
@@ -13,12 +13,12 @@ _STEP: Final = re.compile(r"""\.([\w-]+)|\[([0-9]+)\]|\["(@?)(?:\{[^}]*\})?((?:[
 
 
 def in_elements(faults: Iterable[Fault], root: str = "") -> tuple[Fault, ...]:
-    """The faults of an XML text that was read as JSON. `root`: the envelope's element, "" for a bare use case."""
+    """Rewrite the faults' paths as XPath. `root` is the envelope's element, or "" for a bare use case."""
     return tuple(replace(fault, path=element_path(fault.path, root)) for fault in faults)
 
 
 def element_path(path: str, root: str = "") -> str:
-    """The path of an element or attribute, of its JSON path; "/" is the body."""
+    """Convert a JSON path to the XPath of an element or attribute; "/" is the whole body."""
     steps = _STEP.findall(path)
     if not steps:
         return "/"

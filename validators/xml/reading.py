@@ -1,7 +1,7 @@
-"""The fast reading: a tree whose every element is where the tables have it becomes plain values in one walk.
+"""The fast XML reader: it turns a tree that matches the tables exactly into plain values, in one walk.
 
-Whatever is not as it should be raises `Irregular`, and the walk that explains (`explaining`) starts anew. The two
-agree: what this one reads, that one reads to the same value without a fault. The tests hold both to it.
+Anything unexpected raises `Irregular`, and the slow reader (`explaining`) starts over. Tests check that the slow reader
+gives the same value, without faults, for whatever this one accepts.
 """
 
 from collections.abc import Callable, Iterable
@@ -15,24 +15,24 @@ from validators.xml.tables import XLINK_TYPE, Class, Convert, Slot
 
 Finish = Callable[[dict[str, Any]], Any]
 Entry = tuple[str, int, bool, Convert | None, Any, str | None, Finish | None]
-"""Field, position, whether it repeats, the text's conversion, the `Quick` inside, `xlink:type`, last touch."""
+"""Field, position, whether it repeats, text converter, nested `Quick`, `xlink:type`, final transformation."""
 Quick = dict[str, Entry]
-"""By tag."""
+"""The entries of a class, by tag."""
 
 
 class Irregular(Exception):
-    """Not a tree that can be read without a second look."""
+    """The tree needs the slow reader."""
 
 
 class QuickReader:
-    """Reads the elements that it was made for."""
+    """Reads documents whose root is one of the given slots."""
 
     def __init__(self, slots: Iterable[Slot]) -> None:
         self._made: dict[int, Quick] = {}
         self._roots = {f"{{{slot.namespace}}}{slot.element}": self._entry(slot) for slot in slots}
 
     def read(self, parsed: Parsed) -> Any:
-        """The value of a root element. Raises Irregular."""
+        """Return the value of the root element. Raises Irregular."""
         root = parsed.root
         entry = self._roots.get(root.tag)
         if parsed.torn or entry is None or entry[4] is None or _attributes_differ(root, entry[5]):
@@ -49,7 +49,7 @@ class QuickReader:
     def _quick(self, made: Class) -> Quick:
         if id(made) not in self._made:
             quick = self._made[id(made)] = {}
-            # An open class has no entries: whatever is in it gets the second look.
+            # An open class has no entries, so its content goes to the slow reader.
             quick.update({tag: self._entry(slot) for tag, slot in made.by_tag.items()})
         return self._made[id(made)]
 

@@ -34,18 +34,20 @@ ENVELOPE_PARTS: Final[Mapping[str, tuple[str, ...]]] = {
 }
 """What EDXL-DE 2.0 takes in its elements, in their order. JSON has no place for most of it: it is not mapped."""
 ERROR_NAMESPACES: Final = ("urn:emergency:",)
-"""Under which the national libraries 3.x write an error report."""
+"""The namespace prefixes under which the national libraries 3.x write an error report."""
 SOURCE_MESSAGE: Final = "sourceMessage"
-"""The one open object with a shape: a message, as it came."""
+"""The field that quotes a received message: the only open object with a known structure."""
 
 Convert = Callable[[str], Any]
 
 
 @dataclass(eq=False)
 class Class:
-    """What an element takes, by tag. `order`: the slots as they must follow one another. An `open` class takes any
-    element, and those in `lists` are lists even when there is one. `unheaded`: the fields that go without anything
-    beside them (use cases without header)."""
+    """The children that an XML element allows. `order` lists their slots in the required order.
+
+    An `open` class allows any child, and treats those in `lists` as lists even if there is only one. `unheaded` are the
+    use cases without a header, which must be the only child.
+    """
 
     namespace: str
     order: list["Slot"] = field(default_factory=list)
@@ -55,7 +57,7 @@ class Class:
     lists: frozenset[str] = frozenset()
     unheaded: frozenset[str] = frozenset()
     parts: tuple[str, ...] = ()
-    """Of an element of the envelope: all that it may hold, in order; what has no slot is passed over."""
+    """For an envelope element, all children that EDXL-DE allows, in order. Those without a slot are skipped."""
     wrapped: str | None = None
     """The field whose list is this element's whole value."""
 
@@ -65,7 +67,7 @@ class Class:
         self.by_element[slot.element] = slot
 
     def set_parts(self, parts: tuple[str, ...]) -> None:
-        """Each slot's place is that among `parts`, where these know them all."""
+        """Position each slot by its index in `parts`, if all slots are in `parts`."""
         if self.by_element.keys() <= set(parts):
             self.parts = parts
             for slot in self.order:
@@ -73,14 +75,16 @@ class Class:
 
     @cached_property
     def allowed(self) -> str:
-        """The elements it takes, for people; asked for once all are added."""
+        """The allowed elements, for error messages. Read it only after all slots are added."""
         return ", ".join(self.by_element)
 
 
 @dataclass(eq=False)
 class Slot:
-    """One element in its class: the JSON field's `name`, the `element`'s, where it stands, and what is in it:
-    a text (`convert` where it is none in JSON) or the elements of `inner`."""
+    """A child element and its JSON field `name`.
+
+    It holds either the elements of `inner`, or a text that `convert` turns into its JSON value.
+    """
 
     name: str
     element: str

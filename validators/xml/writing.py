@@ -1,4 +1,4 @@
-"""From a valid message's values to XML text: the tables' order, namespaces and attributes, and nothing left out.
+"""Writes a valid message as XML, with the order, namespaces and attributes of the tables. It drops nothing.
 
 What XML cannot carry, or would give back as something else, is Unwritable: characters outside XML 1.0, names that are
 no XML names, empty lists, the free fields of open classes. Free content (`customContent`, `sourceMessage`) is carried
@@ -22,7 +22,7 @@ MAX_LEVELS: Final = 200
 Leaf = Callable[[Any], str]
 Content = Callable[[Any, list[str]], None]
 Entry = tuple[str, str, str, bool, Leaf | None, Content]
-"""Field, start tag, end tag, whether it repeats, how its text is written, or else how what is in it is."""
+"""Field, start tag, end tag, whether it repeats, the writer of its text or else of its children."""
 
 
 class Unwritable(Exception):
@@ -42,19 +42,19 @@ class Unwritable(Exception):
         return (Fault(path, *self._fault),)
 
     def within(self, step: str | int) -> None:
-        """One step further out: a field, or an index."""
+        """Prepend a field name or an index to the fault's path."""
         self._way.append(step)
 
 
 class Writer:
-    """Writes the elements that it was made for."""
+    """Writes documents whose root is one of the given slots."""
 
     def __init__(self, slots: Iterable[Slot]) -> None:
         self._made: dict[int, Content] = {}
         self._roots = {slot.name: self._entry(slot, None) for slot in slots}
 
     def write(self, root: str, value: Any) -> str:
-        """The document of the root element of that field name. Raises Unwritable."""
+        """Return the XML document for the root field `root`. Raises Unwritable."""
         _, start, end, _, _, content = self._roots[root]
         out = [DECLARATION, start]
         content(value, out)
@@ -116,7 +116,7 @@ def _object(entries: list[Entry]) -> Content:
 
 
 def _alone(unheaded: frozenset[str], content: Content) -> Content:
-    """A message: a use case without header has nothing beside it."""
+    """Wrap a message's writer so that it refuses other fields beside a use case without a header."""
 
     def checked(value: Any, out: list[str]) -> None:
         if type(value) is dict and len(value) > 1 and not unheaded.isdisjoint(value):
@@ -237,7 +237,7 @@ def _object_only(value: Any) -> Any:
 
 
 def _free(value: Any, out: list[str], may_be_empty: bool) -> None:
-    """Free content: whatever XML has names and characters for."""
+    """Write free content: any object whose names and characters XML allows."""
     before = len(out)
     _open(_object_only(value), out, 1)
     if len(out) == before and not may_be_empty:
@@ -245,7 +245,7 @@ def _free(value: Any, out: list[str], may_be_empty: bool) -> None:
 
 
 def _open(value: Any, out: list[str], level: int) -> None:
-    """A text, a number or a boolean in its XML form, nothing for null, or elements of any name."""
+    """Write a free value: a scalar as text, null as nothing, an object as elements."""
     if type(value) is not dict:
         leaf = _FREE_LEAVES.get(type(value), _text)
         out.append(leaf(value))
