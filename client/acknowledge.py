@@ -15,8 +15,10 @@ _STATUSES: Final = ("Actual", "Exercise")
 
 
 def answer_to(received: Summary, own_id: str, pack: Pack) -> bytes:
-    """The acknowledgement "RECU" of a message; without that step for model packs whose RC-REF has none. Raises
-    ValueError when the message names no sender."""
+    """Build the "RECU" acknowledgement of a message, without the step if the pack's RC-REF has none.
+
+    Raises ValueError if the message names no sender.
+    """
     unique, now = str(uuid4()), datetime.now().astimezone()
     _, body = acknowledgement(received, own_id, unique, now)
     return acknowledgement(received, own_id, unique, now, step="")[1] if pack.check_message(body) else body
@@ -25,10 +27,10 @@ def answer_to(received: Summary, own_id: str, pack: Pack) -> bytes:
 def acknowledgement(
     received: Summary, own_id: str, unique: str, now: datetime, step: str = RECEIVED
 ) -> tuple[str, bytes]:
-    """(distributionID, JSON body). `step` "" leaves the step out; packs before v3 do not know it.
+    """Build an acknowledgement; return its distributionID and JSON body.
 
-    `now` has its offset; `unique` makes the id. An exercise is acknowledged as an exercise. Raises ValueError when the
-    message names no sender or no id.
+    An empty `step` is omitted, as packs before v3 require. `now` must have an offset, and `unique` ends the new id. An
+    exercise is acknowledged as an exercise. Raises ValueError if the message has no sender or no id.
     """
     if not received.sender or not received.distribution_id:
         raise ValueError("the message has no senderID or no distributionID to acknowledge")

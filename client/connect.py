@@ -50,7 +50,7 @@ logging.getLogger("aiormq").setLevel(logging.CRITICAL)
 
 
 class ClientError(Exception):
-    """Why a client or a tool cannot do its work, in one line for people."""
+    """A client or a tool cannot do its work. The text is one line for the user."""
 
 
 class BrokerRefusal(ClientError):
@@ -62,7 +62,7 @@ class BrokerRefusal(ClientError):
 
     @property
     def is_final(self) -> bool:
-        """Whether another try would be refused too."""
+        """Whether a retry would be refused too."""
         return self.code in (_NOT_ALLOWED, _REFUSED, _MISSING, _RETURNED)
 
 
@@ -78,7 +78,7 @@ class Login(Struct, frozen=True):
     name: str = "hubex"
     """The connection's name, as the broker's operators see it."""
     tls: TlsFiles | None = None
-    """With them the login is by certificate instead of password. They are read again for each connection."""
+    """If set, log in by certificate instead of password. The files are read again for each connection."""
 
     def __repr__(self) -> str:
         return f"Login({self.user} at {_place(self)}, vhost {self.vhost})"
@@ -98,7 +98,7 @@ class Login(Struct, frozen=True):
 
 
 async def directory_in_force(config: Config) -> Version:
-    """The newest version of the hub's directory, read as the router reads it. Raises BrokerRefusal, SettingsError."""
+    """Fetch the current version of the hub's directory. Raises BrokerRefusal or SettingsError."""
     login = router_login(config, config.hub.vhost, "hubex directory")
     try:
         async with connected(login) as connection, refusals(login):
@@ -127,8 +127,10 @@ def _listed(names: Iterable[str]) -> str:
 
 
 def client_login(config: Config, client_id: str, vhost: str) -> Login:
-    """A client's own login, by its certificate or by the clients' password. Raises SettingsError, and ClientError when
-    this machine has neither."""
+    """Return a client's login, by its certificate or by the clients' shared password.
+
+    Raises SettingsError, or ClientError if this machine has neither.
+    """
     name = f"hubex client {client_id}"
     if (tls := client_tls(config, client_id)) is not None:
         return _login(config, vhost, client_id, "", name, tls)
@@ -142,12 +144,12 @@ def client_login(config: Config, client_id: str, vhost: str) -> Login:
 
 
 def router_login(config: Config, vhost: str, name: str) -> Login:
-    """The router's login, for tools. Raises SettingsError."""
+    """Return the router's login, for use by tools. Raises SettingsError."""
     return _login(config, vhost, config.broker.user, config.broker.secret(), name, broker_tls(config.broker))
 
 
 def watch_login(config: Config, vhost: str, tell: Tell = nobody) -> Login:
-    """The login for the event stream. `tell` is that of `TlsFiles`. Raises SettingsError."""
+    """Return the login that reads the event stream. `tell` is passed to `TlsFiles`. Raises SettingsError."""
     user, password = config.watch.user, config.watch.secret()
     return _login(config, vhost, user, password, "hubex watch", watch_tls(config, tell))
 
@@ -159,9 +161,9 @@ def _login(config: Config, vhost: str, user: str, password: str, name: str, tls:
 
 @asynccontextmanager
 async def connected(login: Login) -> AsyncIterator[AbstractConnection]:
-    """An open connection, closed at the end. Raises BrokerRefusal when it cannot be made.
+    """Open a connection for the duration of the block. Raises BrokerRefusal if it cannot be opened.
 
-    `router.broker.transport.raw_properties` has the properties of the messages that it reads.
+    Get the properties of its messages with `router.broker.transport.raw_properties`.
     """
     inbound = Inbound(OFFERED_FRAME_BYTES, 0)
     transport = FrameTransport(inbound, _ignore, _ignore, _ignore)
@@ -180,12 +182,12 @@ async def connected(login: Login) -> AsyncIterator[AbstractConnection]:
 
 
 def _ignore(_: object) -> None:
-    """aiormq handles all frames here."""
+    """Ignore a transport callback: aiormq handles all frames here."""
 
 
 @asynccontextmanager
 async def refusals(login: Login) -> AsyncIterator[None]:
-    """Turns the errors of aiormq into BrokerRefusal.
+    """Turn aiormq's errors into BrokerRefusal.
 
     aiormq cancels its own futures when a connection is lost: that becomes a BrokerRefusal too. A cancel of the calling
     task passes, also one that a library lost (see "ending" below).
@@ -213,7 +215,7 @@ def _place(login: Login) -> str:
 
 
 def _explained(error: Exception, login: Login) -> tuple[str, int]:
-    """(line for people, reply code), by the type and the code of an error, never by its text."""
+    """Return a one-line explanation and the reply code of an error, chosen by its type and code, never its text."""
     match error:
         case ProbableAuthenticationError():
             who = f"the broker at {_place(login)} refuses the login of {login.user!r}"
@@ -254,18 +256,17 @@ def _code(error: Exception) -> int:
     return error.args[0] if error.args and isinstance(error.args[0], int) else 0
 
 
-# ---- ending --------------------------------------------------------------------------------------
-# On Python 3.11 `asyncio.wait_for`, and with it each aiormq call that has a timeout, loses a cancel that comes at the
-# moment of its answer. So tasks are cancelled until they are done, and closing has a time limit.
+# On Python 3.11 `asyncio.wait_for`, and so every aiormq call with a timeout, loses a cancel that coincides with the
+# answer. Tasks are therefore cancelled repeatedly, and closing has a time limit.
 
 
 async def closed(part: AbstractConnection | AbstractChannel) -> None:
-    """Closes a connection or a channel, for at most 2 s. Its errors are ignored."""
+    """Close a connection or a channel within 2 s, ignoring errors."""
     await within(part.close(), CLOSE_TIMEOUT_SECONDS)
 
 
 async def within(work: Coroutine[Any, Any, Any], seconds: float) -> None:
-    """Does the work for at most so long, then cancels it without waiting. Its errors are ignored."""
+    """Run `work` for at most `seconds`, then cancel it without waiting. Ignore its errors."""
     task = asyncio.create_task(work)
     try:
         await asyncio.wait({task}, timeout=seconds)

@@ -26,15 +26,19 @@ from router.errors import MalformedProperties
 from router.settings.sections import host_and_port
 
 PREFETCH: Final = 1
-"""Each message that is returned unread counts as a delivery, and inboxes have a delivery limit."""
+"""One, because each message that is requeued unread counts towards the inbox's delivery limit."""
 GUARD_SECONDS: Final = 1.0
 QUIET_SECONDS: Final = 600.0
-"""docs/protocol.md#reading-your-inboxes: the broker may no longer deliver, and does not say so."""
+"""Subscribe again after this much silence: the broker can stop delivering without notice
+(docs/protocol.md#reading-your-inboxes)."""
 
 
 class Received(Struct, frozen=True):
-    """A message that is not acknowledged yet. `kind` is that of the queue; `marked`: as a possible duplicate;
-    `publisher`: the client that the hub got it from, "" of a report by the hub itself."""
+    """A received message that is not acknowledged yet.
+
+    `kind` is that of its inbox. `marked` means that it may be a duplicate. `publisher` is the client that published it,
+    or "" for the hub's own reports.
+    """
 
     queue: str
     kind: str
@@ -53,12 +57,15 @@ class SomebodyElseReads(ClientError):
 
 
 class LongSilence(BrokerRefusal):
-    """No inbox has brought anything for `QUIET_SECONDS`. Mostly nothing is wrong; subscribe again to be sure."""
+    """Nothing has arrived for `QUIET_SECONDS`. Usually nothing is wrong; subscribe again to be sure."""
 
 
 class Inboxes:
-    """Use as `async with`. Entering raises ClientError when somebody else reads one of the inboxes, when one
-    is missing, or when the client is not marked `test = true`."""
+    """Consumes a client's three inboxes. Use it with `async with`.
+
+    Entering raises ClientError if an inbox is missing or has another consumer, or if the client is not marked `test =
+    true`.
+    """
 
     def __init__(self, connection: AbstractConnection, login: Login, client: Client) -> None:
         self._connection, self._login, self._client = connection, login, client
@@ -86,8 +93,10 @@ class Inboxes:
         await self._close()
 
     async def next(self) -> Received:
-        """The next message of any inbox. May be cancelled. Raises ClientError when nothing more can be read, or nothing
-        has come for so long that the client should subscribe again."""
+        """Wait for the next message of any inbox. Cancelling is safe.
+
+        Raises ClientError if nothing more can be read, or LongSilence if the client should subscribe again.
+        """
         try:
             async with asyncio.timeout(QUIET_SECONDS):
                 item = await self._arrived.get()
@@ -98,7 +107,7 @@ class Inboxes:
         return item
 
     async def done(self, received: Received) -> None:
-        """Acknowledges it to the broker. Raises BrokerRefusal; then the message will come again."""
+        """Acknowledge the message to the broker. Raises BrokerRefusal, in which case it will be redelivered."""
         assert self._channel is not None
         async with refusals(self._login):
             await self._channel.basic_ack(received.tag)
@@ -136,7 +145,7 @@ class Inboxes:
         return consume
 
     async def _check(self, watch: AbstractChannel, allowed: int) -> None:
-        """Raises SomebodyElseReads when an inbox has more consumers than `allowed`."""
+        """Raise SomebodyElseReads if an inbox has more than `allowed` consumers."""
         for queue in self._kinds:
             async with refusals(self._login):
                 found = await watch.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
@@ -162,7 +171,7 @@ class Inboxes:
         self._arrived.put_nowait(BrokerRefusal(f"the connection to {where} was lost"))
 
     async def _close(self) -> None:
-        """Closes the channel without cancelling its consumers, so that unacknowledged messages keep their order."""
+        """Close the channel without cancelling its consumers, so that unacknowledged messages keep their order."""
         if self._guard is not None:
             await cancelled(self._guard)
         if self._channel is not None:
@@ -187,7 +196,7 @@ def _received(message: DeliveredMessage, queue: str, kind: str, arrived_at: floa
 
 
 def _said_by_the_hub(raw: bytes) -> tuple[bool, str]:
-    """Whether it marked the message as a possible duplicate, and who published it."""
+    """Return whether the hub marked the message as a possible duplicate, and who published it."""
     try:
         properties = parse(raw)
     except MalformedProperties:

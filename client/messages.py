@@ -81,7 +81,7 @@ class Summary(Struct, frozen=True):
 
     @property
     def kind(self) -> str | None:
-        """The kind of its key and inbox; None when the body does not tell."""
+        """The kind of its routing key and inbox, or None if the body does not say."""
         return KIND_OF_DISTRIBUTION.get(self.distribution_kind)
 
 
@@ -91,18 +91,18 @@ class Fresh(Struct, frozen=True):
     distribution_id: str
     sender: str
     sent_at: datetime
-    """With its offset."""
+    """Must have a UTC offset."""
 
 
 def unmarked(body: bytes) -> bytes:
-    """The text in UTF-8 without a byte-order mark, which editors on Windows write."""
+    """Return the text as UTF-8 without a byte-order mark, which text editors on Windows add."""
     if body.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return body.decode("utf-16", "replace").encode()
     return body.removeprefix(codecs.BOM_UTF8)
 
 
 def summary(body: bytes) -> Summary:
-    """What a body says of itself."""
+    """Extract the ids, addresses and use case of a JSON or XML body."""
     body = unmarked(body)
     if body.lstrip()[:1] == b"<":
         return _xml_summary(body)
@@ -167,7 +167,7 @@ def _text(table: Any, *path: str) -> str:
 
 
 def _message(envelope: dict[str, Any]) -> dict[str, Any]:
-    """The message of the first content element, {} when there is none."""
+    """Return the message of the first content element, or {}."""
     content = envelope.get("content")
     inner: Any = content[0] if isinstance(content, list) and content else None
     for name in ("jsonContent", "embeddedJsonContent", "message"):
@@ -179,24 +179,24 @@ def _message(envelope: dict[str, Any]) -> dict[str, Any]:
 
 
 def new_id(client_id: str, unique: str) -> str:
-    """A distributionID of a client: the hub refuses one without the client's id in front."""
+    """Build a distributionID. The hub requires the client's id as its prefix."""
     return f"{client_id}_{unique}"
 
 
 def date_time(moment: datetime) -> str:
-    """A date as the models write it: whole seconds, offset `+hh:mm`."""
+    """Format a date as the models require: whole seconds, offset `+hh:mm`."""
     return moment.isoformat(timespec="seconds")
 
 
 def party(client_id: str) -> dict[str, str]:
-    """`sender` or a `recipient` in the message's own header (RC-DE)."""
+    """Build a `sender` or `recipient` of the message's own header (RC-DE)."""
     return {"name": client_id.rpartition(".")[2], "URI": f"{ADDRESS_SCHEME}:{client_id}"}
 
 
 def new_message(
     fresh: Fresh, recipient: str, kind: str, status: str, content: dict[str, Any], *, has_header: bool = True
 ) -> bytes:
-    """A JSON message around the body of a use case (`{"createCase": …}`). Some models go without the header (RC-DE)."""
+    """Wrap a use case (`{"createCase": …}`) in a JSON envelope. Some models have no header (RC-DE)."""
     sent = date_time(fresh.sent_at)
     header = {
         "messageId": fresh.distribution_id,
@@ -221,7 +221,7 @@ def new_message(
 
 
 def readdressed(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
-    """The body with a new identity (id, sender, dates) and another recipient; None and "" keep them.
+    """Return the body with a new identity (id, sender, dates) and recipient. None and "" keep the old ones.
 
     In JSON the message's own header changes too, in XML only the envelope. Raises ValueError when the body is neither a
     JSON object nor XML.
@@ -282,8 +282,10 @@ def _readdressed_xml(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
 
 
 def sample_case() -> bytes:
-    """A valid RC-EDA, with invented people and places: a fire-service case that `fr.fire.nexsis.sdis-50` sends to
-    `fr.health.hub.samu050`. Its id and dates are old."""
+    """Return a valid RC-EDA with invented people and places, and an old id and dates.
+
+    It is a fire-service case from `fr.fire.nexsis.sdis-50` to `fr.health.hub.samu050`.
+    """
     return files("client").joinpath("rc_eda.json").read_bytes()
 
 
@@ -295,11 +297,11 @@ _REPLACEMENT: Final = "\N{REPLACEMENT CHARACTER}"
 
 
 def printable(text: str) -> str:
-    """Text from others, in one line, with its control characters replaced."""
+    """Return untrusted text as one line, with its control characters replaced."""
     text = _CONTROL.sub(_REPLACEMENT, text.replace("\n", " ").replace("\t", " "))
     return text.encode("utf-8", "replace").decode()
 
 
 def printable_body(body: bytes) -> str:
-    """A body with its lines and tabs kept and other control characters replaced."""
+    """Return a body with its control characters replaced, except for newlines and tabs."""
     return _CONTROL.sub(_REPLACEMENT, body.decode("utf-8", "replace").replace("\r\n", "\n"))

@@ -25,7 +25,7 @@ from router.settings.packs import pack_of
 from validators import Pack
 
 GHOST_HEARTBEATS: Final = 2.0
-"""After so many without a byte the broker closes a connection, and its consumers with it."""
+"""The broker closes a dead connection, and its consumers, after this many missed heartbeats."""
 
 
 async def receive(
@@ -40,7 +40,7 @@ async def receive(
     vhost: str = "",
     say: Callable[[str], None] = lambda _: None,
 ) -> int:
-    """Reads the client's inboxes until `count` messages (0: no end) or the time is up. Returns how many.
+    """Read the client's inboxes until `count` messages (0: no limit) or the timeout; return how many were read.
 
     `show` gets the text of each message, `say` a line for each lost connection. Raises SettingsError, and ClientError
     when the broker refuses or there was no connection at all. After a cancel, messages that were not acknowledged are
@@ -86,7 +86,7 @@ async def _answer(channel: AbstractChannel, login: Login, client: Client, receiv
 
 
 def shown(received: Received, now: datetime, body: bool) -> str:
-    """A message as text for people. Without `body` it has ids only, no payload."""
+    """Format a message for the terminal: ids only, and the payload too if `body` is set."""
     read = received.read
     facts = (
         now.strftime("%H:%M:%S"),

@@ -1,4 +1,4 @@
-"""When a client connects again after an error, how long it waits before, and what it tells people.
+"""Decides whether a client reconnects after an error, and how long it waits.
 
 A refusal of the broker (a missing right, an unknown vhost) ends the work at once. Other failures are transient: a node
 dies, a balancer is replaced. Each is followed by another connection, for as long as `Retries` allows.
@@ -17,11 +17,11 @@ from router.broker.backoff import Backoff
 T = TypeVar("T")
 
 AGAIN_SECONDS: Final = 60.0
-"""As long as two missing confirms: by then a dead broker is replaced, or a person has to look."""
+"""As long as two confirm timeouts: by then a dead broker has been replaced, or a person must step in."""
 
 
 class Retries:
-    """`say` gets a line for each failure, and one when the connection is back.
+    """Retries work after transient errors. `say` gets a line for each failure, and one when the connection is back.
 
     Retries go on for `AGAIN_SECONDS`; with `for_ever` they have no end once there was a connection. `ghost_seconds`:
     for how long after a lost connection the broker may still count its consumers.
@@ -41,10 +41,9 @@ class Retries:
         self._lost_at: float | None = None
 
     async def run(self, work: Callable[[], Awaitable[T]], deadline: float | None = None) -> T:
-        """The result of `work`, which is repeated after transient errors until `deadline` (the loop's clock).
+        """Return the result of `work`, retrying transient errors until `deadline` on the loop's clock.
 
-        Raises its last error when there is to be no other try. Raises TimeoutError when the deadline passes after there
-        was a connection.
+        Raises the last error when it gives up, or TimeoutError if the deadline passes after a successful connection.
         """
         while True:
             try:
@@ -60,7 +59,7 @@ class Retries:
                     raise error from None
 
     def connected(self) -> None:
-        """`work` calls this when its connection is ready for use."""
+        """Record that the connection is ready. `work` must call this."""
         if self._lost_at is not None:
             self._say("connected again" if self._was_connected else "connected")
         self._was_connected, self._lost_at = True, None
@@ -68,7 +67,7 @@ class Retries:
             self._until = math.inf
 
     def pause_after(self, error: ClientError) -> float:
-        """Seconds to wait before the next try. Raises `error` when there is to be none."""
+        """Return the seconds to wait before the next try, or raise `error` to give up."""
         now = self._clock()
         if isinstance(error, SomebodyElseReads):
             lost_for = math.inf if self._lost_at is None else now - self._lost_at

@@ -41,19 +41,22 @@ class Sent(Struct, frozen=True):
 
 
 def publish_key(client: Client, kind: str) -> str:
-    """The client's own key for a kind of message."""
+    """Return the client's routing key for a kind of message."""
     return client.id if client.naming is Naming.FLAT else names.in_out_key(client.id, kind)
 
 
 def fresh_body(body: bytes, client_id: str, recipient: str = "", now: datetime | None = None) -> bytes:
-    """The body as a new message of the client, with its own id, sender and dates; `recipient` "" keeps the recipient.
-    Raises ClientError when the body has no envelope."""
+    """Return the body as a new message from the client, with a new id and dates. An empty `recipient` keeps the old
+    one.
+
+    Raises ClientError if the body has no envelope.
+    """
     sent_at = now or datetime.now().astimezone()
     return _readdressed(body, Fresh(new_id(client_id, str(uuid4())), client_id, sent_at), recipient)
 
 
 def with_recipient(body: bytes, recipient: str) -> bytes:
-    """The same message to another recipient. Raises ClientError."""
+    """Return the same message addressed to another recipient. Raises ClientError."""
     return _readdressed(body, None, recipient)
 
 
@@ -65,7 +68,7 @@ def _readdressed(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
 
 
 def kind_of(read: Summary, asked: str = "") -> str:
-    """The kind to publish with: `asked`, or that of the body. Raises ClientError."""
+    """Return the kind to publish with: `asked`, or else the body's. Raises ClientError."""
     kind = asked or read.kind
     if kind is None:
         known = ", ".join(names.KIND_OF_DISTRIBUTION)
@@ -74,8 +77,10 @@ def kind_of(read: Summary, asked: str = "") -> str:
 
 
 async def publish(channel: AbstractChannel, login: Login, client: Client, kind: str, body: bytes) -> Sent:
-    """Publishes and waits for the confirm. Raises BrokerRefusal; unless that is final, the message may be stored all
-    the same."""
+    """Publish a message and wait for its confirm.
+
+    Raises BrokerRefusal. Unless the refusal is final, the message may have been stored anyway.
+    """
     read = summary(body)
     key = publish_key(client, kind)
     properties = Basic.Properties(content_type=read.content_type, delivery_mode=_PERSISTENT)
@@ -102,7 +107,7 @@ async def send(
     vhost: str = "",
     say: Callable[[str], None] = lambda _: None,
 ) -> Sent:
-    """Connects as the client, publishes one body and disconnects.
+    """Connect as the client, publish one message and disconnect.
 
     A failed connection is tried again for `AGAIN_SECONDS`, and an unconfirmed message is sent again with the same id,
     so that the hub marks it as a possible duplicate. `say` gets a line for each failure. `kind` "" takes the kind from

@@ -11,8 +11,11 @@ from deploy.local.ports import Ports
 
 
 class Access:
-    """Clients connect to the balancer where there is one, else to the first node. Passwords and certificates exist
-    after `up`. `certificates` is None without TLS."""
+    """The addresses and credentials of a cluster.
+
+    Clients connect to the balancer if there is one, else to the first node. Passwords and certificates exist after
+    `up`. `certificates` is None without TLS.
+    """
 
     admin_user: Final = ADMIN
     router_user: Final = ROUTER
@@ -43,7 +46,7 @@ class Access:
 
     @property
     def prometheus_port(self) -> int:
-        """On each node's own address."""
+        """The metrics port, on each node's own address."""
         return self.ports.prometheus
 
     @property
@@ -60,9 +63,9 @@ class Access:
         return self._secrets.password(CLIENTS)
 
     def write_config(self, path: Path, **overrides: Any) -> Path:
-        """Writes a hubex.toml that fits this cluster, and returns its path.
+        """Write a hubex.toml for this cluster and return its path.
 
-        Each override is a section, merged over what fits (`workers={"count": 2}`). Secrets stay in their files.
+        Each override is merged into the section of its name (`workers={"count": 2}`). Secrets stay in their files.
         """
         # The bridge of a cluster in namespaces exists on this machine only, so its traffic needs no TLS.
         plain_bridge = bool(self.layout.host) and not self.certificates
@@ -90,7 +93,7 @@ class Access:
         return path
 
     def _logins(self) -> dict[str, dict[str, Path]]:
-        """Section -> its keys about logging in."""
+        """Return the login settings, by section."""
         if self.certificates is None:
             return {
                 "broker": {"password_file": self._secrets.file(ROUTER)},
@@ -107,7 +110,7 @@ class Access:
 
 
 def settings_toml(table: Mapping[str, Any]) -> str:
-    """TOML text of `section -> {key: value}` and `section -> [{key: value}, ...]`."""
+    """Format `section -> {key: value}` and `section -> [{key: value}, ...]` as TOML."""
     return "\n".join("".join(f"{line}\n" for line in lines) for lines in _blocks(table))
 
 

@@ -26,8 +26,8 @@ SERVING_SECONDS: Final = 30.0
 
 
 def haproxy() -> str:
-    """Where the program is. Raises LocalClusterError."""
-    # Debian has it where only root's PATH leads.
+    """Return the path of HAProxy. Raises LocalClusterError."""
+    # Debian installs it in a folder that only root's PATH has.
     found = shutil.which(HAPROXY, path=f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/usr/local/sbin")
     if not found:
         raise LocalClusterError("HAProxy is not installed (apt-get install --no-install-recommends haproxy)")
@@ -50,7 +50,7 @@ class Balancer(Service):
         self._enter = enter
 
     def install(self) -> bool:
-        """Writes the files that it reads. Returns whether any changed (it must start anew then)."""
+        """Write HAProxy's files. Return whether any changed, in which case it needs a restart."""
         self.folder.mkdir(exist_ok=True)
         changed = [
             install(self.folder / "haproxy.cfg", CONFIGURATION.read_text(encoding="utf-8")),
@@ -59,17 +59,16 @@ class Balancer(Service):
         return any(changed)
 
     def processes(self) -> list[Process]:
-        """Its process; [] when it is down."""
         return [found for found in processes.find(self._tag) if found.role == self.name]
 
     def start(self) -> None:
-        """Starts it if it is down and wakes it if it is frozen. Does not wait until it uses the nodes."""
+        """Start HAProxy if it is down, or resume it if it is frozen, without waiting for its checks."""
         if not self.processes():
             self._start()
         self.sigcont()
 
     def ensure_up(self) -> None:
-        """Returns when it uses every node for AMQP and for management. If it does not, it is started once more."""
+        """Start HAProxy and wait until it uses every node for AMQP and management. Restart it once if it does not."""
         # A node's check listens a moment after the node serves. HAProxy would take that node out, and cut its clients.
         deadline = time.monotonic() + SERVING_SECONDS
         while time.monotonic() < deadline and not all(taken(node, self._ports.check) for node in self._layout.nodes):
@@ -86,13 +85,15 @@ class Balancer(Service):
         raise LocalClusterError(f"HAProxy does not start: see {self._log}, which ends with {said}")
 
     def serves(self) -> bool:
-        """Whether it uses every node."""
+        """Return whether HAProxy uses every node."""
         found = self.servers()
         return len(found) == 2 * len(self._layout.nodes) and all(state.startswith("UP") for state in found.values())
 
     def servers(self) -> dict[str, str]:
-        """ "amqp/node1" -> its state as HAProxy says it ("UP", "DOWN", "UP 1/2" while it fails its checks); {} when the
-        balancer does not answer. The servers of the last resort are left out."""
+        """Return the state of each server, like `{"amqp/node1": "UP"}`, or {} if HAProxy does not answer.
+
+        A server that is failing its checks is "UP 1/2". Servers of last resort are left out.
+        """
         try:
             table = self._ask("show stat")
         except OSError:
@@ -132,7 +133,7 @@ class Balancer(Service):
         }
 
     def _ask(self, command: str) -> str:
-        """Its answer on the statistics socket. Raises OSError."""
+        """Send a command to the statistics socket and return the answer. Raises OSError."""
         folder = os.open(self.folder, os.O_PATH)
         try:
             with socket.socket(socket.AF_UNIX) as connection:

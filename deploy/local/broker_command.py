@@ -22,7 +22,7 @@ DEBIAN: Final = Path("/usr/lib/rabbitmq/bin")
 MACHINE_FOLDERS: Final = (DEBIAN, Path("/opt/rabbitmq/sbin"), Path("/usr/local/opt/rabbitmq/sbin"))
 LOCK: Final = Path(__file__).parents[1] / "rabbitmq" / "conda.lock"
 COMPLETE: Final = "complete"
-"""The file that an installation in the cache gets last."""
+"""The marker file that is written last, when an installation is complete."""
 
 
 class BrokerNotFound(Exception):

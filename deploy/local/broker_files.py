@@ -25,7 +25,7 @@ PASSED_ON: Final = ("PATH", "TMPDIR", "TZ")
 
 
 def install(path: Path, text: str) -> bool:
-    """Writes a file that only its owner reads, when its text differs. Returns whether it did."""
+    """Write a file readable only by its owner, if its text differs. Return whether it was written."""
     if path.is_file() and path.read_text(encoding="utf-8") == text:
         return False
     write_atomically(path, text.encode(), 0o600)
@@ -42,7 +42,7 @@ class Tls(NamedTuple):
 
 
 def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: bool) -> str:
-    """The node's own configuration, which is read after the common one. `nodes`: how many its cluster has."""
+    """Return a node's own configuration, which is read after the common one. `nodes` is the cluster's size."""
     lines = {
         **_listener(f"{address}:{ports.amqp}", tls),
         "cluster_name": LOCAL_CLUSTER_NAME,
@@ -71,8 +71,10 @@ def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: b
 
 
 def peers_conf(names: Sequence[str]) -> str:
-    """The nodes that a node without data looks for: one that serves, and itself. 4.0 waits ten seconds for each other
-    one that does not answer."""
+    """Return the peer discovery settings for a node without data.
+
+    List only one serving node and the node itself: RabbitMQ 4.0 waits ten seconds for each one that is silent.
+    """
     lines = {f"cluster_formation.classic_config.nodes.{at}": name for at, name in enumerate(names, 1)}
     return _text({"cluster_formation.peer_discovery_backend": "classic_config", **lines})
 
@@ -95,7 +97,7 @@ cd "$(dirname "$RABBITMQ_CONF_ENV_FILE")"
 
 
 def common_files(tls: Tls | None) -> dict[str, str]:
-    """Name -> text of the files of deploy/rabbitmq, with the paths of the local certificates."""
+    """Return the files of deploy/rabbitmq by name, with the paths of the local certificates filled in."""
     texts = {name: (DEPLOYED / name).read_text(encoding="utf-8") for name in COMMON}
     texts["rabbitmq-env.conf"] += HERE
     if tls is None:
@@ -108,7 +110,7 @@ def common_files(tls: Tls | None) -> dict[str, str]:
 
 
 def _memory_bytes(nodes: int) -> int:
-    """Above this a node blocks publishers: 40 % of the machine, at most 3 GiB, divided among the nodes."""
+    """Return a node's memory watermark: 40 % of the machine divided among the nodes, at most 3 GiB."""
     return min(3 * 1024 * MIB, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") * 2 // 5 // nodes)
 
 
@@ -117,8 +119,10 @@ def enabled_plugins(tls: bool) -> str:
 
 
 def definitions(users: dict[str, tuple[str, str]]) -> str:
-    """The broker's users, from name -> (password hash, tags). Without a hash a user logs in by certificate. Vhosts,
-    rights and queues are made by `hubex topology apply`."""
+    """Return a definitions file for users given as name -> (password hash, tags).
+
+    A user without a hash logs in by certificate. `hubex topology apply` creates vhosts, permissions and queues.
+    """
     algorithm = "rabbit_password_hashing_sha256"
     listed = [
         {"name": name, "password_hash": hashed, "hashing_algorithm": algorithm, "tags": tags}
@@ -128,7 +132,7 @@ def definitions(users: dict[str, tuple[str, str]]) -> str:
 
 
 def erlang_environment(home: Path, addresses: Sequence[str], ports: Ports) -> dict[str, str]:
-    """For every Erlang process of the cluster: epmd, nodes and tools."""
+    """Return the environment of every Erlang process of the cluster: epmd, nodes and tools."""
     environment = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
     return environment | {
         "HOME": str(home),
@@ -140,9 +144,9 @@ def erlang_environment(home: Path, addresses: Sequence[str], ports: Ports) -> di
 
 
 def node_environment(name: str, address: str, ports: Ports, folder: Path) -> dict[str, str]:
-    """For a node and its tools, beside `erlang_environment`. Nothing is read from /etc."""
+    """Return the additional environment of a node and its tools, so that nothing is read from /etc."""
     return {
-        # Also for the small Erlang processes that the node starts on its way: none listens elsewhere.
+        # Also binds the short-lived Erlang processes of the start script to this address.
         "ERL_AFLAGS": f"-kernel inet_dist_use_interface {{{address.replace('.', ',')}}}",
         "HUBEX_CHECK_PORT": str(ports.check),
         "RABBITMQ_NODENAME": name,

@@ -34,11 +34,11 @@ from router.settings.files import locked
 RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements-broker.lock"
 UNPACK_APT: Final = Path(__file__).with_name("apt_unpack.sh")
 ANSWER_SECONDS: Final = 15
-"""For a registry's first answer. A firewall that drops packets costs this much, once."""
+"""The timeout for a registry's first answer. A firewall that drops packets costs this much, once."""
 DOWNLOAD_SECONDS: Final = 900
 SLOW_SECONDS: Final = 3.0
 RETRY_SECONDS: Final = 3600.0
-"""After a download that was slow to fail, commands do without it for this long. A quick failure costs nothing."""
+"""After a download that failed slowly, do not try again for this long."""
 
 
 class InstallError(Exception):

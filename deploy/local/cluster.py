@@ -32,7 +32,7 @@ from router.settings.files import locked
 NODE_NAME: Final = "hubex"
 HOME: Final = "home"
 REGISTER_SECONDS: Final = 15.0
-"""For a node to register with an epmd that was started again."""
+"""The time that a node has to register with a restarted epmd."""
 END_SECONDS: Final = 10.0
 
 
@@ -49,7 +49,7 @@ class DataOfAnotherVersion(LocalClusterError):
 
 @dataclass(frozen=True)
 class Status:
-    """What runs now. `pids`: node, "epmd" or "haproxy" -> its pid. `behind`: server -> its state, by the balancer."""
+    """The state of a cluster. `pids` has the pid of each node, "epmd" and "haproxy"; `behind` the balancer's view."""
 
     name: str
     serving: bool
@@ -80,7 +80,7 @@ class Parts:
         secrets: Passwords,
         certificates: Certificates | None,
     ) -> Self:
-        """All state is under `folder`; `tag` marks the processes. Nothing is read or written."""
+        """Create the parts without touching the disk. Their state goes under `folder`; `tag` marks their processes."""
         network = Network(ports.base, layout, tag) if layout.host else None
         # One epmd for all nodes, because each takes 127.0.0.1 too; or one in each network namespace.
         groups = [(address,) for address in layout.nodes] if network else [layout.nodes]
@@ -104,7 +104,7 @@ class Parts:
 
 
 def _names(layout: Layout) -> dict[str, str]:
-    """Address -> name of the node there. An epmd knows only what is before the @, which must therefore differ."""
+    """Return the node name for each address. The part before the @ differs, because epmd knows only that."""
     if len(layout.nodes) == 1:
         return {layout.nodes[0]: f"{NODE_NAME}@{layout.nodes[0]}"}
     return {address: f"{NODE_NAME}{number}@{address}" for number, address in enumerate(layout.nodes, 1)}
@@ -125,8 +125,8 @@ class LocalCluster(Access):
     """
 
     def __init__(self, root: Path, *, base_port: int, layout: Layout | None = None, name: str = "default") -> None:
-        """`root` holds a folder for each cluster; `base_port` is the first of 20 ports, the same on each address.
-        Raises ValueError for a name that is no plain folder name."""
+        """Describe a cluster in `root/name` that uses 20 ports from `base_port`. Raises ValueError for an unsafe
+        name."""
         if not name.replace("-", "").replace("_", "").isalnum():
             raise ValueError("the name of a cluster has letters, digits, - and _ only")
         self.name = name
@@ -142,9 +142,10 @@ class LocalCluster(Access):
     def open(
         cls, root: Path, name: str = "default", shape: Shape | None = None, *, otherwise: Shape | None = None
     ) -> Self:
-        """The cluster of this name, on the ports that it was made with; a new one gets free ports, and when no shape is
-        asked for, that of `otherwise`. Raises LocalClusterError when it was made with another shape than is asked
-        for."""
+        """Return the existing cluster of this name, or a new one on free ports, shaped like `shape` or `otherwise`.
+
+        Raises LocalClusterError if the existing cluster has another shape than `shape`.
+        """
         made = root / name / "ports.json"
         if made.is_file():
             kept = json.loads(made.read_text())
@@ -162,15 +163,17 @@ class LocalCluster(Access):
 
     @classmethod
     def new(cls, root: Path, name: str, shape: Shape, *, preferred: int | None = None) -> Self:
-        """A cluster on free ports, on `preferred` when they are."""
+        """Return a new cluster on free ports, starting at `preferred` if possible."""
         base_port = shape.free_base_port(preferred)
         return cls(root, base_port=base_port, layout=shape.layout(base_port), name=name)
 
     # ---- the whole -------------------------------------------------------------------------------
 
     def up(self) -> None:
-        """Returns when all of it serves. Starts or mends what is down, frozen, drained or cut off. Raises
-        DataOfAnotherVersion."""
+        """Start or repair whatever is down, frozen, drained or cut off, and wait until it all serves.
+
+        Raises DataOfAnotherVersion.
+        """
         with self._locked():
             self._check_data()
             install(self.folder / "ports.json", json.dumps({"base": self.ports.base, **asdict(self.layout)}) + "\n")
@@ -193,7 +196,7 @@ class LocalCluster(Access):
                 self.balancer.ensure_up()
 
     def down(self) -> None:
-        """Ends the cluster's processes and keeps its data."""
+        """Stop the cluster's processes and keep its data."""
         if self.folder.is_dir():
             with self._locked():
                 self._stop_all()
@@ -208,7 +211,7 @@ class LocalCluster(Access):
                 node.delete_data()
 
     def destroy(self) -> None:
-        """Kills the cluster and removes everything that it made."""
+        """Kill the cluster and remove everything that it created."""
         if self.folder.is_dir():
             with self._locked():
                 for part in self._parts.served:
@@ -219,7 +222,7 @@ class LocalCluster(Access):
                 shutil.rmtree(self.folder)
 
     def status(self) -> Status:
-        """Waits for nothing but answers of the broker."""
+        """Return the cluster's current state, without waiting for it to come up."""
         machines = {part.name: part.processes() for part in (*self._parts.served, *self._parts.epmds)}
         pids = {name: found[0].pid for name, found in machines.items() if found}
         serving = len(pids) == len(machines) and all(part.serves() for part in self._parts.served)
@@ -228,27 +231,31 @@ class LocalCluster(Access):
         return Status(self.name, serving, pids, behind, *where)
 
     def pids(self) -> list[int]:
-        """Every living process of the cluster, helpers and tools included."""
+        """Return the pid of every process of the cluster, including helpers and tools."""
         return [found.pid for found in processes.find(self._tag)]
 
     def kill9_epmd(self) -> None:
-        """`kill -9` of every epmd; `up` brings them back."""
+        """Kill every epmd with SIGKILL; `up` restarts them."""
         for epmd in self._parts.epmds:
             epmd.kill9()
 
     def ctl(self, *arguments: str) -> str:
-        """Output of rabbitmqctl on the first node. It takes a second or two: the management API is faster."""
+        """Run rabbitmqctl on the first node and return its output. This takes seconds; the management API is faster."""
         return self.nodes[0].tool("rabbitmqctl", *arguments)
 
     def depths(self, vhost: str) -> dict[str, int | None]:
-        """Queue -> messages, None for a queue that does not answer; asked of the queues themselves by rabbitmqctl. The
-        management API of RabbitMQ 3.10 may never again know those of queues that a killed or cut-off node leads."""
+        """Return the message count of each queue by rabbitmqctl, None for a queue that does not answer.
+
+        The management API of RabbitMQ 3.10 may never recover the counts of queues whose leader was killed or cut off.
+        """
         rows = self.ctl("list_queues", "--silent", "-p", vhost, "name", "messages").splitlines()
         return {name: int(depth) if depth.isdigit() else None for name, depth in (row.split("\t") for row in rows)}
 
     def leaders(self, vhost: str) -> dict[str, str]:
-        """Quorum queue -> the node that leads it, from the first node's own table. The management API's list of queues
-        took longer than its timeout on three busy nodes, also without statistics (measured on 3.10.8)."""
+        """Return the leader node of each quorum queue, from the first node's own table.
+
+        The management API's list of queues timed out on three busy nodes, even without statistics (measured on 3.10.8).
+        """
         listed = self.ctl(
             "eval",
             '[io:format("~s\\t~s~n", [element(4, amqqueue:get_name(Q)), Node])'
@@ -259,30 +266,30 @@ class LocalCluster(Access):
     # ---- one node --------------------------------------------------------------------------------
 
     def node(self, which: str) -> Node:
-        """By its number, from 1, or by its name, with or without the address."""
+        """Find a node by its number, counted from 1, or by its name with or without the address."""
         for number, node in enumerate(self.nodes, 1):
             if which in (str(number), node.short_name, node.name):
                 return node
         raise LocalClusterError(f"{self.name} has no node {which!r}: {', '.join(node.name for node in self.nodes)}")
 
     def leader(self, vhost: str, queue: str) -> Node:
-        """The node that leads a quorum queue or a stream, by the first node that answers."""
+        """Return the leader of a quorum queue or a stream, according to the first node that answers."""
         path = "/".join(urllib.parse.quote(part, safe="") for part in (vhost, queue))
         for node in self.nodes:
             try:
                 found = node.api(f"queues/{path}")
-                return self.node(found.get("leader") or found["node"])  # of a stream, the API calls it its node
+                return self.node(found.get("leader") or found["node"])  # for a stream, the API names the leader "node"
             except (urllib.error.URLError, OSError, ValueError, KeyError):
                 continue
         raise LocalClusterError(f"no node of {self.name} tells who leads {queue}")
 
     def drain(self, node: Node) -> None:
-        """Puts a node into maintenance (see `maintenance`)."""
+        """Put a node into maintenance (see `maintenance`)."""
         with self._locked():
             maintenance.drain(node, self.nodes)
 
     def revive(self, node: Node) -> None:
-        """Takes it back into service."""
+        """Take a node back into service."""
         with self._locked():
             maintenance.revive(node)
 
@@ -297,7 +304,7 @@ class LocalCluster(Access):
                 raise DataOfAnotherVersion(self.name, made_by, installed)
 
     def _hosts(self, node: Node) -> tuple[str, ...]:
-        """All names that clients may reach a node by, also through the balancer."""
+        """Return all host names by which clients may reach a node, including the balancer's."""
         return tuple(host for host in (node.address, self.layout.balancer, self.layout.admin, "localhost") if host)
 
     def _ensure_network(self) -> None:
@@ -312,7 +319,7 @@ class LocalCluster(Access):
 
     @contextmanager
     def _locked(self) -> Iterator[None]:
-        """One change at a time."""
+        """Hold the cluster's lock, so that only one command changes it at a time."""
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         with locked(self.folder):
             yield

@@ -25,7 +25,7 @@ WATCH: Final = "hubex-watch"
 CLIENTS: Final = "clients"
 """Not a user: the one password of all client users."""
 SPARE: Final = timedelta(days=30)
-"""A server's certificate that ends sooner is renewed by `up`."""
+"""`up` renews a server's certificate that expires within this time."""
 
 
 class Passwords:
@@ -35,7 +35,7 @@ class Passwords:
         self.folder = folder
 
     def make(self, home: Path) -> None:
-        """Makes what is missing. Erlang reads its cookie from the `home` folder."""
+        """Create the missing passwords, and the Erlang cookie in `home`."""
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for owner in (ADMIN, ROUTER, MONITOR, WATCH, CLIENTS):
             if not self.file(owner).exists():
@@ -49,12 +49,14 @@ class Passwords:
         return self.folder / f"{owner}.password"
 
     def password(self, owner: str) -> str:
-        """Raises FileNotFoundError before `make`."""
+        """Read a password. Raises FileNotFoundError before `make`."""
         return self.file(owner).read_text().rstrip("\n")
 
     def hash(self, owner: str) -> str:
-        """As RabbitMQ stores it: salt and SHA-256 in base64. The salt follows from the password, so that the file of
-        definitions does not change."""
+        """Return a password's hash as RabbitMQ stores it: salt and SHA-256 in base64.
+
+        The salt is derived from the password, so that the definitions file stays the same.
+        """
         password = self.password(owner).encode()
         salt = hashlib.sha256(b"salt of " + password).digest()[:4]
         return base64.b64encode(salt + hashlib.sha256(salt + password).digest()).decode()
@@ -67,8 +69,7 @@ class Certificates:
         self.authority = Authority(folder)
 
     def make(self, servers: Mapping[str, tuple[str, ...]]) -> None:
-        """Makes what is missing: the authority, and a certificate for each server with the hosts that it is reached
-        by."""
+        """Create the authority if it is missing, and a valid certificate for each server and its host names."""
         self.authority.init()
         valid_then = datetime.now(UTC) + SPARE
         issued = {each.name: each for each in self.authority.issued()}  # the newest of each name
@@ -83,10 +84,10 @@ class Certificates:
                 self.authority.renew(name)
 
     def server(self, name: str) -> Path:
-        """The file with a server's certificate and key."""
+        """Return the file with a server's certificate and key."""
         return self.authority.file(name, Use.SERVER)
 
     def client(self, user: str) -> Path:
-        """The file with a user's certificate and key, issued when there is none yet."""
+        """Return the file with a user's certificate and key, issuing one if needed."""
         file = self.authority.file(user)
         return file if file.exists() else self.authority.issue(user)

@@ -39,7 +39,7 @@ class Epmd(Service):
         self._environment = {**environment, processes.TAG: tag, processes.ROLE: f"{EPMD}@{addresses[0]}"}
 
     def processes(self) -> list[Process]:
-        """Also one that a node or a tool started after ours was killed: its role names the address."""
+        """Return the epmd processes on these addresses, including one that a node or a tool started by itself."""
         return [
             found
             for found in processes.find(self._tag)
@@ -47,7 +47,7 @@ class Epmd(Service):
         ]
 
     def ensure_up(self) -> None:
-        """Starts it if it does not answer."""
+        """Start epmd unless it already answers."""
         self.sigcont()
         if self.processes() and self._answers():
             return
@@ -68,7 +68,7 @@ class Epmd(Service):
 
 
 def registered_names(address: str, port: int) -> set[str] | None:
-    """The nodes (without `@host`) that the epmd there knows; None when none answers."""
+    """Return the node names (without `@host`) that an epmd knows, or None if it does not answer."""
     try:
         with socket.create_connection((address, port), timeout=2) as connection:
             connection.sendall(NAMES_REQUEST)

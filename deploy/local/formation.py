@@ -15,11 +15,11 @@ from deploy.local.processes import LocalClusterError
 
 JOIN_SECONDS: Final = 60.0
 CONSOLE_CHARACTERS: Final = 600
-"""How much of its console's end is shown when a node does not start: the logs of a test's cluster go with it."""
+"""How much of the console log to quote when a node does not start, since a test deletes its cluster's logs."""
 
 
 def bring_up(nodes: Sequence[Node]) -> None:
-    """Returns when every node serves and sees the others. Raises LocalClusterError."""
+    """Start the nodes and wait until each serves and sees the others. Raises LocalClusterError."""
     old = [node for node in nodes if node.whole] or [nodes[0]]
     _all_serve(old)
     old[0].mark_whole()
@@ -34,7 +34,7 @@ def bring_up(nodes: Sequence[Node]) -> None:
 
 
 def stop(nodes: Sequence[Node]) -> None:
-    """Stops them at the same time, so that none waits for the others in a minority."""
+    """Stop all nodes at once, so that none is left waiting in a minority."""
     for node in nodes:
         node.sigcont()
         node.signal(signal.SIGTERM)
@@ -43,7 +43,7 @@ def stop(nodes: Sequence[Node]) -> None:
 
 
 def _all_serve(nodes: Sequence[Node], join: str = "") -> None:
-    """Starts those that are down and waits for all. One that never serves is started once more."""
+    """Start the nodes that are down and wait until all serve. Restart a node once if it does not."""
     for _ in range(2):
         for node in nodes:
             maintenance.stop_if_drained(node)
@@ -60,7 +60,7 @@ def _all_serve(nodes: Sequence[Node], join: str = "") -> None:
 
 
 def _forget(node: Node, member: Node) -> None:
-    """Removes a node that lost its data from the cluster, which would otherwise refuse it."""
+    """Remove a node that lost its data from the cluster, which would otherwise refuse it."""
     if not node.processes() and node.name in {known["name"] for known in member.api("nodes?columns=name")}:
         member.tool("rabbitmqctl", "forget_cluster_node", node.name)
 

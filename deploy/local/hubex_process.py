@@ -65,7 +65,7 @@ class HubexProcess:
         return self._process.pid
 
     def check(self) -> None:
-        """Raises LocalClusterError when it has ended."""
+        """Raise LocalClusterError if the process has exited."""
         if (code := self._process.poll()) is not None:
             lines = self._output.read_text(encoding="utf-8", errors="replace").strip().splitlines()
             raise LocalClusterError(
@@ -73,7 +73,7 @@ class HubexProcess:
             )
 
     def wait_ready(self, seconds: float = 30.0) -> None:
-        """Returns when its page `ready_page` answers 200."""
+        """Wait until `ready_page` answers 200."""
         deadline = time.monotonic() + seconds
         while not self.ready():
             self.check()
@@ -87,11 +87,11 @@ class HubexProcess:
         return self._page(self._ready_page) is not None
 
     def metrics(self) -> bytes:
-        """The text of /metrics; empty when there is no answer."""
+        """Return the text of /metrics, or nothing if there is no answer."""
         return self._page("/metrics") or b""
 
     def gauge(self, *names: str) -> tuple[float, ...]:
-        """Each metric's sum over all its series; 0 when there is no answer."""
+        """Return each metric's sum over all its series, or 0 if there is no answer."""
         series = [line.rpartition(" ") for line in self.metrics().decode().splitlines() if not line.startswith("#")]
         return tuple(
             sum(float(value) for found, _, value in series if found.partition("{")[0] == name) for name in names
@@ -101,7 +101,7 @@ class HubexProcess:
         self._process.send_signal(number)
 
     def stop(self) -> int:
-        """Sends SIGTERM and waits until it has drained. Returns its exit code."""
+        """Send SIGTERM, wait until the process has drained, and return its exit code."""
         self._process.send_signal(signal.SIGTERM)
         try:
             return self._process.wait(STOP_SECONDS)
@@ -110,7 +110,7 @@ class HubexProcess:
             raise LocalClusterError(f"the {self._name} did not drain in {STOP_SECONDS:.0f} s") from None
 
     def _page(self, path: str) -> bytes | None:
-        """None when there is no answer, or another than 200."""
+        """Fetch a page; return None unless the answer is 200."""
         try:
             with opener().open(self._url + path, timeout=5) as answer:
                 body: bytes = answer.read()
@@ -120,5 +120,5 @@ class HubexProcess:
 
 
 def without_settings(environment: Mapping[str, str]) -> dict[str, str]:
-    """The environment without HUBEX_ variables, which would change the configuration."""
+    """Return the environment without HUBEX_ variables, which would change the configuration."""
     return {name: value for name, value in environment.items() if not name.startswith("HUBEX_")}

@@ -12,7 +12,7 @@ from typing import Final, Self
 from deploy.local.ports import BLOCK, LOWEST, free_base_port
 
 NODES: Final = 3
-"""Of a cluster: the fewest that keep a majority when one is down."""
+"""The size of a cluster: the fewest nodes that keep a majority when one is down."""
 BRIDGES: Final = ipaddress.IPv4Network("198.18.0.0/15")
 """Reserved for benchmarks by RFC 2544."""
 BRIDGE_BITS: Final = 28
@@ -21,9 +21,11 @@ BRIDGE_BITS: Final = 28
 
 @dataclass(frozen=True)
 class Layout:
-    """`nodes`: one address or three. `balancer` and `admin`: HAProxy's for AMQP and for management, or "" and "".
-    `host`: this machine's address on the bridge when each part has a network namespace of its own, else "".
-    `tls`: with certificates on both sides, else with passwords."""
+    """The addresses of a cluster with one node or three.
+
+    `balancer` and `admin` are HAProxy's addresses for AMQP and management, if it has one. `host` is this machine's
+    address on the bridge, if each part has its own network namespace. With `tls`, users log in by certificate.
+    """
 
     nodes: tuple[str, ...] = ("127.0.0.1",)
     balancer: str = ""
@@ -44,19 +46,18 @@ class Layout:
 
     @classmethod
     def loopback(cls, *, balancer: bool = False) -> Self:
-        """Three nodes on 127.0.0.11 to 13, the balancer on .10 and its admin frontend on .9."""
+        """Place three nodes on 127.0.0.11 to 13, the balancer on .10 and its admin frontend on .9."""
         return cls(("127.0.0.11", "127.0.0.12", "127.0.0.13"), *(("127.0.0.10", "127.0.0.9") if balancer else ()))
 
     @classmethod
     def bridged(cls, base_port: int, *, balancer: bool = False) -> Self:
-        """Three nodes in network namespaces, on the bridge of this block of ports."""
+        """Place three nodes in network namespaces, on the bridge that belongs to `base_port`."""
         first = BRIDGES.network_address + (base_port - LOWEST) // BLOCK * 2 ** (32 - BRIDGE_BITS)
         host, *nodes = (str(first + offset) for offset in (1, 11, 12, 13))
         return cls(tuple(nodes), *((str(first + 10), str(first + 9)) if balancer else ("", "")), host=host)
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        """All of them."""
         return tuple(address for address in (*self.nodes, self.balancer, self.admin, self.host) if address)
 
     @property
@@ -96,7 +97,7 @@ class Shape:
         return f"--nodes {self.nodes}{extras}{''.join(f' --address {address}' for address in self.addresses)}"
 
     def layout(self, base_port: int) -> Layout:
-        """The usual addresses, unless there are others. Raises ValueError for what is no address of loopback."""
+        """Return the layout for this shape. Raises ValueError if one of `addresses` is not on loopback."""
         if self.netns:
             layout = Layout.bridged(base_port, balancer=self.lb)
         else:
@@ -104,7 +105,7 @@ class Shape:
         return replace(layout, nodes=self.addresses or layout.nodes, tls=self.tls)
 
     def free_base_port(self, preferred: int | None = None) -> int:
-        """A block of ports that nobody has on those addresses."""
+        """Return the start of a block of ports that is free on all addresses of this shape."""
         if not self.netns:
             # epmd is on 127.0.0.1 too, and the hub.
             return free_base_port(*{"127.0.0.1", *self.layout(LOWEST).addresses}, preferred=preferred)
@@ -114,7 +115,7 @@ class Shape:
 
 
 def bridge_name(base_port: int) -> str:
-    """The bridge's name follows from the ports, so both are unique on this machine."""
+    """Derive the bridge's name from the base port, which makes it unique on this machine."""
     return f"hubex{base_port}"
 
 

@@ -11,17 +11,19 @@ from deploy.local.node import Node
 from deploy.local.processes import LocalClusterError
 
 REFUSING_SECONDS: Final = 3.0
-"""A node that refuses for so long counts as out of service."""
+"""A node that refuses connections for this long counts as out of service."""
 CATCH_UP_SECONDS: Final = 30
-"""For the queues' members on a node that has just come back; they take a second or two."""
+"""The time that queue members on a restarted node have to catch up; they take a second or two."""
 DRAIN_TRIES: Final = 3
-"""The tool stops half-way when a connection ends while it looks at it (`noproc`, on 3.10.8 under load). Called again,
-it does the rest."""
+"""`rabbitmq-upgrade drain` stops half-way if a connection closes under it (`noproc`, on 3.10.8 under load). Another
+call finishes the job."""
 
 
 def drain(node: Node, nodes: Sequence[Node]) -> None:
-    """Takes it out of service; returns when it has no client left. `nodes` are all of its cluster. Raises
-    LocalClusterError, and leaves it in service, when a queue would lose its majority."""
+    """Take a node of the cluster `nodes` out of service, and wait until it has no clients.
+
+    Raises LocalClusterError, leaving it in service, if a queue would lose its majority.
+    """
     away = [each for each in nodes if not each.wait_serving(REFUSING_SECONDS)]
     if node in away:
         raise LocalClusterError(f"{node.name} is out of service already (hubex local up brings it back)")
@@ -40,7 +42,7 @@ def drain(node: Node, nodes: Sequence[Node]) -> None:
 
 
 def revive(node: Node) -> None:
-    """Takes it back into service, with its share of the queues' leaders. Raises LocalClusterError."""
+    """Take a node back into service and give it its share of queue leaders. Raises LocalClusterError."""
     stop_if_drained(node)
     node.start()
     if not node.wait_serving():
@@ -49,20 +51,22 @@ def revive(node: Node) -> None:
 
 
 def stop_if_drained(node: Node) -> None:
-    """A restart ends its maintenance. `rabbitmq-upgrade revive` would do without one, but under load it leaves queues
-    without a running member (on 3.10.8)."""
+    """Stop a drained node, so that its next start ends the maintenance.
+
+    `rabbitmq-upgrade revive` needs no restart, but under load it leaves queues without a running member (on 3.10.8).
+    """
     if node.drained_mark.exists():
         node.stop()
         node.drained_mark.unlink()
 
 
 def rebalance(node: Node) -> None:
-    """Spreads the leaders of the quorum queues over all nodes: after a restart one node leads none."""
+    """Spread the leaders of the quorum queues over all nodes; a restarted node leads none."""
     node.tool("rabbitmq-queues", "rebalance", "quorum")
 
 
 def _check_spare(node: Node, away: Sequence[Node]) -> None:
-    """Raises LocalClusterError at once when the queues need this node: waiting brings nobody back."""
+    """Raise LocalClusterError if a queue needs this node for its majority."""
     try:
         node.tool("rabbitmq-queues", "check_if_node_is_quorum_critical")
     except LocalClusterError as error:

@@ -1,7 +1,7 @@
 """A bridge with a network namespace for each part of a cluster, so that connections between them can be cut.
 
-A cut is silent, as when a switch fails: each side is given a hardware address of the other that nobody has, and its
-packets are lost without an error.
+A cut is silent, like a failed switch: each side gets a false hardware address for the other, so packets vanish without
+an error.
 """
 
 import ipaddress
@@ -21,8 +21,10 @@ COMMAND_SECONDS: Final = 20.0
 
 
 def check_namespaces() -> None:
-    """Raises LocalClusterError where namespaces with a bridge cannot be made. It tries: in a container, root may be
-    allowed one of the two or neither."""
+    """Raise LocalClusterError unless a network namespace with a bridge can be created.
+
+    It creates one to find out, because in a container even root may not be allowed to.
+    """
     if os.geteuid() != 0 or not shutil.which("ip") or not shutil.which("nsenter"):
         raise LocalClusterError("network namespaces need root and the commands ip and nsenter (Debian: iproute2)")
     name = f"hubex-try-{os.getpid()}"
@@ -55,15 +57,15 @@ class Network:
         self._parts = {self._name(number): addresses for number, addresses in enumerate(parts, 1)}
 
     def enter(self, address: str) -> list[str]:
-        """Words before a command that run it in the namespace of this address, with the same pid."""
+        """Return the command prefix that runs a program in this address's namespace, keeping its pid."""
         return ["nsenter", f"--net={NAMESPACES / self._where(address)}", "--"]
 
     def whole(self) -> bool:
-        """Whether all of it exists."""
+        """Return whether the bridge and all namespaces exist."""
         return self._alias() == self._tag and all((NAMESPACES / name).exists() for name in self._parts)
 
     def make(self) -> None:
-        """Makes it anew; nothing may run in it."""
+        """Create the network from scratch. No process may be running in it."""
         check_namespaces()
         if self._alias() not in (None, "", self._tag):
             raise LocalClusterError(f"the bridge {self._bridge} is another cluster's: take another port block")
@@ -76,7 +78,7 @@ class Network:
         _ip("link", "set", self._bridge, "alias", self._tag)
 
     def remove(self) -> None:
-        """Removes all of it that exists. Does not touch another cluster's."""
+        """Remove whatever exists of the network, unless the bridge is another cluster's."""
         if self._alias() not in ("", self._tag):
             return
         # Links are deleted first: with its namespace, a link would go only after the last process in it.
@@ -88,27 +90,27 @@ class Network:
         _ip("link", "delete", self._bridge)
 
     def partition(self, one: str, other: str) -> None:
-        """Cuts the connection between two addresses in both directions. `heal` mends it."""
+        """Cut the connection between two addresses in both directions, until `heal`."""
         for here, there in ((one, other), (other, one)):
             self._neighbours(here, "replace", there, "lladdr", NOBODY, "nud", "permanent", "dev", self._device(here))
 
     def heal(self) -> None:
-        """Mends every cut."""
+        """Undo every partition."""
         for here, there in self._cuts():
             self._neighbours(here, "delete", there, "dev", self._device(here))
 
     # ---- inside ----------------------------------------------------------------------------------
 
     def _name(self, number: int) -> str:
-        """Of a namespace and of its link on the bridge; at most 15 characters."""
+        """Return the name of a namespace and of its link on the bridge: at most 15 characters."""
         return f"{self._bridge}-{number}"
 
     def _where(self, address: str) -> str:
-        """The namespace of an address."""
+        """Return the namespace of an address."""
         return next(name for name, addresses in self._parts.items() if address in addresses)
 
     def _alias(self) -> str | None:
-        """What is written on the bridge; None when there is none."""
+        """Return the bridge's alias, or None if there is no bridge."""
         if not bridge_exists(self.base_port):
             return None
         return Path("/sys/class/net", self._bridge, "ifalias").read_text().rstrip("\n")
@@ -126,7 +128,7 @@ class Network:
         return self._bridge if address == self.host else INSIDE
 
     def _neighbours(self, here: str, *words: str) -> str:
-        """`ip neighbour` where an address is."""
+        """Run `ip neighbour` in the namespace of the address `here`."""
         inside = () if here == self.host else ("-n", self._where(here))
         return _ip(*inside, "neighbour", *words)
 

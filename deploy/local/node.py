@@ -25,11 +25,11 @@ from deploy.local.processes import Process, Service, output_of, wait_free
 from router.settings.http_client import opener
 
 BOOT_SECONDS: Final = 90.0
-"""Usually it takes five; on a busy machine with a long write-ahead log far more."""
+"""A node usually boots in five seconds, but far slower on a busy machine with a long write-ahead log."""
 TOOL_SECONDS: Final = 120.0
 """Above the minute that rabbitmq-upgrade waits for queues to move their leaders."""
 ANSWER_SECONDS: Final = 10.0
-"""For an answer of the management API, which takes more than two seconds on a busy machine."""
+"""The timeout of the management API, which takes more than two seconds on a busy machine."""
 
 
 class Node(Service):
@@ -74,7 +74,7 @@ class Node(Service):
         return f"{'https' if self._certificates else 'http'}://{self.address}:{self.ports.management}"
 
     def install(self) -> bool:
-        """Writes the files that the node reads. Returns whether any changed (it must start anew then)."""
+        """Write the node's files. Return whether any changed, in which case it needs a restart."""
         (self.folder / "log").mkdir(parents=True, exist_ok=True)
         (self.folder / "conf.d").mkdir(exist_ok=True)
         definitions = self.folder / "definitions.json"
@@ -101,12 +101,12 @@ class Node(Service):
         return broker_files.Tls(*(os.path.relpath(path, self.folder) for path in read))
 
     def processes(self) -> list[Process]:
-        """The node's processes, its Erlang machine first; [] when it is down."""
+        """Return the node's processes, the Erlang VM first."""
         return [found for found in processes.find(self._tag) if found.role == self.name and found.program != EPMD]
 
     @property
     def whole(self) -> bool:
-        """Whether it has served once. If not, its data are incomplete and go at the next start."""
+        """Whether the node has ever served. If not, its data are incomplete and the next start deletes them."""
         return self._whole_mark.exists()
 
     def mark_whole(self) -> None:
@@ -130,14 +130,16 @@ class Node(Service):
         shutil.rmtree(self.folder / "data", ignore_errors=True)
 
     def start(self, join: str = "") -> None:
-        """Starts the node if it is down and wakes it if it is frozen. Does not wait until it serves (`wait_serving`),
-        which needs a majority of its cluster. Without data it joins the node `join`, or begins a cluster."""
+        """Start the node if it is down, or resume it if it is frozen, without waiting until it serves.
+
+        A node without data joins the node `join`, or else begins a new cluster.
+        """
         if not self.processes():
             self._start(join)
         self.sigcont()
 
     def wait_serving(self, seconds: float = BOOT_SECONDS) -> bool:
-        """Whether it serves within this time; False at once when it is down."""
+        """Wait until the node serves; return False on timeout, or at once if it is down."""
         deadline = time.monotonic() + seconds
         look_at = 0.0
         while (now := time.monotonic()) < deadline:
@@ -152,7 +154,7 @@ class Node(Service):
         return False
 
     def ensure_registered(self, seconds: float) -> None:
-        """A running node registers again by itself after its epmd died. One that does not in time is stopped."""
+        """Wait for a running node to register with a restarted epmd; stop the node if it does not in time."""
         deadline = time.monotonic() + seconds
         while self.processes() and not self._registered():
             if time.monotonic() > deadline:
@@ -161,23 +163,23 @@ class Node(Service):
             time.sleep(processes.POLL_SECONDS)
 
     def serves(self) -> bool:
-        """Whether epmd knows it, it takes AMQP connections, and its management API answers the administrator."""
+        """Return whether the node is known to epmd, accepts AMQP connections and answers on its management API."""
         with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
             return self._registered() and self.api("overview")["node"] == self.name and self.takes_amqp()
         return False
 
     def running_peers(self) -> set[str]:
-        """The names of the nodes that this one sees running, itself included; none when it does not answer."""
+        """Return the names of the nodes that this one sees running, itself included; none if it does not answer."""
         with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
             return {node["name"] for node in self.api("nodes?columns=name,running") if node["running"]}
         return set()
 
     def takes_amqp(self) -> bool:
-        """Whether something listens on its AMQP port. True for a frozen node: the kernel accepts connections."""
+        """Return whether the AMQP port is open. That holds for a frozen node too: the kernel accepts connections."""
         return taken(self.address, self.ports.amqp)
 
     def api(self, path: str) -> Any:
-        """GET of its management API, as the administrator. Raises URLError, OSError and ValueError."""
+        """GET a path of the management API as the administrator. Raises URLError, OSError or ValueError."""
         credentials = base64.b64encode(f"{ADMIN}:{self._secrets.password(ADMIN)}".encode()).decode()
         headers = {"Authorization": f"Basic {credentials}"}
         request = urllib.request.Request(f"{self.management_url}/api/{path}", headers=headers)
@@ -190,7 +192,7 @@ class Node(Service):
         return self.short_name in (registered_names(self.address, self.ports.epmd) or ())
 
     def kill9(self) -> None:
-        """`kill -9` of the Erlang machine; returns when its helpers are gone too."""
+        """Kill the Erlang VM with SIGKILL and wait until its helpers are gone too."""
         self.signal(signal.SIGKILL)
         # Helpers end by themselves when their pipe does.
         if processes.wait_gone(self.processes(), self._tag, 2):
@@ -200,12 +202,12 @@ class Node(Service):
         processes.wait_gone(found, self._tag, self.stop_seconds)
 
     def signal(self, number: signal.Signals) -> None:
-        """Signals the Erlang machine; nothing happens when the node is down."""
+        """Send a signal to the Erlang VM, if it is running."""
         for machine in self.processes()[:1]:
             processes.send(machine, self._tag, number)
 
     def tool(self, tool: str, *arguments: str) -> str:
-        """The output of rabbitmqctl or one of its kind. Raises LocalClusterError with the tool's complaint."""
+        """Run a tool such as rabbitmqctl and return its output. Raises LocalClusterError with its error text."""
         return output_of(
             [*self._enter, *find_broker().command(tool), *arguments],
             " ".join((tool, *arguments[:1])),
@@ -231,7 +233,7 @@ class Node(Service):
 
     @property
     def drained_mark(self) -> Path:
-        """Exists while the node is drained. A restart ends that."""
+        """The file that exists while the node is drained. A restart removes it."""
         return self.folder / "data" / "drained"
 
     @property

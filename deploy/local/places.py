@@ -11,21 +11,21 @@ from deploy.local.layout import Shape
 
 
 def checkout() -> Path | None:
-    """The folder of the project's sources; None when hubex is installed from a wheel."""
+    """Return the folder of the project's sources, or None if hubex is installed from a wheel."""
     folder = Path(__file__).resolve().parents[2]
     return folder if (folder / "pyproject.toml").is_file() and (folder / "tests").is_dir() else None
 
 
 def state_root() -> Path:
-    """The folder of all local clusters: in the checkout, or without one in the working directory."""
+    """Return the folder of all local clusters: in the checkout, or else in the working directory."""
     return (checkout() or Path.cwd()) / ".hubex"
 
 
 @contextmanager
 def temporary_cluster(root: Path, prefix: str, shape: Shape | None = None) -> Iterator[LocalCluster]:
-    """A running cluster `<prefix>-<pid>` on free ports, removed at the end.
+    """Run a cluster `<prefix>-<pid>` on free ports for the duration of the block, then remove it.
 
-    First removes the clusters of this prefix under `root` whose process was killed.
+    Clusters with this prefix that a killed process left behind are removed first.
     """
     _sweep(root, prefix)
     cluster = LocalCluster.new(root, f"{prefix}-{os.getpid()}", shape or Shape())

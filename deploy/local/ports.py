@@ -1,4 +1,4 @@
-"""The ports of a cluster: one block of consecutive numbers, so that two clusters never meet."""
+"""Assigns each cluster its own block of consecutive ports."""
 
 import errno
 import random
@@ -15,7 +15,7 @@ CONNECT_SECONDS: Final = 2.0
 
 @dataclass(frozen=True)
 class Ports:
-    """What each port of the block that begins at `base` is for. `node`: whose, counted from 0."""
+    """The ports of the block that begins at `base`, for node number `node` (from 0)."""
 
     base: int
     node: int = 0
@@ -34,8 +34,7 @@ class Ports:
 
     @property
     def distribution(self) -> int:
-        """Where Erlang nodes talk to each other. A node does not start on a port that its epmd knows as another's,
-        whatever the addresses."""
+        """The Erlang distribution port. It differs for each node, because epmd refuses a port twice on any address."""
         return self.base + (3, 6, 7)[self.node]
 
     @property
@@ -44,17 +43,17 @@ class Ports:
 
     @property
     def hub_http(self) -> int:
-        """Not the broker's: `http.port` in the configurations that fit this cluster."""
+        """The hub's `http.port` in configurations for this cluster."""
         return self.base + 5
 
     @property
     def watch_http(self) -> int:
-        """Not the broker's either: `watch.port`."""
+        """The `watch.port` in configurations for this cluster."""
         return self.base + 8
 
     @property
     def ihm_http(self) -> int:
-        """Nor this: `ihm.port`."""
+        """The `ihm.port` in configurations for this cluster."""
         return self.base + 9
 
     @property
@@ -73,7 +72,7 @@ class Ports:
 
 
 def taken(address: str, port: int) -> bool:
-    """Whether something else listens there. An address in another network namespace is asked by connecting."""
+    """Return whether a port is in use. In another network namespace, find out by connecting."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -97,7 +96,7 @@ def _answers(address: str, port: int) -> bool:
 
 
 def free_base_port(*addresses: str, preferred: int | None = None) -> int:
-    """The preferred base if its whole block is free on each address, else a random one whose block is."""
+    """Return the start of a block of ports that is free on every address: `preferred`, or else a random one."""
     candidates = random.sample(range(LOWEST, HIGHEST, BLOCK), 100)
     for base in [preferred, *candidates] if preferred else candidates:
         if not any(taken(address, base + offset) for address in addresses for offset in range(BLOCK)):

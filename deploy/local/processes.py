@@ -25,7 +25,7 @@ EXECUTION_SECONDS: Final = 0.001
 PORTS_SECONDS: Final = 5.0
 
 _children: list[subprocess.Popen[bytes]] = []
-"""Started by this process, which must reap them."""
+"""The processes that we started, and must reap."""
 
 
 class LocalClusterError(Exception):
@@ -43,7 +43,7 @@ class Process:
 
 
 def spawn(command: list[str], environment: Mapping[str, str], *, folder: Path, log: Path) -> None:
-    """Starts a process that outlives this one, with a session of its own. Its output is appended to `log`."""
+    """Start a process in its own session, so that it outlives this one. Append its output to `log`."""
     with log.open("ab") as output:
         _children.append(
             subprocess.Popen(
@@ -61,7 +61,7 @@ def spawn(command: list[str], environment: Mapping[str, str], *, folder: Path, l
 def output_of(
     command: Sequence[str], name: str, seconds: float, *, env: Mapping[str, str] | None = None, cwd: Path | None = None
 ) -> str:
-    """Runs a command and returns its output. Raises LocalClusterError, which begins with `name`."""
+    """Run a command and return its output. Raises LocalClusterError, whose text begins with `name`."""
     try:
         done = subprocess.run(command, env=env, cwd=cwd, capture_output=True, text=True, timeout=seconds)
     except subprocess.TimeoutExpired:
@@ -74,7 +74,7 @@ def output_of(
 
 
 def find(tag: str) -> list[Process]:
-    """The living processes with this tag, the oldest first."""
+    """Return the running processes with this tag, oldest first."""
     _children[:] = [child for child in _children if child.poll() is None]
     for child in _children:
         # Its environment is empty for a moment whenever it executes a program; a command prefix is one too.
@@ -85,7 +85,7 @@ def find(tag: str) -> list[Process]:
 
 
 def send(process: Process, tag: str, number: signal.Signals) -> None:
-    """Signals this very process; nothing happens when it is gone."""
+    """Send a signal to the process if it is still running, and never to another with the same pid."""
     with contextlib.suppress(ProcessLookupError):
         descriptor = os.pidfd_open(process.pid)
         try:
@@ -96,7 +96,7 @@ def send(process: Process, tag: str, number: signal.Signals) -> None:
 
 
 def wait_gone(processes: Iterable[Process], tag: str, seconds: float) -> bool:
-    """Whether all of them ended in this time."""
+    """Wait for the processes to exit; return whether they did in time."""
     waiting, deadline = set(processes), time.monotonic() + seconds
     while waiting.intersection(find(tag)):
         if time.monotonic() > deadline:
@@ -106,7 +106,7 @@ def wait_gone(processes: Iterable[Process], tag: str, seconds: float) -> bool:
 
 
 def _read(pid: int, tag: str) -> Process | None:
-    """The process if it is alive and carries the tag."""
+    """Return the process if it is running and has the tag."""
     environment = _environment(pid).split(b"\0")
     if f"{TAG}={tag}".encode() not in environment:
         return None
@@ -119,7 +119,7 @@ def _read(pid: int, tag: str) -> Process | None:
 
 
 def _environment(pid: int) -> bytes:
-    """Empty when it is gone, a zombie, not ours to read, or just executing a program."""
+    """Return a process's environment; empty if it is gone, a zombie, another user's, or in the middle of an exec."""
     try:
         return Path(f"/proc/{pid}/environ").read_bytes()
     except OSError:
@@ -131,28 +131,28 @@ class Service(ABC):
 
     name: str
     stop_seconds: ClassVar[float]
-    """How long it may take to end properly."""
+    """The time allowed for a graceful stop."""
 
     def __init__(self, tag: str) -> None:
         self._tag = tag
 
     @abstractmethod
     def processes(self) -> list[Process]:
-        """Its processes; [] when it is down."""
+        """Return the service's running processes."""
 
     def signal(self, number: signal.Signals) -> None:
-        """Does nothing when it is down."""
+        """Send a signal to the service's processes, if any."""
         for found in self.processes():
             send(found, self._tag, number)
 
     def kill9(self) -> None:
-        """`kill -9`; returns when it is gone."""
+        """Kill the service with SIGKILL and wait until it is gone."""
         found = self.processes()
         self.signal(signal.SIGKILL)
         wait_gone(found, self._tag, self.stop_seconds)
 
     def stop(self) -> None:
-        """Ends it properly, or by force when it takes too long."""
+        """Stop the service gracefully, or kill it after `stop_seconds`."""
         found = self.processes()
         self.sigcont()
         self.signal(signal.SIGTERM)
@@ -160,7 +160,7 @@ class Service(ABC):
             self.kill9()
 
     def sigstop(self) -> None:
-        """Freezes it: the kernel still accepts connections for it, and nothing answers."""
+        """Freeze the service: the kernel still accepts its connections, but nothing answers."""
         self.signal(signal.SIGSTOP)
 
     def sigcont(self) -> None:
@@ -168,8 +168,7 @@ class Service(ABC):
 
 
 def wait_free(places: Iterable[tuple[str, int]]) -> None:
-    """Returns when nothing listens on these addresses and ports: a process that was just killed holds them for a
-    moment. Raises LocalClusterError."""
+    """Wait until these ports are free; a killed process holds them for a moment. Raises LocalClusterError."""
     deadline = time.monotonic() + PORTS_SECONDS
     for address, port in places:
         while taken(address, port):

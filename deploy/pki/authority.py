@@ -31,14 +31,14 @@ from router.settings.files import locked, write_atomically
 from router.settings.tls import PkiError
 
 AUTHORITY_LIFETIME: Final = timedelta(days=3650)
-"""Longer than any pilot, in which every partner would have to trust a new authority."""
+"""Longer than any pilot, because replacing the authority involves every partner."""
 LIFETIME: Final = timedelta(days=365)
 """A year, as public authorities do, so that people know how to renew."""
 PUBLIC: Final = 0o644
 AUTHORITY_NAME: Final = "hubex CA"
 
 Note = Callable[..., None]
-"""Notes a change: the command, then facts by name. When it raises, the change is not made."""
+"""Writes a command and its facts to the audit log. If it raises, the change is not made."""
 
 
 class Authority:
@@ -52,7 +52,7 @@ class Authority:
         self._books = folder / "books.json"
 
     def file(self, name: str, use: Use = Use.CLIENT) -> Path:
-        """The file of a certificate and its key. Raises PkiError for an impossible name."""
+        """Return the path of a certificate and its key. Raises PkiError for an invalid name."""
         if not name or name.startswith(".") or "/" in name or "\0" in name:
             raise PkiError(f"{name!r} cannot be a certificate's name")
         return self.folder / f"{use}s" / f"{name}.pem"
@@ -61,13 +61,13 @@ class Authority:
         return self._books.is_file()
 
     def issued(self) -> tuple[Issued, ...]:
-        """Every certificate, the oldest first."""
+        """Return every issued certificate, oldest first."""
         return read_books(self._books).issued
 
     # ---- changing it -----------------------------------------------------------------------------
 
     def init(self) -> bool:
-        """Makes the authority. Returns False when it exists."""
+        """Create the authority. Return False if it already exists."""
         with self._locked():
             if self.exists():
                 return False
@@ -75,9 +75,9 @@ class Authority:
             return True
 
     def issue(self, name: str, hosts: tuple[str, ...] = (), lifetime: timedelta = LIFETIME) -> Path:
-        """A certificate for a client, or with `hosts` for a server. Returns its file.
+        """Issue a certificate for a client, or for a server if `hosts` is given; return its file.
 
-        Raises PkiError when the name has a valid one, which must be renewed instead.
+        Raises PkiError if the name already has a valid certificate: renew that instead.
         """
         use = Use.SERVER if hosts else Use.CLIENT
         with self._locked():
@@ -88,8 +88,10 @@ class Authority:
             return self._issue("pki issue", books, name, use, hosts, lifetime)
 
     def renew(self, name: str) -> Path:
-        """A new key and certificate for the same use, by the newest authority. The old one stays valid until it
-        expires. Returns the file."""
+        """Issue a new key and certificate from the newest authority; return the file.
+
+        The old certificate stays valid until it expires.
+        """
         with self._locked():
             books = read_books(self._books)
             last = books.latest(name)
@@ -98,7 +100,7 @@ class Authority:
             return self._issue("pki renew", books, name, last.use, last.hosts, LIFETIME)
 
     def renew_authority(self) -> str:
-        """A new authority, which signs from now on. Older ones stay trusted. Returns its name.
+        """Create a new authority, which signs from now on, and return its name. Older ones stay trusted.
 
         Then give everybody the new `ca.pem`, renew every certificate, and call `retire_authorities`.
         """
@@ -108,8 +110,10 @@ class Authority:
             return books.authorities[-1]
 
     def retire_authorities(self) -> list[str]:
-        """Trusts only the newest authority from now on. Returns the names of the others. Raises PkiError while one of
-        them signed a certificate that was not renewed yet."""
+        """Stop trusting all authorities but the newest; return their names.
+
+        Raises PkiError while a certificate that one of them signed has not been renewed.
+        """
         with self._locked():
             books = read_books(self._books)
             newest = books.authorities[-1]
@@ -123,7 +127,7 @@ class Authority:
             return gone
 
     def revoke(self, name: str) -> int:
-        """Revokes every valid certificate of the name and publishes the list. Returns how many; a second time 0."""
+        """Revoke every valid certificate of the name and publish the revocation list; return how many were revoked."""
         with self._locked():
             books, now = read_books(self._books), _now()
             if books.latest(name) is None:
@@ -152,7 +156,7 @@ class Authority:
         serial, expires = f"{certificate.serial_number:x}", certificate.not_valid_after_utc
         entry = Issued(serial, name, use, books.authorities[-1], expires, hosts)
         self._note(command, **{use: name}, serial=serial, authority=entry.authority, hosts=hosts)
-        # The books first: each certificate in use must be in them.
+        # Record the certificate first, so that every certificate in use can be revoked.
         write_books(self._books, structs.replace(books, issued=(*books.issued, entry)))
         _write_private(file, making.pem(certificate) + making.key_pem(key))
         return file
@@ -166,8 +170,10 @@ class Authority:
         return structs.replace(books, authorities=(*books.authorities, name))
 
     def _publish(self, books: Books) -> None:
-        """Writes the files for servers, then the books. Revocation lists come first: without its list, the clients of
-        an authority are refused."""
+        """Write the revocation lists, the trust bundle and the books.
+
+        The lists come first, because the broker refuses the clients of an authority that has none.
+        """
         signers = [self._signer(name) for name in books.authorities]
         for name, signer in zip(books.authorities, signers, strict=True):
             revoked = [

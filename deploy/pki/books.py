@@ -25,22 +25,22 @@ class Issued(Struct, frozen=True):
     revoked: datetime | None = None
 
     def valid(self, now: datetime) -> bool:
-        """Whether it is neither revoked nor expired."""
+        """Return whether the certificate is neither revoked nor expired."""
         return self.revoked is None and now < self.expires
 
 
 class Books(Struct, frozen=True):
-    """`authorities`: their CNs, the oldest first; the last one signs. `issued`: the oldest first."""
+    """The CNs of the authorities and the issued certificates, both oldest first. The last authority signs."""
 
     authorities: tuple[str, ...]
     issued: tuple[Issued, ...] = ()
 
     def latest(self, name: str) -> Issued | None:
-        """The newest certificate of a name, also when it is revoked or expired."""
+        """Return the newest certificate of a name, even if it is revoked or expired."""
         return next((each for each in reversed(self.issued) if each.name == name), None)
 
     def with_revoked(self, name: str, now: datetime) -> "Books":
-        """The books with every valid certificate of the name revoked."""
+        """Return a copy in which every valid certificate of the name is revoked."""
         issued = tuple(
             structs.replace(each, revoked=now) if each.name == name and each.valid(now) else each
             for each in self.issued
@@ -49,7 +49,7 @@ class Books(Struct, frozen=True):
 
 
 def read_books(path: Path) -> Books:
-    """Raises PkiError."""
+    """Read the authority's books. Raises PkiError."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=Books)
     except FileNotFoundError:
@@ -61,5 +61,5 @@ def read_books(path: Path) -> Books:
 
 
 def write_books(path: Path, books: Books) -> None:
-    """Raises OSError."""
+    """Write the authority's books atomically. Raises OSError."""
     write_atomically(path, msgspec.json.format(msgspec.json.encode(books), indent=1) + b"\n", PRIVATE)

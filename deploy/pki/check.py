@@ -19,13 +19,13 @@ from deploy.pki.verification import refusal
 from router.settings.tls import common_names
 
 AUTHORITIES_MAX: Final = 10
-"""Between a certificate and its root; the broker accepts no more."""
+"""The most authorities that the broker accepts between a certificate and its root."""
 
 _E = ExtensionOID
 
 
 class Checked(Struct, frozen=True):
-    """One file. Without `faults` a broker accepts it for `use`."""
+    """The result of checking one file. If there are no `faults`, a broker accepts it for `use`."""
 
     name: str
     use: Use | None
@@ -42,7 +42,7 @@ def check(
     now: datetime,
     crl_folder: Path | None = None,
 ) -> Checked:
-    """Checks a file's certificates, its own first, then its authorities', against the `trusted` ones.
+    """Check a file's chain of certificates, leaf first, against the `trusted` ones.
 
     A client's CN must be among `client_ids`; None skips that. `crl_folder` has the broker's revocation lists.
     """
@@ -78,8 +78,10 @@ def _validity(certificate: x509.Certificate, now: datetime) -> Iterable[str]:
 def _path(
     leaf: x509.Certificate, authorities: Sequence[x509.Certificate], roots: Sequence[x509.Certificate]
 ) -> list[x509.Certificate]:
-    """From the leaf to a trusted root, or as far as possible. A file's own authorities come first, as for the
-    broker."""
+    """Return the chain from the leaf to a trusted root, or else the longest chain found.
+
+    Like the broker, prefer the authorities in the file itself.
+    """
     longest, seen = [leaf], [leaf]
     paths = [longest]
     while paths:
@@ -126,7 +128,7 @@ def _may_sign(certificate: x509.Certificate) -> bool:
 
 
 def _use(certificate: x509.Certificate) -> Use | None:
-    """The use by its extensions. One for both is a server's when it names hosts, as for linked hubs."""
+    """Return the certificate's use. One that allows both counts as a server's if it names hosts, as for linked hubs."""
     if not _has(certificate, _E.EXTENDED_KEY_USAGE):
         return None
     allowed = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value

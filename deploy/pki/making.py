@@ -44,7 +44,7 @@ def new_key() -> Key:
 
 
 def new_signer(name: str, now: datetime, lifetime: timedelta) -> Signer:
-    """A self-signed authority, which may not sign other authorities."""
+    """Create a self-signed authority that may not sign other authorities."""
     key = new_key()
     usage = _usage(key_cert_sign=True, crl_sign=True)
     builder = (
@@ -58,8 +58,10 @@ def new_signer(name: str, now: datetime, lifetime: timedelta) -> Signer:
 def new_certificate(
     signer: Signer, key: Key, use: Use, name: str, hosts: Iterable[str], now: datetime, lifetime: timedelta
 ) -> x509.Certificate:
-    """A certificate with CN `name`, for one use; `hosts` are a server's names and addresses. It never outlives its
-    signer. Raises ValueError when the name is too long or a host is none."""
+    """Create a certificate with CN `name` that expires no later than its signer. `hosts` are a server's addresses.
+
+    Raises ValueError if the name is too long or a host is invalid.
+    """
     lifetime = min(lifetime, signer.certificate.not_valid_after_utc - now)
     builder = (
         _builder(_common_name(name), signer.certificate.subject, key.public_key(), now, lifetime)
@@ -76,8 +78,10 @@ def new_certificate(
 def new_revocation_list(
     signer: Signer, revoked: Iterable[tuple[int, datetime]], now: datetime
 ) -> x509.CertificateRevocationList:
-    """The list of an authority's revoked serial numbers, each with its date. It expires with the authority: an expired
-    list would make the broker refuse everybody."""
+    """Create a revocation list from serial numbers and their dates.
+
+    It expires only with the authority, because an expired list makes the broker refuse everybody.
+    """
     builder = (
         x509.CertificateRevocationListBuilder()
         .issuer_name(signer.certificate.subject)
@@ -93,8 +97,10 @@ def new_revocation_list(
 
 
 def issuer_hash(name: str) -> str:
-    """The eight hexadecimal digits that OpenSSL and Erlang look for an issuer's revocation list under, for an issuer
-    that is CN=`name` alone: SHA-1 of the name in its canonical form (lower case, single blanks, UTF-8)."""
+    """Return the hash under which OpenSSL and Erlang look up the revocation list of the issuer CN=`name`.
+
+    It is eight hexadecimal digits of the SHA-1 of the canonical name (lower case, single spaces, UTF-8).
+    """
     value = " ".join(name.lower().split()).encode()
     attribute = _der(_SEQUENCE, _CN_OID_DER + _der(_UTF8_STRING, value))
     digest = hashlib.sha1(_der(_SET, attribute), usedforsecurity=False).digest()
@@ -106,7 +112,7 @@ def pem(*certificates: x509.Certificate) -> bytes:
 
 
 def key_pem(key: Key) -> bytes:
-    """Without a password: the file's mode protects it."""
+    """Encode a key as PEM without a password: the file's mode protects it."""
     return key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )

@@ -15,7 +15,7 @@ _ENCRYPTION: Final = serialization.BestAvailableEncryption(PASSWORD.encode())
 
 
 def split(content: bytes) -> tuple[bytes, bytes]:
-    """The certificates and the key of one PEM text, each by itself. Raises PkiError."""
+    """Split a PEM text into its certificates and its key. Raises PkiError."""
     certificates, key = _read(content)
     plain = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
@@ -24,13 +24,13 @@ def split(content: bytes) -> tuple[bytes, bytes]:
 
 
 def key_store(content: bytes, name: str) -> bytes:
-    """A certificate with its key, and what leads to its authority. Raises PkiError."""
+    """Build a PKCS12 store with a certificate, its key and its chain. Raises PkiError."""
     (first, *others), key = _read(content)
     return pkcs12.serialize_key_and_certificates(name.encode(), key, first, others, _ENCRYPTION)
 
 
 def trust_store(authorities: bytes) -> bytes:
-    """The trusted authorities, marked as Java wants them: it ignores others in a PKCS12 file."""
+    """Build a PKCS12 store of authorities, marked as trusted: Java ignores unmarked ones."""
     certificates = x509.load_pem_x509_certificates(authorities)
     named = [pkcs12.PKCS12Certificate(each, f"hub-{at}".encode()) for at, each in enumerate(certificates)]
     return pkcs12.serialize_java_truststore(named, _ENCRYPTION)

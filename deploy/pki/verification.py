@@ -1,7 +1,7 @@
-"""Whether a TLS peer accepts a certificate chain, by OpenSSL's own verification in memory.
+"""Asks OpenSSL, in memory, whether a TLS peer would accept a certificate chain.
 
-It needs no private key: a peer judges a chain before it asks for a proof of the key. So a TLS 1.2 handshake, in which
-the chain is not encrypted, is made only up to there.
+No private key is needed, because a peer verifies the chain before it asks for proof of the key. The check runs a TLS
+1.2 handshake, where the chain is not encrypted, up to that point.
 """
 
 import os
@@ -24,7 +24,7 @@ _RECORD_MAX_BYTES: Final = 16_384
 
 
 def refusal(chain: Sequence[x509.Certificate], root: x509.Certificate, use: Use, crl_folder: Path | None) -> str:
-    """Why a peer that trusts `root` alone refuses the chain (its leaf first), in OpenSSL's words; "" when it does not.
+    """Return OpenSSL's reason why a peer that trusts only `root` refuses the chain (leaf first), or "".
 
     A client's chain is judged as a server would, a server's as a client would. `crl_folder`: the revocation lists,
     named as OpenSSL and Erlang look for them; None when there are none to ask.
@@ -60,7 +60,7 @@ def _new(protocol: int) -> ssl.SSLContext:
 
 
 def _go_on(side: ssl.SSLObject) -> str:
-    """Continues the handshake. Returns why the certificate is refused, or ""."""
+    """Continue the handshake; return why the certificate is refused, or ""."""
     try:
         side.do_handshake()
     except ssl.SSLWantReadError:
@@ -76,8 +76,7 @@ def _go_on(side: ssl.SSLObject) -> str:
 
 
 def _show_any(server: ssl.SSLContext) -> None:
-    """Gives the server some certificate, which it must have. OpenSSL reads it only from a file; this one is in
-    memory."""
+    """Give the server a dummy certificate. OpenSSL reads only files, so use a file in memory."""
     file = os.memfd_create("certificate")
     try:
         os.write(file, _any_certificate())
@@ -96,7 +95,7 @@ def _any_certificate() -> bytes:
 
 
 def _shown(chain: Sequence[x509.Certificate]) -> bytes:
-    """The certificate message of the handshake."""
+    """Encode a chain as the handshake's Certificate message."""
     listed = b"".join(_sized(each.public_bytes(Encoding.DER)) for each in chain)
     return _records(_CERTIFICATE + _sized(_sized(listed)))
 
@@ -111,6 +110,6 @@ def _records(message: bytes) -> bytes:
 
 
 def _first_message(flight: bytes) -> bytes:
-    """The server's hello, which fits the first record."""
+    """Extract the ServerHello, which fits in the first record."""
     header = len(_HANDSHAKE) + 2
     return flight[header : header + 4 + int.from_bytes(flight[header + 1 : header + 4], "big")]
