@@ -1,4 +1,4 @@
-"""`hubex demo`: the whole hub on this machine, playing the ten steps, then open for one's own messages."""
+"""`hubex demo`: run a hub on this machine, play the ten steps and the story, then stay up for one's own messages."""
 
 import asyncio
 import shutil
@@ -7,16 +7,18 @@ import sys
 import time
 from pathlib import Path
 from shlex import quote
-from typing import Annotated, Final, NoReturn
+from typing import Annotated, NoReturn
 
 import typer
 
 from admin.demo.files import VHOSTS
 from admin.demo.hub import DemoHub
+from admin.demo.language import translate
 from admin.demo.log_tail import LogTail
 from admin.demo.mesh import linked_hubs
 from admin.demo.mesh import play as play_mesh
-from admin.demo.play import LATE_SECONDS, SAMU, SDIS, StepMissing, play
+from admin.demo.play import SAMU, SDIS, StepMissing, play
+from admin.demo.story import play_demo_story
 from cli.parts.fail import fail, failing, tell, when_terminated
 from client.connect import ClientError
 from client.messages import sample_case
@@ -26,15 +28,13 @@ from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.settings.tls import PkiError
 
-_END: Final = "Ctrl-C arrête tout / Ctrl-C stops everything."
-
 
 def register(app: typer.Typer) -> None:
     app.command(name="demo")(demo)
 
 
 def demo(
-    once: Annotated[bool, typer.Option("--once", help="End after the ten steps instead of staying up.")] = False,
+    once: Annotated[bool, typer.Option("--once", help="End after the story instead of staying up.")] = False,
     no_tls: Annotated[
         bool, typer.Option("--no-tls", help="Passwords instead of certificates, for experiments.")
     ] = False,
@@ -43,9 +43,10 @@ def demo(
     ] = False,
     root: Annotated[Path | None, typer.Option(help="Where the demo keeps its folder; as a rule .hubex.")] = None,
 ) -> None:
-    """A private broker, a hub and two clients: SDIS 50 sends SAMU 50 an RC-EDA and gets its acknowledgement.
+    """Start a private hub, and show a case on its way from a fire service to a SAMU.
 
-    With --once, exit code 0 after the ten steps; not 0 when one is missing or later than 10 s."""
+    First one message and its acknowledgement, in ten steps. Then a whole rescue between control rooms that speak
+    different models. The demo speaks French if the locale does. With --once, the exit code is 0 only if all arrived."""
     _obey_signals()
     errors = (ClientError, ManagementError, LocalClusterError, BrokerNotFound, PkiError)
     if mesh:
@@ -64,19 +65,22 @@ def demo(
             raise typer.Exit(1) from None
         if not once:
             _stay_up(_advice(hub, _invitation(hub.config)), hub)
-        _say("Arrêt… / stopping…")
+        _say(translate("Arrêt…", "Stopping…"))
 
 
 def _play(hub: DemoHub) -> None:
     broker = hub.config.broker
-    vhost = VHOSTS[0].name
-    _say(f"{SDIS} → {SAMU}, RC-EDA, vhost {vhost}, broker {host_and_port(broker.host, broker.port)}")
+    _say("")
+    _say(f"SDIS 50 → SAMU 50, vhost {VHOSTS[0].name}, broker {host_and_port(broker.host, broker.port)}")
     _say("")
     started = time.monotonic()
     asyncio.run(play(hub.config, sample_case(), LogTail(hub.log_path), _say))
     seconds = time.monotonic() - started
     _say("")
-    _say(f"Les dix étapes en {seconds:.1f} s (au plus {LATE_SECONDS:.0f} s chacune) / all ten steps in {seconds:.1f} s")
+    _say(translate(f"Les dix étapes en {seconds:.1f} s.", f"All ten steps in {seconds:.1f} s."))
+    _say("")
+    asyncio.run(play_demo_story(hub.config, _say))
+    _say("")
 
 
 def _mesh(root: Path, once: bool) -> None:
@@ -87,13 +91,13 @@ def _mesh(root: Path, once: bool) -> None:
         _say("")
         if not once:
             configurations = (f"  --config {quote(str(hub.config_path))}" for hub in hubs)
-            _stay_up(["Les deux hubs restent en marche / both hubs stay up:", *configurations, _END], *hubs)
-        _say("Arrêt… / stopping…")
+            _stay_up([translate("Les deux hubs restent en marche :", "Both hubs stay up:"), *configurations], *hubs)
+        _say(translate("Arrêt…", "Stopping…"))
 
 
 def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
     try:
-        for line in advice:
+        for line in (*advice, "", translate("Ctrl-C arrête tout.", "Ctrl-C stops everything.")):
             _say(line)
         while True:
             time.sleep(0.5)
@@ -104,7 +108,7 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 
 
 def _invitation(config: Config) -> str:
-    """A link into the test interface, as both clients and as an operator."""
+    """Return a link into the test interface, as both clients and as an operator."""
     from ihm.access import Access  # only a demo that stays up needs it
 
     access = Access(config.ihm.file)
@@ -117,31 +121,31 @@ def _invitation(config: Config) -> str:
 def _advice(hub: DemoHub, invitation: str) -> list[str]:
     http = hub.config.http
     hubex, config = _command(), f"--config {quote(str(hub.config_path))}"
+    console = f"{hub.cluster.management_url} ({hub.cluster.admin_user})"
     return [
-        "",
-        "Le hub reste en marche / the hub stays up.",
-        "  Écrire et lire des messages / write and read messages:",
+        translate("Le hub reste en marche.", "The hub stays up."),
+        translate("  Écrire et lire des messages :", "  Write and read messages:"),
         f"    {invitation}",
-        "  Ce qui passe, d'un coup d'œil / the overview:",
+        translate("  Ce qui passe, d'un coup d'œil :", "  The overview:"),
         f"    http://{host_and_port(http.host, http.port)}/",
         "",
-        "Dans d'autres terminaux / in other terminals:",
-        "  SAMU 50 lit et acquitte / reads and acknowledges:",
+        translate("Dans d'autres terminaux :", "In other terminals:"),
+        translate("  SAMU 50 lit et acquitte :", "  SAMU 50 reads and acknowledges:"),
         f"    {hubex} recv --as {SAMU} --ack {config}",
-        "  SDIS 50 lit / reads:",
+        translate("  SDIS 50 lit :", "  SDIS 50 reads:"),
         f"    {hubex} recv --as {SDIS} {config}",
-        "  SDIS 50 envoie votre message (éditez-le) / sends a message of your own (edit it):",
+        translate("  SDIS 50 envoie votre message (éditez-le) :", "  SDIS 50 sends a message of your own (edit it):"),
         f"    {hubex} send {quote(str(hub.message_path))} --as {SDIS} --to {SAMU} --fresh {config}",
-        f"  Journal du hub / the hub's log: {hub.log_path}",
-        f"  Console du broker / the broker's console: {hub.cluster.management_url} ({hub.cluster.admin_user},"
-        f" {hub.config.management.password_file})",
-        "",
-        _END,
+        translate("  Journal du hub :", "  The hub's log:"),
+        f"    {hub.log_path}",
+        translate("  Console du broker, et son mot de passe :", "  The broker's console, and its password:"),
+        f"    {console}",
+        f"    {hub.config.management.password_file}",
     ]
 
 
 def _command() -> str:
-    """How a person calls hubex from here."""
+    """Return how a person calls hubex from here."""
     folder = checkout()
     if folder is not None and (folder / "hubex").is_file():
         return "./hubex" if folder == Path.cwd() else quote(str(folder / "hubex"))
@@ -154,7 +158,7 @@ def _say(text: str) -> None:
 
 
 def _obey_signals() -> None:
-    """Every way of ending is Ctrl-C's way. (asyncio ends tasks properly only under Python's own handler.)"""
+    """Make every stop signal act as Ctrl-C. (asyncio ends tasks properly only under Python's own handler.)"""
     signal.signal(signal.SIGINT, signal.default_int_handler)
     when_terminated(_interrupt)
 

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from admin.demo.play import SAMU, SDIS
+from admin.demo.script import Role
 from client.messages import sample_case
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
@@ -31,7 +32,7 @@ _SMALL: Final = {
 
 
 def small_topology(folder: Path) -> dict[str, int]:
-    """The section `topology` for a broker with its data in `folder`."""
+    """Return the section `topology` for a broker with its data in `folder`."""
     # The broker's own figure is missing when the path has a blank or an accent (RabbitMQ 3.10, measured).
     budget = max(1, (shutil.disk_usage(folder).free - _KEPT_FREE) // 2)
     return _SMALL | {"disk_budget_bytes": budget}
@@ -40,10 +41,17 @@ def small_topology(folder: Path) -> dict[str, int]:
 _BOTH: Final = tuple(vhost.name for vhost in VHOSTS)
 PAIR: Final = tuple(Client(each, "hubex demo", format=Format.JSON, test=True, vhosts=_BOTH) for each in (SDIS, SAMU))
 """SDIS 50 and SAMU 50, both for tests."""
+STORY_VHOST: Final = Vhost("15-15_v3", "v3", HEALTH)
+CAST: Final = {
+    Role.FIRE: Client("fr.fire.sdis-14", "hubex demo", format=Format.XML, test=True, vhosts=(VHOSTS[0].name,)),
+    Role.SAMU: Client("fr.health.samu140", "hubex demo", test=True, vhosts=(STORY_VHOST.name,)),
+    Role.SECOND_SAMU: Client("fr.health.samu610", "hubex demo", test=True, vhosts=(VHOSTS[1].name,)),
+}
+"""The clients of the story. No two share a vhost, so the hub converts every message."""
 
 
 def write_message(folder: Path) -> Path:
-    """The RC-EDA that SDIS 50 sends SAMU 50. An existing file is kept."""
+    """Write the RC-EDA that SDIS 50 sends SAMU 50, unless the file exists."""
     file = folder / MESSAGE
     if not file.exists():
         file.write_bytes(sample_case())
@@ -51,7 +59,7 @@ def write_message(folder: Path) -> Path:
 
 
 def furnish(cluster: LocalCluster) -> None:
-    """Writes configuration, clients with their certificates and a message into the cluster's folder. Existing files are
+    """Write configuration, clients with their certificates and a message into the cluster's folder. Existing files are
     kept."""
     config = cluster.folder / "hubex.toml"
     if not config.exists():

@@ -13,7 +13,8 @@ from typing import IO, Final, Self
 
 from msgspec import Struct
 
-from admin.demo.files import MESSAGE, PAIR, VHOSTS, small_topology, write_message
+from admin.demo.files import CAST, MESSAGE, PAIR, STORY_VHOST, VHOSTS, small_topology, write_message
+from admin.demo.language import translate
 from admin.topology.file import Others, apply
 from client.connect import ClientError
 from deploy.local import LocalCluster, Shape, processes
@@ -43,8 +44,8 @@ class Site(Struct, frozen=True):
 
     name: str = "demo"
     hub_id: str = DEFAULT_HUB_ID
-    clients: tuple[Client, ...] = PAIR
-    vhosts: tuple[Vhost, ...] = VHOSTS
+    clients: tuple[Client, ...] = (*PAIR, *CAST.values())
+    vhosts: tuple[Vhost, ...] = (*VHOSTS, STORY_VHOST)
     workers: int = 0
 
 
@@ -107,7 +108,7 @@ class DemoHub:
         self._start("ihm", self.config.ihm.port, "/livez")
 
     def check(self) -> None:
-        """Raises LocalClusterError when a process of the hub has ended."""
+        """Raise LocalClusterError if a process of the hub has ended."""
         for started in self._processes:
             started.check()
 
@@ -125,12 +126,13 @@ class DemoHub:
         self._end_processes()
         self.cluster = self._cluster()
         if not self.cluster.status().serving:
-            self._say(f"Le broker privé démarre… / the private broker starts… (RabbitMQ {find_broker().version()})")
+            starts = translate("Le broker privé démarre…", "The private broker starts…")
+            self._say(f"{starts} (RabbitMQ {find_broker().version()})")
             self._started.touch()
         try:
             self.cluster.up()
         except DataOfAnotherVersion:
-            self._say("Données d'un autre RabbitMQ effacées / deleting the data of another RabbitMQ")
+            self._say(translate("Données d'un autre RabbitMQ effacées", "Deleting the data of another RabbitMQ"))
             self._started.touch()
             self.cluster.delete_data()
             self.cluster.up()
@@ -139,10 +141,10 @@ class DemoHub:
         if self.cluster.certificates:
             for client in clients:
                 self.cluster.certificates.client(client.id)
-        self._say("Échanges, files et droits… / exchanges, queues and rights…")
+        self._say(translate("Échanges, files et droits…", "Exchanges, queues and rights…"))
         # The demo's file replaces whatever was applied before.
         apply(self.config, management_of(self.config), others=Others.REPLACE, force=True, say=lambda _: None)
-        self._say("Le hub démarre… / the hub starts…")
+        self._say(translate("Le hub démarre…", "The hub starts…"))
         self.log_path.write_bytes(b"")
         self._start("run", self.config.http.port, "/readyz")
 
@@ -156,7 +158,7 @@ class DemoHub:
         return f"{self.folder}/{word}"
 
     def _cluster(self) -> LocalCluster:
-        """The demo's broker, on the ports that it had, or on others when another program has taken one."""
+        """Return the demo's broker, on the ports that it had, or on others when another program has taken one."""
         shape = Shape(tls=self._tls)
         cluster = LocalCluster.open(self._root, self._site.name, None if self._tls else shape, otherwise=shape)
         ports = cluster.ports
@@ -208,7 +210,7 @@ class DemoHub:
         return content.clients if is_whole else None
 
     def _end_processes(self) -> None:
-        """SIGTERM to each but workers, which their supervisor drains; after 10 s SIGKILL to all that is left."""
+        """Send SIGTERM to all but the workers, which their supervisor drains. After 10 s, kill what is left."""
         for tag in map(self._tag, WORDS):
             for oldest in processes.find(tag)[:1]:
                 processes.send(oldest, tag, signal.SIGTERM)
@@ -224,7 +226,7 @@ class DemoHub:
 
 @contextmanager
 def _uninterrupted() -> Iterator[None]:
-    """Ignores a second Ctrl-C, so that nothing is left running: ending takes seconds and has its own deadlines."""
+    """Ignore a second Ctrl-C, so that nothing is left running: ending takes seconds and has its own deadlines."""
     before = {number: signal.signal(number, signal.SIG_IGN) for number in STOP_SIGNALS}
     try:
         yield

@@ -18,7 +18,7 @@ class LogTail:
         self._lines: list[LogLine] = []
 
     async def find(self, distribution_id: str, actions: frozenset[str]) -> LogLine:
-        """The first line about this message with one of these actions. Waits for it without end."""
+        """Wait for the first line about this message that has one of these actions."""
         while True:
             self._read()
             for line in self._lines:
@@ -27,7 +27,7 @@ class LogTail:
             await asyncio.sleep(POLL_SECONDS)
 
     def _read(self) -> None:
-        """Whole lines only: one that is being written is read the next time."""
+        """Read whole lines only: one that is being written is read the next time."""
         try:
             with self._path.open("rb") as file:
                 file.seek(self._offset)

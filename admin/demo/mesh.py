@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
+from textwrap import wrap
 from typing import Final
 
 from admin.demo.files import VHOSTS
@@ -27,7 +28,7 @@ FIRE_HUB, HEALTH_HUB = "fr.fire.hub", "fr.health.hub"
 
 
 def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> Site:
-    """A small hub: two of them start on the machine of one."""
+    """Describe a small hub: two of them start on the machine of one."""
     clients = (
         Client(client_id, format=Format.JSON, test=True),
         Client(partner, format=Format.JSON, speaks_for=(behind,)),
@@ -41,13 +42,13 @@ HEALTH: Final = _site("demo-health", HEALTH_HUB, SAMU, FIRE_HUB, "fr.fire")
 
 @contextmanager
 def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHub, DemoHub]]:
-    """The fire hub and the health hub, which connects to it. Raises as `DemoHub`."""
+    """Start the fire hub, and the health hub that connects to it. Raises as `DemoHub`."""
     with DemoHub(root, say, site=FIRE) as fire, DemoHub(root, say, site=HEALTH, partner=fire) as health:
         yield fire, health
 
 
 async def play(fire: Config, health: Config, show: Callable[[str], None]) -> None:
-    """18 to 15 with its acknowledgement, 15 to 18, and a refusal by the far hub. Raises ClientError, SettingsError."""
+    """Play 18 to 15 with its acknowledgement, 15 to 18, and a refusal. Raises ClientError, SettingsError."""
     pack = pack_of(health, (await client_in(health, SAMU))[1])
     async with AsyncExitStack() as stack:
         sdis, samu = await joined(stack, fire, SDIS), await joined(stack, health, SAMU)
@@ -67,7 +68,7 @@ async def _passed(sender: Party, recipient: Party, kind: str, body: bytes, show:
 
 
 async def _refused(sender: Party, body: bytes, show: Callable[[str], None]) -> None:
-    """The far hub does not know the recipient, and its report comes back."""
+    """Send to a recipient that the far hub does not know, and wait for its report."""
     read, started = summary(body), time.perf_counter()
     await publish(sender.channel, sender.login, sender.client, names.MESSAGE, body)
     report = await _arrival(sender, lambda found: read.distribution_id in found.read.about)
@@ -93,4 +94,5 @@ async def _arrival(party: Party, is_it: Callable[[Received], bool]) -> Received:
 def _tell(show: Callable[[str], None], sender: str, recipient: str, what: str, started: float, about: str) -> None:
     milliseconds = (time.perf_counter() - started) * 1000
     show(f"{sender} → {recipient}: {what}, {milliseconds:.0f} ms")
-    show(f"    {printable(about)}")
+    for line in wrap(printable(about), 76, break_on_hyphens=False):
+        show(f"    {line}")

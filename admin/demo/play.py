@@ -14,6 +14,7 @@ from typing import Any, Final
 from aiormq.abc import AbstractChannel
 from msgspec import Struct
 
+from admin.demo.language import translate
 from admin.demo.log_tail import LogTail
 from client.acknowledge import answer_to
 from client.connect import (
@@ -45,14 +46,14 @@ _NOT_FORWARDED: Final = frozenset({"refused", "retried", "parked", "discarded"})
 
 _STEPS: Final = {
     1: ("SDIS 50 publie le message", "SDIS 50 publishes"),
-    2: ("l'échange le range chez le répartiteur", "the exchange queues it"),
+    2: ("l'échange le met en file", "the exchange queues it"),
     3: ("le répartiteur le prend", "the dispatcher takes it"),
-    4: ("le répartiteur le publie pour SAMU 50", "the dispatcher forwards it"),
+    4: ("le répartiteur le transmet", "the dispatcher forwards it"),
     5: ("SAMU 50 le prend", "SAMU 50 takes it"),
     6: ("SAMU 50 publie l'acquittement", "SAMU 50 acknowledges"),
-    7: ("l'échange le range chez le répartiteur", "the exchange queues it"),
+    7: ("l'échange le met en file", "the exchange queues it"),
     8: ("le répartiteur le prend", "the dispatcher takes it"),
-    9: ("le répartiteur le publie pour SDIS 50", "the dispatcher forwards it"),
+    9: ("le répartiteur le transmet", "the dispatcher forwards it"),
     10: ("SDIS 50 prend l'acquittement", "SDIS 50 takes it"),
 }
 
@@ -61,15 +62,13 @@ class StepMissing(ClientError):
     """A step did not happen in time."""
 
     def __init__(self, number: int, what: str) -> None:
-        french, english = _STEPS[number]
-        super().__init__(f"step {number} is missing ({french} / {english}): {what}")
+        super().__init__(f"step {number} is missing ({_STEPS[number][1]}): {what}")
         self.number = number
 
 
-def step_line(number: int, queue: str, latency: str, identifier: str) -> str:
-    """A step in one line, which begins with its number."""
-    french, english = _STEPS[number]
-    return f"{number:<3} {f'{french} / {english}':<68} {queue:<42} {latency:>10}  {printable(identifier)}"
+def format_step(number: int, queue: str, latency: str) -> str:
+    """Return a step as one line of 80 columns, which begins with its number."""
+    return f"{number:<3}{translate(*_STEPS[number]):<30} {printable(queue):<34} {latency:>11}"
 
 
 class Party(Struct, frozen=True):
@@ -82,7 +81,7 @@ class Party(Struct, frozen=True):
 
 
 async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], None]) -> None:
-    """Plays the exchange with an RC-EDA, which gets a new identity. Raises StepMissing, ClientError, SettingsError.
+    """Play the exchange with an RC-EDA, which gets a new identity. Raises StepMissing, ClientError, SettingsError.
 
     Older messages in the two clients' inboxes are shown and acknowledged.
     """
@@ -97,7 +96,7 @@ async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], 
 
 
 async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> Party:
-    """The client, connected until the stack ends. Raises ClientError, SettingsError."""
+    """Connect as a client until the stack ends. Raises ClientError, SettingsError."""
     client, directory = await client_in(config, client_id)
     login = client_login(config, client_id, directory.vhost)
     connection = await stack.enter_async_context(connected(login))
@@ -127,8 +126,10 @@ class _Leg:
         self._deadline = 0.0
 
     async def play(self) -> Received:
-        """Shows the five steps; returns the received message. Raises StepMissing, ClientError."""
-        identifier = summary(self._body).distribution_id
+        """Show the five steps, and return the received message. Raises StepMissing, ClientError."""
+        read = summary(self._body)
+        identifier = read.distribution_id
+        self._show(f"{read.use_case} {printable(identifier)}")
         self._started = time.time()
         self._deadline = asyncio.get_running_loop().time() + LATE_SECONDS
         sender = self._sender
@@ -139,30 +140,30 @@ class _Leg:
             self._arrival(identifier),
         ) as (publishing, taking, forwarding, arriving):
             sent: Sent = await self._step(0, publishing, "the broker did not confirm the publish")
-            self._tell(0, sent.key, sent.latency_ms, identifier)
+            self._tell(0, sent.key, sent.latency_ms)
             taken: LogLine = await self._step(1, taking, "the hub's log has no line `received` for it")
             taken_ms = self._since(taken.at.timestamp())
             # It was stored before the confirm and before the dispatcher took it.
-            self._tell(1, taken.queue, min(sent.latency_ms, taken_ms), identifier, "≤ ")
-            self._tell(2, taken.queue, taken_ms, identifier)
+            self._tell(1, taken.queue, min(sent.latency_ms, taken_ms), "≤ ")
+            self._tell(2, taken.queue, taken_ms)
             forwarded: LogLine = await self._step(3, forwarding, "the hub's log has no line `forwarded` for it")
             if forwarded.action not in _FORWARDED:
                 why = f"the hub has {forwarded.action} it ({forwarded.status_code or ''} {forwarded.reason})"
                 raise StepMissing(self._first + 3, why)
-            self._tell(3, forwarded.queue, taken_ms + forwarded.duration_ns / 1e6, identifier)
+            self._tell(3, forwarded.queue, taken_ms + forwarded.duration_ns / 1e6)
             received: Received = await self._step(4, arriving, f"nothing came out of {self._inbox}")
-            self._tell(4, received.queue, self._since(received.arrived_at), received.read.distribution_id)
+            self._tell(4, received.queue, self._since(received.arrived_at))
             return received
 
     async def _arrival(self, identifier: str) -> Received:
-        """The message in the recipient's inbox, acknowledged."""
+        """Take the message from the recipient's inbox."""
         while True:
             received = await self._recipient.inboxes.next()
             await self._recipient.inboxes.done(received)
             if received.read.distribution_id == identifier and received.queue == self._inbox:
                 return received
-            left = printable(received.read.distribution_id)
-            self._show(f"    (reste d'un essai précédent / left from before: {received.queue} {left})")
+            left = translate("reste d'un essai précédent dans", "left from before in")
+            self._show(f"   ({left} {received.queue})")
 
     async def _step(self, offset: int, task: asyncio.Task[Any], what: str) -> Any:
         try:
@@ -171,8 +172,8 @@ class _Leg:
         except TimeoutError:
             raise StepMissing(self._first + offset, f"{what} in {LATE_SECONDS:.0f} s") from None
 
-    def _tell(self, offset: int, queue: str, latency_ms: float, identifier: str, bound: str = "") -> None:
-        self._show(step_line(self._first + offset, queue, f"{bound}{latency_ms:.1f} ms", identifier))
+    def _tell(self, offset: int, queue: str, latency_ms: float, bound: str = "") -> None:
+        self._show(format_step(self._first + offset, queue, f"{bound}{latency_ms:.1f} ms"))
 
     def _since(self, moment_seconds: float) -> float:
         return max(0.0, (moment_seconds - self._started) * 1000)
@@ -180,7 +181,7 @@ class _Leg:
 
 @asynccontextmanager
 async def _watched(*work: Coroutine[Any, Any, Any]) -> AsyncIterator[list[asyncio.Task[Any]]]:
-    """Starts all of it at once, so that no step waits for the display of another; cancelled at the end."""
+    """Start all tasks at once, so that no step waits for the display of another. Cancel them at the end."""
     tasks = [asyncio.create_task(each) for each in work]
     try:
         yield tasks

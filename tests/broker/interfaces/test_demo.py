@@ -25,12 +25,17 @@ from tests.support.pages import Guest, page
 pytestmark = pytest.mark.needs(RABBITMQ)
 
 SECONDS = 280
-STEP = re.compile(r"^(?P<number>\d+)\s+\S.*?\s{2,}(?P<queue>\S+)\s+(≤ )?(?P<ms>\d+\.\d) ms  (?P<id>\S+)$", re.MULTILINE)
+STEP = re.compile(r"^(?P<number>\d+)\s+\S.*?\s{2,}(?P<queue>\S+)\s+(≤ )?\d+\.\d ms$", re.MULTILINE)
 QUEUES = {
     1: rf"{SDIS}\.out\.message", 2: r"dispatch\.\d\d", 3: r"dispatch\.\d\d", 4: rf"{SAMU}\.in\.message",
     5: rf"{SAMU}\.in\.message", 6: rf"{SAMU}\.out\.ack", 7: r"dispatch\.\d\d", 8: r"dispatch\.\d\d",
     9: rf"{SDIS}\.in\.ack", 10: rf"{SDIS}\.in\.ack",
 }  # fmt: skip
+
+
+@pytest.fixture(autouse=True)
+def english(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LC_ALL", "C.UTF-8")
 
 
 @pytest.fixture(scope="module")
@@ -64,12 +69,11 @@ def ten_steps(text: str) -> None:
     assert [int(step["number"]) for step in steps] == list(range(1, 11)), text
     for step in steps:
         assert re.fullmatch(QUEUES[int(step["number"])], step["queue"]), step[0]
-    message, answer = {step["id"] for step in steps[:5]}, {step["id"] for step in steps[5:]}
-    assert len(message) == len(answer) == 1
-    assert message.pop().startswith(f"{SDIS}_") and answer.pop().startswith(f"{SAMU}_")
+    assert re.search(rf"^RC-EDA {SDIS}_\S+$", text, re.MULTILINE), text
+    assert re.search(rf"^RC-REF {SAMU}_\S+$", text, re.MULTILINE), text
 
 
-def test_once_plays_ten_steps_beside_another_hub_and_leaves_nothing(cluster: LocalCluster, root: Path) -> None:
+def test_once_plays_steps_and_story_beside_another_hub_and_leaves_nothing(cluster: LocalCluster, root: Path) -> None:
     before = cluster.status()
     assert before.serving
     # It finds data of another RabbitMQ, on which this one would crash.
@@ -79,10 +83,13 @@ def test_once_plays_ten_steps_beside_another_hub_and_leaves_nothing(cluster: Loc
     (data / "feature_flags").write_text("[of_another_version].")
     done = demo(root, "--once")
     assert done.returncode == 0, done
-    assert "deleting the data of another RabbitMQ" in done.stdout
+    assert "Deleting the data of another RabbitMQ" in done.stdout
     assert f"RabbitMQ {find_broker().version()}" in done.stdout
     assert done.stderr == ""
     ten_steps(done.stdout)
+    scenes = re.findall(r"^S\w+ \d+ → .* (\S+) → .* ms$", done.stdout, re.MULTILINE)
+    assert scenes == ["RC-EDA", "RS-DR", "RS-RR", "RC-RI", "RS-RI", "RC-RI", "RS-SR", "RS-EDA"]
+    assert max(map(len, done.stdout.splitlines())) <= 80 and " / " not in done.stdout
     assert left_of(root) == []
     assert cluster.status() == before
 
@@ -112,7 +119,7 @@ def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
         assert load_config(config, {}).broker.certificate_file, "TLS is the default"
         invitation, overview = (
             re.search(rf"{name}:\n\s+(http://127\.0\.0\.1:(\d+)/\S*)", said)
-            for name in ("write and read messages", "the overview")
+            for name in ("Write and read messages", "The overview")
         )
         assert invitation is not None and overview is not None, said
         assert "<html" in page(int(invitation[2]), "/")[1] and "<html" in page(int(overview[2]), "/")[1]
@@ -150,7 +157,7 @@ def test_a_signal_ends_all_of_it(root: Path, number: signal.Signals) -> None:
 @pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
 def test_a_signal_while_it_is_being_set_up_ends_all_of_it(root: Path) -> None:
     with started("demo", "--root", str(root)) as running:
-        until(running, "the private broker starts")
+        until(running, "The private broker starts")
         running.send_signal(signal.SIGINT)
         _, said = running.communicate(timeout=SECONDS)
     assert (running.returncode, said) == (130, "")
@@ -169,7 +176,7 @@ def test_a_missing_step_is_told_and_ends_the_play(
         with pytest.raises(StepMissing) as missing:  # nobody dispatches
             asyncio.run(play(config, sample_case(), LogTail(hub.log), shown.append))
         assert missing.value.number == 2
-        assert [line[0] for line in shown] == ["1"]
+        assert [line.split()[0] for line in shown] == ["RC-EDA", "1"]
         # A hub that does not take the message: told at the step that it refuses.
         hub.start()
         body = sample_case().replace(b'"caseId"', b'"casId"')

@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from admin.demo.language import translate
 from admin.demo.log_tail import LogTail
-from admin.demo.play import StepMissing, step_line
+from admin.demo.play import SDIS, StepMissing, format_step
 from deploy.local.hubex_process import without_settings
 
 TAKEN = frozenset({"received"})
@@ -52,11 +53,27 @@ def test_the_log_may_not_be_there_yet_and_lines_come_in_pieces(tmp_path: Path) -
     assert found(log, "a") == "dispatch.01"
 
 
-@pytest.mark.parametrize("number", range(1, 11))
-def test_a_step_begins_with_its_number(number: int) -> None:
-    text = step_line(number, "a.queue", "1.0 ms", "id\n11 forged")
-    assert text.split()[0] == str(number) and text.startswith(str(number)) and "\n" not in text
-    assert "a.queue" in text and "1.0 ms" in text
+@pytest.mark.parametrize("locale", ("fr_FR.UTF-8", "C"))
+def test_each_step_begins_with_its_number_and_fills_80_columns(locale: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LC_ALL", locale)
+    for number in range(1, 11):
+        text = format_step(number, f"{SDIS}.out.message", "≤ 1234.5 ms")
+        assert text.split()[0] == str(number) and len(text) == 80
+
+
+@pytest.mark.parametrize(
+    ("locales", "language"),
+    (
+        (("", "", "fr_FR.UTF-8"), "fr"),
+        (("", "fr_BE", "de_DE"), "fr"),
+        (("C", "fr_FR", "fr_FR"), "en"),
+        (("",) * 3, "en"),
+    ),
+)
+def test_the_locale_chooses_the_language(locales: tuple[str], language: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, locale in zip(("LC_ALL", "LC_MESSAGES", "LANG"), locales, strict=True):
+        monkeypatch.setenv(name, locale)
+    assert translate("fr", "en") == language
 
 
 def test_a_missing_step_is_one_line_that_names_it() -> None:

@@ -10,13 +10,12 @@ from pathlib import Path
 import pytest
 
 from admin.clients.state import State, table
-from admin.demo.play import step_line
 from cli.parts.terminal import folded
 from router.core.clients import Client
 from tests.support.hub import HUBEX
 
 A = "fr.health.hub.samu050"
-STEP = step_line(4, f"{A}.in.message", "1234.5 ms", "fr.fire.nexsis.sdis-50_10f14895-f708-401b-a83f-50d95059e0a4")
+STEP = f"4   the dispatcher forwards it  {A}.in.message  1234.5 ms  {A}_10f14895-f708-401b-a83f-50d95059e0a4"
 RIGHTS = f"+ [15-15] rights of {A}: configure ^$ write ^hubsante$ read ^({'|'.join(Client(A).inboxes)})$"
 
 
