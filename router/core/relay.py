@@ -9,12 +9,13 @@ from typing import Final
 
 import orjson
 
-from router.conversions.refusals import NotConvertible
+from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing, refused_size, refused_use_case
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted, conversion_code
+from router.core.fleets import fits
 from router.core.formats import converted
 from router.core.perimeter import kept_inside
 from router.names import HEALTH_PREFIX, NO_REFERENCE
@@ -57,6 +58,8 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
     bodies = []
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
+        if made.fleet is not None and not fits(made.fleet, rules.max_message_bytes):
+            raise refusal("vehicles_too_large")
         lost = list(made.lost)
         for text in made.messages:
             found = read_json(text, other.pack, cause_of_converted)

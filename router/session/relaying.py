@@ -35,7 +35,8 @@ class Relayer:
             return self._report(delivery, made, wall)
         following = [] if made.left_out is None else self._report(delivery, made.left_out, wall)
         if made.fleet is not None:
-            record = outputs.record(delivery, shared.fleets.put(convert.client_id, key, made.fleet, wall))
+            body = shared.fleets.put(convert.client_id, key, made.fleet, wall, shared.rules.max_message_bytes)
+            record = outputs.record(delivery, body)
             record.then = following[0] if following else None
             following = [record]
         if not made.bodies:

@@ -182,7 +182,7 @@ def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
 def test_a_new_stream_is_read_from_its_beginning_and_no_older_record_counts(hub: Hub, cluster: LocalCluster) -> None:
     """After a restore of the broker the stream is a new one, and shorter than what the worker has read."""
     older, newer, fleets = Fleet(listed_at=1.0), Fleet(listed_at=2.0), Fleets()
-    record = Fleets().put("samu", "case", older, time.time())
+    record = Fleets().put("samu", "case", older, time.time(), MIB)
     login = cluster.address, cluster.amqp_port, OLD, cluster.admin_user, cluster.admin_password
     url = amqp_url(*login, tls=False, heartbeat_seconds=30, name="cases")
 
@@ -201,6 +201,6 @@ def test_a_new_stream_is_read_from_its_beginning_and_no_older_record_counts(hub:
             caught_up = await link.catch_up(30.0)
             await cancelled(reading)
             assert caught_up and fleets.get("samu", "case", time.time()) == known
-            fleets.put("samu", "case", newer, time.time())
+            fleets.put("samu", "case", newer, time.time(), MIB)
 
     asyncio.run(read_two_streams())

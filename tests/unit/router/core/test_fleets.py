@@ -9,14 +9,15 @@ from msgspec import DecodeError
 from router.conversions.vehicles import Fleet, Vehicle
 from router.core.fleets import CLIENT_MAX_BYTES, KEPT_SECONDS, Fleets
 
+MIB = 1024 * 1024
 FIRST, SECOND, THIRD = (Fleet((Vehicle(name, "", None, "SMUR", None, True),)) for name in "abc")
 
 
 def test_the_newest_record_counts_in_any_order_and_whatever_the_writers_clock_says() -> None:
     ahead, behind = Fleets(), Fleets()
-    records = [ahead.put("samu", "k", fleet, 100.0) for fleet in (FIRST, SECOND)]
+    records = [ahead.put("samu", "k", fleet, 100.0, MIB) for fleet in (FIRST, SECOND)]
     behind.take(records[-1])
-    records.append(behind.put("samu", "k", THIRD, 90.0))
+    records.append(behind.put("samu", "k", THIRD, 90.0, MIB))
     for order in permutations(records):
         reader = Fleets()
         for record in order:
@@ -26,14 +27,14 @@ def test_the_newest_record_counts_in_any_order_and_whatever_the_writers_clock_sa
 
 def test_a_case_is_forgotten_after_a_day() -> None:
     fleets = Fleets()
-    fleets.put("samu", "k", FIRST, 100.0)
+    fleets.put("samu", "k", FIRST, 100.0, MIB)
     assert [fleets.get("samu", "k", now + KEPT_SECONDS) for now in (99.0, 101.0)] == [FIRST, None]
 
 
 def test_a_client_that_floods_loses_its_own_oldest_cases_and_takes_no_more_memory() -> None:
     writer, reader = Fleets(), Fleets()
-    records = [writer.put("quiet", "k", FIRST, 0.0)]
-    records += [writer.put("flood", f"{number:032}", SECOND, number) for number in range(3000)]
+    records = [writer.put("quiet", "k", FIRST, 0.0, MIB)]
+    records += [writer.put("flood", f"{number:032}", SECOND, number, MIB) for number in range(3000)]
     tracemalloc.start()
     try:
         for record in records:
@@ -43,8 +44,25 @@ def test_a_client_that_floods_loses_its_own_oldest_cases_and_takes_no_more_memor
         tracemalloc.stop()
     for fleets in (writer, reader):
         fleets.take(records[1])  # as when the stream is read again
-        assert [fleets.get("flood", f"{number:032}", 0.0) for number in (0, 2000, 2999)] == [None, SECOND, SECOND]
+        assert [fleets.get("flood", f"{number:032}", 0.0) for number in (0, 2500, 2999)] == [None, SECOND, SECOND]
         assert fleets.get("quiet", "k", 0.0) == FIRST
+
+
+def test_a_flood_pushes_no_other_client_out_of_the_stream() -> None:
+    writer, large = Fleets(), Fleet((Vehicle("x" * 60_000, "", None, "SMUR", None, True),))
+    stream = [writer.put("quiet", f"{number}", FIRST, 0.0, MIB) for number in range(300)]
+    stream += [writer.put("flood", f"{number}", large, number, MIB) for number in range(100)]
+    late, kept = Fleets(), stream[-20:]
+    for body in kept:
+        late.take(body)
+    assert sum(map(len, kept)) < 3 * MIB
+    assert [late.get("quiet", f"{number}", 100.0) for number in range(300)] == [FIRST] * 300
+
+
+def test_an_expired_case_is_not_written_again() -> None:
+    fleets = Fleets()
+    fleets.put("samu", "expired", FIRST, 0.0, MIB)
+    assert b"expired" not in fleets.put("samu", "new", FIRST, KEPT_SECONDS + 1, MIB)
 
 
 def test_what_is_no_record_is_refused() -> None:

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.properties import parse
-from router.broker.queues import CASES_MAX_BYTES
 from router.conversions.convert import PERIMETERS, Side
 from router.core.assignment import shard_of
 from router.core.clients import Client, Ordering
@@ -324,12 +323,13 @@ def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
     assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
 
 
-def test_the_stream_has_room_for_twenty_thousand_records(stage: Stage) -> None:
-    three = [vehicle(name, "DEPART") for name in "abc"]
-    for body in (listed("0", *three), *(changed(str(at), three[at % 3], "ARRIVEE", at) for at in range(1, 7))):
-        sent(stage, body)
+def test_no_message_of_the_stream_is_longer_than_the_broker_takes() -> None:
+    stage = Stage(replace(rules_between(HERE, THERE), max_message_bytes=8192))
+    for number, case in enumerate((b".C1", b".C2", b".C2")):
+        sent(stage, listed(f"{number}", vehicle(f"{number}" * 5000, "DEPART")).replace(b".C1", case))
         stage.confirm_all()
-    assert stage.last.exchange == names.CASES and 20_000 * len(stage.last.body) <= CASES_MAX_BYTES
+    assert [len(each.body) < 8192 for each in stage.published if each.exchange == names.CASES] == [True, True]
+    assert "too many vehicles" in stage.last.error["errorCause"]
 
 
 def test_vehicles_from_the_queue_of_unbound_keys_go_out_one_after_the_other(stage: Stage) -> None:
