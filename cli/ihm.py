@@ -90,18 +90,16 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
 
     authority, now = authority_of(None, settings), datetime.now(UTC)
     issued = {each.serial: each for each in authority.issued()} if authority.exists() else {}
-    own_clients = {each.name for each in issued.values()}
     served_folder = Path(settings.directory.clients_certificates).resolve()
     exposed: dict[str, bool] = {}  # client -> whether `hubex pki` issued all that it must revoke
     yield "This guest downloaded these certificates, with their private keys:"
     for key in keys:
-        known = issued.get(key.serial or "")
+        known = issued.get(key.serial)
         is_over = known is not None and not known.valid(now)
         yield f"  {key.client}"
-        yield f"    serial {key.serial or 'not recorded'}{' (revoked or expired)' if is_over else ''}"
+        yield f"    serial {key.serial}{' (revoked or expired)' if is_over else ''}"
         if not is_over:
-            is_own = known is not None if key.serial else key.client in own_clients
-            exposed[key.client] = is_own and exposed.get(key.client, True)
+            exposed[key.client] = known is not None and exposed.get(key.client, True)
     if exposed:
         yield "A key logs in to the broker until its certificate is revoked. To end that:"
         for client, is_own in exposed.items():

@@ -28,9 +28,7 @@ CREATE TABLE IF NOT EXISTS invitation (
 CREATE TABLE IF NOT EXISTS session (
     cookie TEXT PRIMARY KEY, token TEXT NOT NULL REFERENCES invitation (token) ON DELETE CASCADE
 ) WITHOUT ROWID;
-DROP TABLE IF EXISTS browser;
 """
-"""Older files have `browser`, whose row numbers may already name the wrong guest: its cookies are not carried over."""
 _GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
 
 

@@ -11,12 +11,11 @@ _ACTION: Final = "ihm kit"
 
 
 class Download(Struct, frozen=True):
-    """A kit that a guest asked for. `serial` is its certificate's, in hexadecimal: "" for a kit without certificate and
-    key, None where an older hubex did not record it."""
+    """A kit that a guest downloaded. `serial` is its certificate's, in hexadecimal, or "" if it has none."""
 
     guest: str
     client: str
-    serial: str | None = None
+    serial: str
 
 
 def note_download(audit: Audit, guest: str, client: str, identity: bytes) -> None:

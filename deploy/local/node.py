@@ -4,7 +4,6 @@ import base64
 import contextlib
 import json
 import os
-import re
 import shutil
 import signal
 import ssl
@@ -113,16 +112,8 @@ class Node(Service):
         install(self._whole_mark, find_broker().version())
 
     def data_version(self) -> str | None:
-        """Return the version of RabbitMQ that made its data: None without data, "" when nothing tells."""
-        if not self.whole:
-            return None
-        if marked := self._whole_mark.read_text():
-            return marked
-        # An earlier hubex left the mark empty. The first start is the one that made the data.
-        for log in sorted((self.folder / "log").glob("node.log*"), reverse=True):
-            if started := re.search(r"Starting RabbitMQ (\d+\.\d+\.\d+)", log.read_text(errors="replace")):
-                return started[1]
-        return ""
+        """Return the version of RabbitMQ that made the node's data, or None if it has none."""
+        return self._whole_mark.read_text() if self.whole else None
 
     def delete_data(self) -> None:
         """Delete its queues, messages and users. The node must be down."""

@@ -5,7 +5,6 @@ import json
 import re
 import sqlite3
 from contextlib import closing
-from hashlib import sha256
 from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
 from urllib.error import HTTPError
@@ -50,22 +49,6 @@ def test_an_old_cookie_never_becomes_the_next_guest(tmp_path: Path, how: str) ->
         assert access.guests() == []
         access.invite("essai", (A,), is_operator=True)
         assert access.guest(cookie) is None
-
-
-def test_an_older_file_keeps_its_invitations_and_loses_its_cookies(tmp_path: Path) -> None:
-    with closing(sqlite3.connect(tmp_path / "access")) as older:
-        older.executescript(f"""
-            CREATE TABLE invitation (number INTEGER PRIMARY KEY, token TEXT NOT NULL UNIQUE, name TEXT NOT NULL,
-                clients TEXT NOT NULL, is_operator INTEGER NOT NULL, ends_at REAL NOT NULL);
-            CREATE TABLE browser (cookie TEXT PRIMARY KEY, invitation INTEGER NOT NULL) WITHOUT ROWID;
-            INSERT INTO invitation VALUES (1, '{sha256(b"token").hexdigest()}', 'next', '[]', 1, 1e12);
-            INSERT INTO browser VALUES ('{sha256(b"old cookie").hexdigest()}', 1);
-        """)
-    with closing(Access(tmp_path / "access")) as access:
-        assert access.guest("old cookie") is None
-        guest = access.guest(access.enter("token") or "")
-        assert guest is not None and guest.name == "next"
-        assert access.revoke("next") == 1
 
 
 def expire_invitations(file: Path) -> None:

@@ -27,10 +27,10 @@ def test_revoke_lists_the_guests_own_keys_also_without_an_invitation(shell: Shel
     assert shell("ihm", "revoke", "marie")[1][-1] == f"    serial {serial} (revoked or expired)"
 
 
-def test_revoke_lists_a_download_that_an_older_hubex_recorded(shell: Shell) -> None:
-    Audit(shell.folder / "audit.log").note("ihm kit", guest="marie", client=A)
+def test_revoke_advises_to_block_a_client_of_another_authority(shell: Shell) -> None:
+    Audit(shell.folder / "audit.log").note("ihm kit", guest="marie", client=A, serial="1f")
     _, lines, _ = shell("ihm", "revoke", "marie")
-    assert {"    serial not recorded", f"  hubex clients block {A}"} <= set(lines)
+    assert {"    serial 1f", f"  hubex clients block {A}"} <= set(lines)
     assert max(map(len, lines)) <= 80
 
 
