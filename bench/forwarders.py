@@ -15,7 +15,7 @@ from bench.hub import BenchHub
 from bench.job import ForwardJob, Route
 from bench.processes import STOP, ChildProcess, LoadError, wait_until
 from bench.procstat import cpu_seconds, peak_rss_bytes, tree
-from bench.results import AIO_PIKA, AIORMQ, FASTSTREAM, NULL, ROUTER, SHOVEL
+from bench.results import FASTSTREAM, NULL, ROUTER, SHOVEL
 from deploy.local.hubex_process import HubexProcess
 from router.broker.management import NotFound
 from router.names import shard_queue
@@ -26,8 +26,6 @@ READY_SECONDS: Final = 30.0
 EXCHANGE: Final = "hub.bench"
 MODULES: Final = {
     NULL: "bench.rivals.null",
-    AIORMQ: "bench.rivals.plain_aiormq",
-    AIO_PIKA: "bench.rivals.plain_aio_pika",
     FASTSTREAM: "bench.rivals.faststream_checking",
 }
 

@@ -23,10 +23,11 @@ SHOVEL_TCP: Final = "shovel-tcp"
 """The broker's shovel, through AMQP on loopback like the router."""
 NULL: Final = "null"
 """The hub's own AMQP reader and writer without the hub."""
-AIORMQ, AIO_PIKA, FASTSTREAM = "aiormq", "aio-pika", "faststream"
+FASTSTREAM: Final = "faststream"
+"""FastStream with fastjsonschema: a forwarder that also validates."""
 UNCONVERTED: Final = "unconverted"
 """The router, with the same messages but none for a recipient that speaks an older version."""
-RIVALS: Final = (NULL, AIORMQ, AIO_PIKA, FASTSTREAM)
+RIVALS: Final = (NULL, FASTSTREAM)
 FORWARDERS: Final = (ROUTER, SHOVEL, SHOVEL_TCP, *RIVALS)
 """Those that can be compared at any time."""
 MICRO: Final = 1e6

@@ -1,5 +1,6 @@
 """`hubex bench`: measure the hub on a private broker, and break it on purpose. See bench/README.md."""
 
+import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -17,10 +18,8 @@ from bench.chaos.result import summary as chaos_summary
 from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
 from bench.hub import open_cluster
-from bench.micro import parts as micro_parts
 from bench.processes import LoadError
 from bench.results import (
-    AIO_PIKA,
     FASTSTREAM,
     FORWARDERS,
     ROUTER,
@@ -41,6 +40,7 @@ from cli.parts.fail import fail, failing, when_terminated
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape
 from deploy.local.layout import NODES
 from deploy.local.network import check_namespaces
+from deploy.local.places import checkout
 from router.broker.management import ManagementError
 from router.errors import BrokerError
 
@@ -155,16 +155,15 @@ def compare(
     nodes: Nodes = 1,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Drain a backlog, or with --rate forward a load, by the router, the broker's shovel and other libraries in turns.
+    """Drain a backlog, or with --rate forward a load, by the router, the broker's shovel and FastStream in turns.
 
-    Exit code 1 when the router or the shovel broke a promise. The other libraries are development dependencies.
+    Exit code 1 when the router or the shovel broke a promise. FastStream is a development dependency.
     """
     chosen = tuple(forwarders.split(",")) if forwarders else FORWARDERS
     if unknown := sorted(set(chosen) - set(FORWARDERS)):
         fail(f"bench compare: there is no {', '.join(unknown)}; there are {', '.join(FORWARDERS)}")
-    for name, module in ((AIO_PIKA, "aio_pika"), (FASTSTREAM, "faststream")):
-        if name in chosen and find_spec(module) is None:
-            fail(f"bench compare: {name} is not installed: it is in requirements-dev.lock, not in the hub's own")
+    if FASTSTREAM in chosen and find_spec("faststream") is None:
+        fail("bench compare: FastStream is not installed: install requirements-dev.lock")
     options = Options(messages=messages, run_up=messages // 10, rounds=rounds, forwarders=chosen)
     if rate:
         options = replace(options, messages=0, run_up=0, live=True, seconds=seconds, rate=rate)
@@ -179,7 +178,7 @@ def sweep(
     rounds: Rounds = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Drain the same backlog by the router at every combination of the three, and print a table for bench/README.md.
+    """Drain the same backlog by the router at every combination of the three, and print a table in Markdown.
 
     Exit code 1 when a message was lost, came twice without a mark, or came out of order.
     """
@@ -252,21 +251,16 @@ def chaos(
     _end(("", timeline, *chaos_summary(found), f"written: {path}"), code)
 
 
-def micro(
-    save: Annotated[bool, typer.Option("--save", help="Store this run as the baseline.")] = False,
-    results: Results = DEFAULT_RESULTS,
-) -> None:
-    """Measure each part of the data path as a multiple of one JSON parse of the same messages, beside the baseline.
+def micro() -> None:
+    """Time each part of the data path with pytest-benchmark. It needs no broker.
 
-    It needs no broker. Read the last column, on a machine that does nothing else.
+    Read the column Min, on a machine that does nothing else.
     """
-    with failing(prefix="bench micro: "):
-        found = micro_parts.measure()
-        path = write(found, results)
-        rows = micro_parts.rows(found.parts, micro_parts.read_baseline())
-        if save:
-            micro_parts.write_baseline(found.parts)
-    _end((table(rows, micro_parts.HEADING), f"written: {path}" + (" and the baseline" if save else "")), 0)
+    folder = checkout()
+    if folder is None:
+        fail("bench micro: hubex was installed from a wheel; use the ./hubex of a checkout")
+    command = [sys.executable, "-m", "pytest", "bench/micro", "--benchmark-sort=min", "--benchmark-columns=min,median"]
+    raise typer.Exit(subprocess.run(command, cwd=folder).returncode)
 
 
 # ---- what they share -----------------------------------------------------------------------------

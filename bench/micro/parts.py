@@ -1,24 +1,15 @@
-"""`hubex bench micro`: what each part of the data path costs a message, as a multiple of one JSON parse of the same
-messages.
-
-Only these ratios are compared with the stored baseline, never times: machines differ. The fastest round of each part
-counts, because it was disturbed least.
-"""
+"""The parts of the data path, each prepared so that `test_parts.py` can time it alone."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from hashlib import sha256
-from pathlib import Path
 from typing import Final, cast
 
 import msgspec
 import orjson
-from msgspec import Struct
 
 from bench.bodies import PACK, Bodies
 from bench.micro.conversions import V3, conversion
-from bench.procstat import Machine, describe_machine
-from bench.results import Found
 from router.amqp import writer
 from router.amqp.properties import numbered, parse
 from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event, Inbound
@@ -37,20 +28,6 @@ from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
 from validators import load_pack
 
-BATCH: Final = 200
-"""Messages in one round."""
-PART_SECONDS: Final = 1.0
-ROUNDS_MIN: Final = 20
-BASELINE: Final = Path(__file__).with_name("baseline.json")
-HEADING: Final = ("part", "µs", "at most", "× parse", "baseline", "to baseline")
-REFERENCE: Final = "one JSON parse"
-DIGEST: Final = "SHA-256"
-OBSERVED: Final = "log lines and metrics"
-OBSERVED_WITH_DIGEST: Final = f"{OBSERVED}, with {DIGEST}"
-NEWER_MODELS: Final = "RS-EDA, v2 to v3"
-OTHER_FORCE: Final = "RS-EDA to RC-EDA"
-AT_MOST_MICROSECONDS: Final = {OBSERVED: 8.0, NEWER_MODELS: 120.0, OTHER_FORCE: 150.0}
-
 SENDER, RECIPIENT = "fr.health.samu050", "fr.fire.nexsis.sdis-50"
 KEY: Final = f"{SENDER}.out.message"
 CLIENTS: Final = (Client(SENDER), Client(RECIPIENT, format=Format.JSON))
@@ -64,40 +41,6 @@ BACKLOG_BYTES: Final = 1024**3
 
 Work = Callable[[list[Delivery], Rules], Callable[[], object]]
 """Prepares a part for these messages; its function does the part's work once for each of them."""
-
-
-class Part(Struct, frozen=True, kw_only=True):
-    """The cost for one message."""
-
-    name: str
-    microseconds: float
-    ratio: float
-    """To `REFERENCE`, in the same run."""
-
-
-class Micro(Found, frozen=True, kw_only=True):
-    machine: Machine
-    parts: tuple[Part, ...]
-
-
-def measure() -> Micro:
-    """Times every part, which takes some fifteen seconds."""
-    started, in_use = time.strftime("%Y-%m-%dT%H:%M:%S%z"), rules()
-    found = {name: _fastest(work(deliveries(BATCH, in_use), in_use)) / BATCH * 1e6 for name, work in PARTS.items()}
-    found[OBSERVED] = found[OBSERVED_WITH_DIGEST] - found[DIGEST]
-    parts = tuple(Part(name=name, microseconds=cost, ratio=cost / found[REFERENCE]) for name, cost in found.items())
-    return Micro(command="micro", started=started, machine=describe_machine({}), parts=parts)
-
-
-def _fastest(work: Callable[[], object]) -> float:
-    """Seconds of the fastest round."""
-    times: list[float] = []
-    end = time.perf_counter() + PART_SECONDS
-    while len(times) < ROUNDS_MIN or time.perf_counter() < end:
-        begun = time.perf_counter()
-        work()
-        times.append(time.perf_counter() - begun)
-    return min(times)
 
 
 def rules() -> Rules:
@@ -241,7 +184,7 @@ def observed(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 
 PARTS: Final[dict[str, Work]] = {
-    REFERENCE: reference,
+    "one JSON parse": reference,
     "AMQP frames in": frames_in,
     "AMQP frames out": frames_out,
     "properties": properties,
@@ -249,35 +192,9 @@ PARTS: Final[dict[str, Work]] = {
     "validator": validator,
     "decision, with envelope and validator": decision,
     "output": output,
-    DIGEST: digest,
+    "SHA-256": digest,
     "metrics": metrics,
-    OBSERVED_WITH_DIGEST: observed,
-    NEWER_MODELS: lambda messages, _: conversion(Side("v2"), V3, len(messages)),
-    OTHER_FORCE: lambda messages, _: conversion(V3, Side("v3", "15-18"), len(messages)),
+    "log lines and metrics, with SHA-256": observed,
+    "RS-EDA, v2 to v3": lambda messages, _: conversion(Side("v2"), V3, len(messages)),
+    "RS-EDA to RC-EDA": lambda messages, _: conversion(V3, Side("v3", "15-18"), len(messages)),
 }
-
-
-# ---- the baseline --------------------------------------------------------------------------------
-
-
-def read_baseline(path: Path = BASELINE) -> dict[str, float]:
-    """Ratio by part; {} when there is none. Raises OSError, msgspec.DecodeError."""
-    return msgspec.json.decode(path.read_bytes(), type=dict[str, float]) if path.exists() else {}
-
-
-def write_baseline(found: Sequence[Part], path: Path = BASELINE) -> None:
-    """Raises OSError."""
-    ratios = {part.name: round(part.ratio, 3) for part in found}
-    path.write_bytes(msgspec.json.format(msgspec.json.encode(ratios), indent=1) + b"\n")
-
-
-def rows(found: Sequence[Part], baseline: dict[str, float]) -> list[tuple[str, ...]]:
-    """The rows of a table under `HEADING`."""
-    found_rows: list[tuple[str, ...]] = []
-    for part in found:
-        before = baseline.get(part.name)
-        compared = ("", "") if before is None else (f"{before:.2f}", f"{part.ratio / before:.2f}")
-        most = AT_MOST_MICROSECONDS.get(part.name)
-        allowed = "" if most is None else f"{most:g}"
-        found_rows.append((part.name, f"{part.microseconds:.2f}", allowed, f"{part.ratio:.2f}", *compared))
-    return found_rows

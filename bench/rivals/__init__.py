@@ -1,4 +1,4 @@
-"""Forwarders made with other libraries, as their documentation shows: `python -m bench.rivals.<name>`.
+"""Forwarders that the router is compared with: `python -m bench.rivals.<name>`.
 
 Each uses publisher confirms and acknowledges the input last, on uvloop. None reports or marks anything.
 """

@@ -17,7 +17,7 @@ PROC: Final = Path("/proc")
 _PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
 _TICKS_PER_SECOND: Final = os.sysconf("SC_CLK_TCK")
 WORKER_BYTES: Final = 90 * MIB
-"""An idle worker with all packs needs less (`hubex_resident_bytes`; bench/README.md)."""
+"""An idle worker with all packs needs less (`hubex_resident_bytes`)."""
 SUPERVISOR_BYTES: Final = 90 * MIB
 
 UNSETTLED_MAX_BYTES: Final = 64 * MIB

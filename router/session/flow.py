@@ -29,7 +29,7 @@ BACKLOG_DELIVERIES: Final = 64
 """A pipeline with more than so many undecided deliveries has a backlog: its messages are late already."""
 BACKLOG_BATCH_SECONDS: Final = 0.050
 """Publishes are gathered for so long, instead of for one turn, while all of them come from backlogs. A message costs
-the broker less in a larger batch (bench/README.md#conversions)."""
+the broker less in a larger batch."""
 COSTLY_SECONDS: Final = 0.0005
 """After a decision that took this much of a processor (most take a tenth) the loop reads at once: a flood of such
 messages delays the others by one message, not by a whole turn. Waiting for a processor does not count: on busy cores
