@@ -50,7 +50,7 @@ class Address(Struct, frozen=True):
 
 
 def properties(content_type: str, delivery_mode: int, message_id: str) -> bytes:
-    """AMQP's property list: flags first."""
+    """Encode an AMQP property list, flags first."""
     kind, identifier = content_type.encode(), message_id.encode()[:255]
     return b"".join(
         (
@@ -83,7 +83,7 @@ class _Connection:
         on_lost(why)
 
     def cut(self, why: str) -> None:
-        """End it without closing it on the broker."""
+        """Abort the connection and report it as lost."""
         self._lost(why)
         self._link.abort()
 
@@ -169,7 +169,7 @@ class Publisher(_Connection, Generic[Note]):
 
 
 Taken = Callable[[str, bytes, bytes, bool], None]
-"""`(queue, raw properties, body, redelivered)` of one delivery, in the queue's order."""
+"""Receives `(queue, raw properties, body, redelivered)` of each delivery, in the queue's order."""
 
 
 class Reader(_Connection):
@@ -210,7 +210,7 @@ class Reader(_Connection):
 
 
 async def look(url: URL, queue: str, limit: int) -> list[bytes]:
-    """The first bodies of a small queue, which stay in it with a higher delivery count. Raises BrokerError."""
+    """Return the first bodies of a small queue and requeue them, raising their delivery count. Raises BrokerError."""
     found: list[bytes] = []
     async with broker_errors():
         connection = await aiormq.connect(url)
@@ -230,4 +230,4 @@ def _ignore(_: object) -> None: ...
 
 
 async def _never_called(_: object) -> None:
-    """aiormq wants a callback; our AMQP reader takes the deliveries before it."""
+    """Do nothing: aiormq requires a callback, but our AMQP reader takes the deliveries first."""

@@ -22,7 +22,7 @@ from router.settings.pack_folders import shipped_packs
 from validators import load_pack
 
 BODIES_MIN: Final = 5_000
-"""Different bodies of a mix, so that no cache in a router or broker helps."""
+"""The number of different bodies in a mix: enough to defeat any cache in a router or broker."""
 JSON_TYPE, XML_TYPE = "application/json", "application/xml"
 PACK: Final = shipped_packs() / "v3"
 """The model pack of all samples."""
@@ -60,7 +60,8 @@ _TAIL_BYTES: Final = 7
 
 
 class Message(Struct, frozen=True):
-    """`kind`: of its key and its inbox. `refusal`: the expected status code; 0 for a valid message."""
+    """A message to publish. `kind` selects its key and inbox; `refusal` is the expected status code, 0 if it is
+    valid."""
 
     body: bytes
     kind: str
@@ -109,14 +110,14 @@ class Bodies:
     def message(
         self, client: int, sender: str, recipient: str, number: int, like: int | None = None, xml: bool = False
     ) -> Message:
-        """Message `number` of the run's `client`-th client. A resend is `like` the number of its first publish.
+        """Return message `number` of the client with index `client`. For a resend, `like` is the original's number.
 
         Invalid messages are always JSON.
         """
         original = number if like is None else like
-        # By a prime step all bodies come before one comes again, and clients start far apart.
+        # A prime step visits all bodies before it repeats one, and clients start far apart.
         at = (original * 7919 + client * 104_729) % len(self.templates)
-        # Nobody is told of a refused error report, so that the ledger would call it lost.
+        # Never spoil an error report: nobody is told when one is refused, so the ledger would count it as lost.
         way = "" if self.templates[at].kind == INFO else self._way(client, original)
         in_xml = xml and not way
         template = (self._as_xml if in_xml else self.templates)[at]
@@ -125,7 +126,7 @@ class Bodies:
         return spoil(message, way) if way else message
 
     def _way(self, client: int, number: int) -> str:
-        """How this message is invalid, or "". A hash spreads the invalid ones evenly over all numbers."""
+        """Return the way in which this message is invalid, or "". A hash spreads the invalid ones evenly."""
         mixed = crc32(f"{self._seed} {client} {number}".encode())
         is_invalid = (mixed & 0xFFFF) / 0x10000 < self._invalid_share
         return _WAYS[(mixed >> 16) % len(_WAYS)] if is_invalid else ""
@@ -134,7 +135,7 @@ class Bodies:
 def make_templates(
     seed: int, started: float, mix: Mapping[str, float], count: int, size_bytes: int = 0
 ) -> tuple[Template, ...]:
-    """`count` different bodies, in the shares of the mix, shuffled."""
+    """Generate `count` different bodies in the proportions of the mix, shuffled."""
     samples = load_samples()
     weights = mix or dict.fromkeys(samples, 1.0)
     if unknown := sorted(set(weights) - set(samples)):
@@ -193,7 +194,7 @@ def _write(document: dict[str, Any], chance: Random) -> bytes:
 
 
 def spoil(message: Message, way: str) -> Message:
-    """Makes a valid message invalid in one of the ways of `INVALID`. Its id can still be read."""
+    """Make a valid message invalid in one of the ways of `INVALID`. Its id stays readable."""
     body, content_type, mode = message.body, message.content_type, message.delivery_mode
     if way == "content_type":
         content_type = "application/octet-stream"
@@ -217,7 +218,7 @@ def spoil(message: Message, way: str) -> Message:
 
 
 def parse_mix(text: str) -> Mapping[str, float]:
-    """A named mix, or `sample=weight,…`. Raises ValueError."""
+    """Parse the name of a mix, or `sample=weight,…`. Raises ValueError."""
     named = MIXES.get(text)
     if named is not None:
         return named

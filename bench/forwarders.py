@@ -1,4 +1,4 @@
-"""What moves the messages in a bench: the router, the broker's shovel, or another library. All have one interface.
+"""The forwarders that a bench compares, behind one interface: the router, the broker's shovel, and the rivals.
 
 A forwarder is used inside `with`, which ends all that it started.
 """
@@ -43,26 +43,26 @@ class Forwarder(ABC):
 
     @abstractmethod
     def start(self) -> None:
-        """Return when it forwards."""
+        """Start the forwarder and wait until it is ready."""
 
     @abstractmethod
     def stop(self) -> None:
-        """End it properly."""
+        """Stop the forwarder gracefully."""
 
     @abstractmethod
     def check(self) -> None:
-        """Raise LoadError when it has failed. Call it every second or so."""
+        """Raise LoadError if the forwarder has failed. Call it about once a second."""
 
     def pids(self) -> tuple[int, ...]:
-        """Its processes, without their children; none when it runs inside the broker."""
+        """Return the forwarder's top-level pids; none if it runs inside the broker."""
         return ()
 
     def rss_bytes(self) -> tuple[int, ...]:
-        """The largest resident size of each working process so far."""
+        """Return the peak resident size of each worker process."""
         return tuple(peak_rss_bytes(pid) for pid in self.pids())
 
     def cpu_seconds(self) -> float:
-        """User and system time of its processes and their children since they were started."""
+        """Return the user and system time of the forwarder's processes and their children."""
         return sum(cpu_seconds(pid) for pid in self.pids())
 
 
@@ -112,7 +112,7 @@ class ShovelForwarder(Forwarder):
     """
 
     def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route]) -> None:
-        """Makes the exchange and its bindings. Raises ManagementError."""
+        """Create the shovel's exchange and bindings. Raises ManagementError."""
         self.name = name
         self._hub = hub
         api, vhost = hub.api, hub.vhost

@@ -33,7 +33,7 @@ RESTING: Final = (PARKED, PROBE)
 
 
 def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
-    """The senders and recipients: health clients with the naming `in-out`. Every n-th reads XML, by the share."""
+    """Create `count` health clients with the naming `in-out`, of which `xml_share` read XML."""
     return [
         Client(
             id=f"fr.health.bench.c{index:03d}",
@@ -45,7 +45,7 @@ def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
 
 
 def with_older_recipients(pairs: Sequence[tuple[Client, Client]], share: float) -> list[tuple[Client, Client]]:
-    """The same pairs, every n-th one by the share with a recipient of its own that speaks an older version."""
+    """Return the pairs with `share` of the recipients replaced by clients on an older version of the models."""
     older = [Client(id=f"{sender.id}.older", editor="bench", vhosts=(OLDER,)) for sender, _ in pairs]
     return [
         (sender, older[index] if _is_due(index, share) else recipient)
@@ -58,7 +58,7 @@ def _is_due(index: int, share: float) -> bool:
 
 
 def make_markers(shards: int) -> list[Client]:
-    """One client for each dispatch queue, in the queues' order. They send to `MARKER_INBOX`."""
+    """Create one client for each dispatch queue, in the queues' order. They send to `MARKER_INBOX`."""
     found: dict[int, Client] = {}
     index = 0
     while len(found) < shards:
@@ -70,8 +70,10 @@ def make_markers(shards: int) -> list[Client]:
 
 @contextlib.contextmanager
 def open_cluster(name: str, shape: Shape | None) -> Iterator[tuple[LocalCluster, Path]]:
-    """The local cluster of this name, started, or without a name a new one of this shape; and a folder for the bench.
-    The folder and a new cluster are removed at the end."""
+    """Start the local cluster `name`, or a new one of this shape; yield it with a temporary folder.
+
+    The folder and a new cluster are removed at the end.
+    """
     with contextlib.ExitStack() as stack:
         if name:
             cluster = LocalCluster.open(state_root(), name)
@@ -129,7 +131,7 @@ class BenchHub:
         self.api: Management = management_of(self.config)
 
     def variant(self, name: str, **sections: dict[str, Any]) -> Path:
-        """The configuration of another router of this hub: the same, with these sections merged over it."""
+        """Write the configuration of another router of this hub, with these sections added; return its path."""
         return self.cluster.write_config(self.folder / f"{name}.toml", **self._sections, **sections)
 
     def apply(self) -> None:
@@ -141,7 +143,7 @@ class BenchHub:
         apply(self.config, self.api, say=lambda _: None)
 
     def remove(self) -> None:
-        """Delete its vhosts, if they exist. Raises ManagementError."""
+        """Delete the hub's vhosts, if they exist. Raises ManagementError."""
         for name in (*(vhost.name for vhost in self.vhosts), self.config.hub.vhost):
             with contextlib.suppress(NotFound):
                 self.api.delete("vhosts", name)
@@ -157,12 +159,12 @@ class BenchHub:
         )
 
     def versions(self) -> dict[str, str]:
-        """Those of `rabbitmq` and `erlang`. Raises ManagementError."""
+        """Return the versions of `rabbitmq` and `erlang`. Raises ManagementError."""
         overview = self.api.get("overview")
         return {"rabbitmq": overview["rabbitmq_version"], "erlang": overview["erlang_version"]}
 
     def is_idle(self) -> bool:
-        """Whether the hub's dispatch, retry and dead-letter queues are empty, with nothing unacknowledged.
+        """Return whether the hub's dispatch, retry and dead-letter queues are empty, with nothing unacknowledged.
 
         The answer is as old as the broker's statistics: ask twice, an interval apart (`load.wait_idle`).
         """
@@ -173,7 +175,7 @@ class BenchHub:
         return _are_empty({queue["name"]: queue.get("messages") for queue in queues})
 
     def is_idle_by_ctl(self) -> bool:
-        """The same for clusters with killed or cut-off nodes (`LocalCluster.depths`)."""
+        """Answer `is_idle` by rabbitmqctl, which also works with killed or cut-off nodes."""
         try:
             return _are_empty(self.cluster.depths(self.vhost))
         except LocalClusterError:
@@ -181,5 +183,5 @@ class BenchHub:
 
 
 def _are_empty(depths: dict[str, int | None]) -> bool:
-    """Queue -> messages, None where the broker does not know yet."""
+    """Return whether all of the hub's working queues are known to be empty. An unknown depth is None."""
     return all(depth == 0 for name, depth in depths.items() if name.startswith(HUB_PREFIXES) and name not in RESTING)

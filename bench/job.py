@@ -34,8 +34,7 @@ class Target(Struct, frozen=True):
 
 
 class SendJob(Struct, frozen=True):
-    """For `bench.senders`. The options are those of `LoadRun`. Each sender's first publish has the number
-    `first_number`."""
+    """The job of `bench.senders`, with the options of `LoadRun`. Each sender starts counting at `first_number`."""
 
     target: Target
     routes: tuple[Route, ...]
@@ -55,7 +54,7 @@ class SendJob(Struct, frozen=True):
 
 
 class ReadJob(Struct, frozen=True):
-    """For `bench.recipients`. Arrivals with a number below `first_number` are left over from an earlier run."""
+    """The job of `bench.recipients`. Arrivals numbered below `first_number` are left over from an earlier run."""
 
     target: Target
     reports: Mapping[str, str]
@@ -72,7 +71,7 @@ class ReadJob(Struct, frozen=True):
 
 
 class ForwardJob(Struct, frozen=True):
-    """For `bench.rivals`: the queues to read, and the inbox for each routing key."""
+    """The job of a rival: the queues to read, and the inbox for each routing key."""
 
     target: Target
     queues: tuple[str, ...]
@@ -83,7 +82,7 @@ class ForwardJob(Struct, frozen=True):
 
 
 def routes_of(pairs: Sequence[tuple[Client, Client]], xml_senders: float = 0.0) -> tuple[Route, ...]:
-    """The routes of (sender, recipient) pairs, each sender once. The first senders, this share of all, write XML."""
+    """Build a route for each (sender, recipient) pair. The first `xml_senders` share of the senders write XML."""
     writing_xml = round(len(pairs) * xml_senders)
     return tuple(
         Route(
@@ -100,12 +99,12 @@ def routes_of(pairs: Sequence[tuple[Client, Client]], xml_senders: float = 0.0) 
 
 
 def ring(clients: Sequence[Client], step: int = 1) -> list[tuple[Client, Client]]:
-    """Each client sends to the one `step` places on, so that each inbox has one sender."""
+    """Pair each client with the one `step` places after it, so that each inbox has one sender."""
     return [(client, clients[(index + step) % len(clients)]) for index, client in enumerate(clients)]
 
 
 def mailboxes_of(pairs: Sequence[tuple[Client, Client]]) -> dict[str, tuple[str, ...]]:
-    """Client -> its inboxes."""
+    """Return the inboxes of each client."""
     return {client.id: client.inboxes for pair in pairs for client in pair}
 
 

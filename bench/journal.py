@@ -16,7 +16,7 @@ from bench.ledger import REFUSED, Ledger
 _RECORD: Final = Packer("<BBHHBBHIQQQq")
 FLUSH_BYTES: Final = 256 * 1024
 NOWHERE: Final = 0xFFFF
-"""Place of a publish that must be refused; client of an arrival that no client of the run sent."""
+"""The `place` of a publish that must be refused, and the `client` of an arrival from an unknown sender."""
 
 
 class RecordKind(IntEnum):
@@ -28,7 +28,7 @@ class RecordKind(IntEnum):
     REPORTED = 6
     PARKED = 7
     REREAD = 8
-    """A queue entry that the broker delivered again to the recipient that had read it: no copy of the message."""
+    """A redelivery of a queue entry that its recipient had already read. It is not a duplicate."""
 
 
 class Record(NamedTuple):
@@ -40,19 +40,19 @@ class Record(NamedTuple):
     place: int
     redelivered: int
     delivery_count: int
-    """How often the broker had taken it back, at most 255."""
+    """How often the broker had requeued it, at most 255."""
     connection: int
     """Which connection of this recipient, counted from 0, modulo 65536."""
     digest: int
     publish: int
-    """As in `reading.Arrival`, like `first_seen`."""
+    """This and `first_seen` are as in `reading.Arrival`."""
     first_seen: int
     number: int
     nanoseconds: int
 
 
 class JournalWriter:
-    """Appends records to a file. One writer a file."""
+    """Appends records to a file. Use one writer for each file."""
 
     def __init__(self, path: Path) -> None:
         self._file = path.open("wb", buffering=0)
@@ -63,7 +63,7 @@ class JournalWriter:
         nanoseconds: int = 0, redelivered: bool = False, delivery_count: int = 0, connection: int = 0,
         publish: int = 0, first_seen: int = 0,
     ) -> None:  # fmt: skip
-        """`nanoseconds` 0: now."""
+        """Append a record. Its time is now unless `nanoseconds` is given."""
         self._buffer += _RECORD.pack(
             kind, marked, client, place, redelivered, min(delivery_count, 0xFF), connection & 0xFFFF, digest, publish,
             first_seen, number, nanoseconds or time.monotonic_ns(),
@@ -82,7 +82,7 @@ class JournalWriter:
 
 
 def records(path: Path, start: int = 0) -> Iterator[Record]:
-    """The whole records of a journal from byte `start` on; one that is being written may end in half a record."""
+    """Yield a journal's records from byte `start` on, ignoring a partly written one at the end."""
     with path.open("rb") as file:
         file.seek(start)
         data = file.read()

@@ -22,7 +22,7 @@ REPORT: Final = "report"
 
 
 class Latency(Struct, frozen=True, kw_only=True):
-    """Of one kind of arrival."""
+    """The latency distribution of one kind of arrival."""
 
     count: int
     mean_ms: float
@@ -37,7 +37,7 @@ class Latency(Struct, frozen=True, kw_only=True):
 def measure(
     sent: Iterable[Record], read: Iterable[Record], formats: Sequence[str], begin: int, end: int
 ) -> dict[str, Latency]:
-    """The latencies of the messages that were due from `begin` to `end` (ns), by format, and of reports.
+    """Return the latencies of the messages due between `begin` and `end` (ns), for each format and for reports.
 
     `formats`: the format of each of the run's inboxes. Reports with the code 500 do not count: they come when a
     message has died, not when it was checked.
@@ -60,7 +60,7 @@ def measure(
 
 
 def _name(record: Record, formats: Sequence[str]) -> str:
-    """The name of an arrival's histogram; "" when it has none."""
+    """Return the name of the histogram that an arrival counts in, or ""."""
     if record.kind == RecordKind.RECEIVED:
         return formats[record.place]
     return REPORT if record.kind == RecordKind.REPORTED and record.place != DEAD_LETTERED else ""
@@ -78,7 +78,7 @@ def summarize(histogram: HdrHistogram) -> Latency:
 
 
 def merged(parts: Iterable[Latency]) -> HdrHistogram:
-    """One histogram of all of them, in microseconds."""
+    """Merge latencies into one histogram of microseconds."""
     whole = HdrHistogram(LOWEST_US, HIGHEST_US, DIGITS)
     for part in parts:
         whole.decode_and_add(part.histogram)
@@ -86,7 +86,7 @@ def merged(parts: Iterable[Latency]) -> HdrHistogram:
 
 
 def by_name(rounds: Iterable[tuple[str, Mapping[str, Latency]]]) -> dict[str, Latency]:
-    """The latencies of several rounds together, by forwarder and format."""
+    """Merge the latencies of several rounds, by forwarder and format."""
     parts: dict[str, list[Latency]] = {}
     for forwarder, latencies in rounds:
         for name, latency in latencies.items():

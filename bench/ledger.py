@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import Struct
 
 EXAMPLES_MAX: Final = 10
-"""Publishes that are named for each fault."""
+"""How many publishes are named as examples of each fault."""
 DEAD_LETTERED: Final = 500
 """Status code of reports about dead and parked messages, which come in no order."""
 REFUSED: Final = "(refused)"
@@ -48,7 +48,7 @@ class Verdict(Struct, frozen=True, kw_only=True):
     refused_disorder: int
     """The same among refusals, for which no order is promised."""
     reread: int
-    """Second readings of one queue entry, which are no copies."""
+    """Redeliveries of a queue entry that was already read. They are not duplicates."""
     misdelivered: int
     """Deliveries into an inbox that the publish was not for."""
     wrongly_refused: int
@@ -67,7 +67,7 @@ class Verdict(Struct, frozen=True, kw_only=True):
 
     @property
     def ok(self) -> bool:
-        """No promise was broken."""
+        """Whether all promises were kept."""
         return not self.faults
 
     @property
@@ -94,7 +94,7 @@ class _Publish:
 
 
 class Ledger:
-    """Takes the facts in any order, but the arrivals of each inbox in their own."""
+    """Accounts for every publish. Facts may come in any order, except that each inbox's arrivals must be in order."""
 
     def __init__(self) -> None:
         self._publishes: dict[str, dict[int, _Publish]] = {}
@@ -106,7 +106,7 @@ class Ledger:
     # ---- senders ---------------------------------------------------------------------------------
 
     def published(self, client: str, number: int, inbox: str = "", digest: int = 0) -> None:
-        """A client published a message. Each later publish of the client has a higher number.
+        """Record a publish. A client's numbers must increase.
 
         `inbox`: where it must arrive, REFUSED, or "" when that is not judged. `digest`: a checksum of its body, or 0.
         Raises ValueError for a number used twice.
@@ -117,12 +117,12 @@ class Ledger:
         publish.known, publish.inbox, publish.digest = True, inbox, digest
 
     def resent(self, client: str, number: int, inbox: str = "", digest: int = 0) -> None:
-        """As `published`, for a message that was published before and not confirmed."""
+        """Record the resend of an unconfirmed message, as a publish of its own."""
         self.published(client, number, inbox, digest)
         self._publishes[client][number].resent = True
 
     def confirmed(self, client: str, number: int) -> None:
-        """The broker confirmed the publish to its client."""
+        """Record that the broker confirmed a publish."""
         self._publish(client, number).confirmed = True
 
     # ---- recipients ------------------------------------------------------------------------------
@@ -130,7 +130,7 @@ class Ledger:
     def received(
         self, client: str, number: int, marked: bool, recipient: str, digest: int = 0, redelivered: bool = False
     ) -> None:
-        """A copy of `client`'s publish was read from the queue `recipient`. `redelivered`: the broker's flag."""
+        """Record that a copy of a publish was read from the queue `recipient`. `redelivered` is the broker's flag."""
         publish = self._publish(client, number)
         if publish.inbox and recipient != publish.inbox:
             self._fault("misdelivered", client, number)
@@ -141,7 +141,7 @@ class Ledger:
         publish.deliveries += (marked,)
 
     def reported(self, client: str, number: int, status_code: int, marked: bool) -> None:
-        """An error report about `client`'s publish was read from `client`'s own inbox."""
+        """Record that the client read an error report about its publish."""
         publish = self._publish(client, number)
         self._codes[status_code] += 1
         if status_code == DEAD_LETTERED:
@@ -152,21 +152,21 @@ class Ledger:
         publish.refusals += (marked,)
 
     def reread(self) -> None:
-        """A recipient read a queue entry for the second time."""
+        """Record that a recipient read a queue entry for the second time."""
         self._counts["reread"] += 1
 
     def parked(self, client: str, number: int) -> None:
-        """The publish was found among the parked messages after the run."""
+        """Record that a publish was found parked after the run."""
         self._publish(client, number).parked = True
 
     # ---- the verdict -----------------------------------------------------------------------------
 
     def missing(self) -> int:
-        """Confirmed publishes that have neither arrived nor been reported so far."""
+        """Count the confirmed publishes that have neither arrived nor been reported so far."""
         return sum(_is_lost(publish) for _, _, publish in self._all())
 
     def verdict(self) -> Verdict:
-        """The counts so far; final once every inbox has been read to its end."""
+        """Return the counts so far. They are final once every inbox has been read to its end."""
         counts = Counter(self._counts)
         examples = {name: list(found) for name, found in self._examples.items()}
         for client, number, publish in self._all():
@@ -198,7 +198,7 @@ class Ledger:
                 yield client, number, publish
 
     def _overtaken(self, client: str, inbox: str, number: int) -> bool:
-        """Whether a later publish arrived before."""
+        """Return whether a later publish arrived first; otherwise remember this one as the newest."""
         newest = self._newest.get((client, inbox), -1)
         if number < newest:
             return True
@@ -217,7 +217,7 @@ def _is_lost(publish: _Publish) -> bool:
 
 
 def _facts(publish: _Publish) -> Iterable[tuple[str, int]]:
-    """What one publish adds to which count."""
+    """Yield the name of each count that a publish adds to, and the amount."""
     arrived = len(publish.deliveries) + len(publish.refusals) + len(publish.reports_500)
     if not publish.known:
         yield "strangers", max(1, arrived)

@@ -29,9 +29,9 @@ from router.core.clients import Client
 CONNECT_SECONDS: Final = 60.0
 FENCE_SECONDS: Final = 120.0
 IDLE_SECONDS: Final = 1.2
-"""Between two questions whether the hub is idle: more than the statistics interval of a local broker."""
+"""The pause between two idle checks: longer than the statistics interval of a local broker."""
 LEDGER_SECONDS: Final = 0.5
-"""Between two readings of the journals; each walks over all publishes."""
+"""The pause between two readings of the journals, each of which walks over all publishes."""
 NUMBERS_PER_SECOND: Final = 1_000_000
 
 
@@ -56,7 +56,7 @@ class Progress(NamedTuple):
 
 
 def wait_idle(is_idle: Callable[[], bool], seconds: float) -> bool:
-    """Whether the hub was idle twice in a row before the time was up."""
+    """Wait until the hub is idle twice in a row; return False on timeout."""
     deadline, answers = time.monotonic() + seconds, 0
     while answers < 2 and time.monotonic() < deadline:
         answers = answers + 1 if is_idle() else 0
@@ -120,7 +120,7 @@ class LoadRun:
         }
         self._read = ReadJob(target, reports, mailboxes, self._inboxes, str(folder / f"{name}.read"), vhosts, first)
         self.journals = Path(self._send.journal), Path(self._read.journal)
-        """The senders' and the recipients'; complete once the inboxes are read to their end."""
+        """The senders' and the recipients' journals, complete once the inboxes are read to their end."""
         self._read_live = read_live
         self._sending: ChildProcess | None = None
         self._reading: ChildProcess | None = None
@@ -138,7 +138,7 @@ class LoadRun:
     # ---- while it runs ---------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Start sending. Returns when every connection was up once."""
+        """Start sending, and wait until every connection has been up once."""
         if self._read_live:
             self._start_reading()
         self._sending = ChildProcess("bench.senders", self._send, self.journals[0].with_suffix(".sent.stderr"))
@@ -153,7 +153,7 @@ class LoadRun:
 
     @property
     def connected(self) -> bool:
-        """Whether all senders and recipients are."""
+        """Whether all senders and recipients are connected."""
         progress = self.progress()
         wanted = len(self._clients), len(self._read.mailboxes)
         return (progress.senders_connected, progress.recipients_connected) == wanted
@@ -186,7 +186,7 @@ class LoadRun:
     # ---- the end ---------------------------------------------------------------------------------
 
     def stop_sending(self, seconds: float = 60.0) -> bool:
-        """Publish nothing new. Returns whether everything begun was confirmed in time, resends included."""
+        """Stop sending new messages. Return whether those in flight, including resends, were confirmed in time."""
         self._sender.send(STOP)
         if self._sender.wait_done(seconds):
             return True
@@ -194,7 +194,7 @@ class LoadRun:
         return False
 
     def wait_sent(self, seconds: float) -> None:
-        """Until all messages of `count` are confirmed. Raises LoadError after `seconds`."""
+        """Wait until all `count` messages are confirmed. Raises LoadError after `seconds`."""
         if not self._sender.wait_done(seconds):
             raise LoadError(f"not all messages were confirmed in {seconds:.0f} s: {self.progress().why or 'no reason'}")
 
@@ -215,12 +215,12 @@ class LoadRun:
         return self.read_to_the_end()
 
     def missing(self) -> int:
-        """Confirmed publishes that have neither arrived nor been reported so far."""
+        """Count the confirmed publishes that have neither arrived nor been reported so far."""
         self._feed()
         return self._ledger.missing()
 
     def read_to_the_end(self) -> Verdict:
-        """The last part of `finish`."""
+        """Read every inbox to its end and return the verdict."""
         reading = self._reading or self._start_reading()
         reading.send(FENCE)
         if not reading.wait_done(FENCE_SECONDS):

@@ -1,4 +1,4 @@
-"""Where a drain begins and ends: one message at the front and one at the back of each dispatch queue.
+"""Marks where a drain begins and ends, with one message at the front and one at the back of each dispatch queue.
 
 A marker is a message like all others, so it keeps its place in its queue. Before the front markers comes a run-up, the
 same number of messages in each queue, during which the forwarder starts and connects. The first front marker to arrive
@@ -40,7 +40,7 @@ class Moment(NamedTuple):
 
     @property
     def nanoseconds(self) -> int:
-        """As in journals."""
+        """The time in the unit of the journals."""
         return int(self.seconds * 1e9)
 
 
@@ -70,12 +70,12 @@ class Markers:
         self._lost = ""
 
     async def publish_front(self) -> None:
-        """The run-up and a front marker into each queue, confirmed. Raises BrokerError, TimeoutError."""
+        """Publish the run-up and a front marker to each queue, with confirms. Raises BrokerError or TimeoutError."""
         for route in self._routes:
             await self._publish(route, range(self._first + FRONT - self._run_up, self._first + FRONT + 1))
 
     async def publish_back(self) -> None:
-        """A back marker into each queue, confirmed. Raises BrokerError, TimeoutError."""
+        """Publish a back marker to each queue, with confirms. Raises BrokerError or TimeoutError."""
         for route in self._routes:
             await self._publish(route, range(self._first + BACK, self._first + BACK + 1))
 
@@ -130,7 +130,7 @@ class Markers:
         return self.drain()
 
     def drain(self) -> Drain:
-        """What was measured. Call it after the last back marker. Raises LoadError when messages of the run-up miss."""
+        """Return the measurement, after the last back marker. Raises LoadError if run-up messages are missing."""
         assert self._begin is not None and self._end is not None  # `_take` set both
         missing = len(self._routes) * (self._run_up + 2) - self._arrived
         if missing > 0:

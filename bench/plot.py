@@ -28,7 +28,7 @@ pre{{white-space:pre-wrap}}</style></head>
 
 
 def page(title: str, latencies: Mapping[str, Latency], notes: Iterable[str]) -> str:
-    """The page for these latencies by name. Raises ValueError for none."""
+    """Render named latencies as an HTML page. Raises ValueError if there are none."""
     if not latencies:
         raise ValueError("there is no latency to draw")
     return _PAGE.format(
@@ -47,7 +47,7 @@ def _row(name: str, latency: Latency) -> str:
 
 
 def curve(latency: Latency) -> list[tuple[float, float]]:
-    """(nines, milliseconds): 1.0 is 90 %, 2.0 is 99 %."""
+    """Return the points (nines, milliseconds) of a latency curve: 1.0 nines is 90 %, 2.0 is 99 %."""
     histogram = merged([latency])
     points = []
     iterator = histogram.get_percentile_iterator(STEPS_PER_HALVING)

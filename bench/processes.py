@@ -48,7 +48,7 @@ class LoadError(Exception):
 
 
 def wait_until(test: Callable[[], bool], seconds: float, every_seconds: float = POLL_SECONDS) -> bool:
-    """Whether `test` came true in time."""
+    """Poll until `test` is true; return False on timeout."""
     deadline = time.monotonic() + seconds
     while not test():
         if time.monotonic() > deadline:
@@ -96,7 +96,7 @@ class ChildProcess:
             self.counts = Counter({name: int(value) for name, value in state.items()})
 
     def send(self, command: str) -> None:
-        """Does nothing when the process has ended."""
+        """Send a command to the child, unless it has exited."""
         assert self._process.stdin is not None
         if not self._process.stdin.closed:
             with contextlib.suppress(BrokenPipeError):
@@ -104,13 +104,13 @@ class ChildProcess:
                 self._process.stdin.flush()
 
     def check(self) -> None:
-        """Raises LoadError when it failed."""
+        """Raise LoadError if the child has failed."""
         if code := self._process.poll():
             lines = self._errors.read_text(encoding="utf-8", errors="replace").strip().splitlines()
             raise LoadError(f"{self._name} ended with {code}: {lines[-1] if lines else 'no output'}")
 
     def wait_done(self, seconds: float) -> bool:
-        """Whether it finished all its work in time. Raises LoadError when it failed."""
+        """Wait for the child to exit; return whether it finished its work in time. Raises LoadError if it failed."""
         if not wait_until(self._has_ended, seconds):
             return False
         self._listener.join(END_SECONDS)
@@ -121,7 +121,7 @@ class ChildProcess:
         return self._process.poll() == 0
 
     def end(self) -> None:
-        """End it now, by force after ten seconds; then its journal is incomplete. May be repeated."""
+        """End the child now. After ten seconds kill it, which leaves its journal incomplete. Safe to repeat."""
         self.send(END)
         try:
             self._process.wait(END_SECONDS)
@@ -139,7 +139,7 @@ class ChildProcess:
 
 
 class Commands:
-    """The commands that have come. The end of the input counts as END."""
+    """The commands received from the parent. The end of the input counts as END."""
 
     def __init__(self) -> None:
         self._counts: Counter[str] = Counter()
@@ -161,14 +161,14 @@ class Commands:
         self.add(END)
 
     async def wait(self, seconds: float) -> None:
-        """Until the next command, at most `seconds`."""
+        """Wait for the next command, for at most `seconds`."""
         self._changed.clear()
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._changed.wait(), seconds)
 
 
 def main(kind: type[Job], work: Callable[[Job, Commands], Awaitable[None]]) -> None:
-    """Entry point of a child: read the job, do the work, end with code 0."""
+    """Run a child process: read the job from standard input, then do the work."""
     uvloop.run(_run(kind, work))
 
 
@@ -189,7 +189,7 @@ async def _run(kind: type[Job], work: Callable[[Job, Commands], Awaitable[None]]
 
 
 def report(state: dict[str, Any]) -> None:
-    """Write one line of state for the parent; `listen` notices when that is gone."""
+    """Write one line of state for the parent, ignoring a parent that is gone."""
     with contextlib.suppress(BrokenPipeError):
         sys.stdout.write(json.dumps(state) + "\n")
         sys.stdout.flush()

@@ -1,4 +1,4 @@
-"""What a recipient reads from one delivery, JSON or XML. Pure.
+"""Extracts the ledger's facts from one delivery, JSON or XML. Pure.
 
 Only the names of headers come from the router's code: a bug in how it writes messages must not be hidden by the same
 bug in how they are read.
@@ -22,7 +22,7 @@ MARKED: Final = bytes((len(HEADER_POSSIBLE_DUPLICATE),)) + HEADER_POSSIBLE_DUPLI
 
 
 class Arrival(NamedTuple):
-    """One delivery. `status_code` 0: a message of `client`; else an error report about one."""
+    """One delivery: a message from `client` if `status_code` is 0, else an error report about one."""
 
     client: str
     number: int
@@ -34,16 +34,16 @@ class Arrival(NamedTuple):
     first_seen: int
     """When the hub first saw the message (ms); 0: unknown."""
     delivery_count: int
-    """How often a quorum queue had taken it back."""
+    """How often the quorum queue had requeued it."""
 
     @property
     def entry(self) -> tuple[int, int, int, bool]:
-        """Equal for two readings of one queue entry, different for two entries."""
+        """The identity of the queue entry: a redelivery has the same one, a duplicate another."""
         return self.publish, self.first_seen, self.digest, self.marked
 
 
 def read(raw_properties: bytes, body: bytes) -> Arrival | None:
-    """`raw_properties` is AMQP's property list, flags first. None when the body names no publish."""
+    """Identify a delivery from its raw AMQP properties and body; return None if the body names no publish."""
     found = _ID.search(body)
     status_code = 0
     # The id of a report is a UUID, whose last digits could look like a number; its sender is the hub.
@@ -67,7 +67,7 @@ def read(raw_properties: bytes, body: bytes) -> Arrival | None:
 
 
 def _integer(raw_properties: bytes, name: str) -> int:
-    """The value of an integer header (type `l`); 0 when it is missing."""
+    """Return the value of an integer header (type `l`), or 0 if it is missing."""
     written = bytes((len(name),)) + name.encode() + b"l"
     at = raw_properties.find(written) + len(written)
     if at < len(written) or len(raw_properties) < at + 8:

@@ -23,8 +23,8 @@ from router.names import INBOX_EXCHANGE, PARKED
 
 BACK_OFF_SECONDS: Final = 0.3
 QUIET_SECONDS: Final = 60.0
-"""A client that gets nothing for so long connects again, as docs/protocol.md#reading-your-inboxes advises. That is
-sooner than a real one, but after every limit of a chaos run: a reader that is left on a lost node must be seen."""
+"""Reconnect after this much silence, as docs/protocol.md#reading-your-inboxes advises. It is shorter than a real
+client's, but longer than every limit of a chaos run, so that a reader stuck on a lost node is noticed."""
 CONNECTING_AT_ONCE: Final = 8
 FENCE_BODY: Final = b'{"fence":'
 FENCE_CONFIRM_SECONDS: Final = 10.0
@@ -46,7 +46,7 @@ class Recipients:
         self._why = "not connected yet"
 
     async def run(self, commands: Commands) -> None:
-        """Until END, or after FENCE until every inbox is read to its end."""
+        """Read the inboxes until END, or after FENCE until each is read to its end."""
         tasks = [asyncio.create_task(self._live(user, inboxes)) for user, inboxes in self.job.mailboxes.items()]
         fencing: list[asyncio.Task[None]] = []
         complete = False
@@ -145,7 +145,7 @@ class Recipients:
         return replace(self.job.target.address, vhost=vhost)
 
     def _by_vhost(self) -> dict[str, set[str]]:
-        """Vhost -> the inboxes there."""
+        """Return the inboxes of each vhost."""
         found: dict[str, set[str]] = {}
         for client, inboxes in self.job.mailboxes.items():
             found.setdefault(self._vhost(client), set()).update(inboxes)

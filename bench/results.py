@@ -1,4 +1,4 @@
-"""What a bench found, as it is written to a file.
+"""The results of a bench, as they are written to a file.
 
 A rate with a lost message is not a rate: each round has its ledger's verdict beside it, each median its spread.
 """
@@ -29,7 +29,7 @@ UNCONVERTED: Final = "unconverted"
 """The router, with the same messages but none for a recipient that speaks an older version."""
 RIVALS: Final = (NULL, FASTSTREAM)
 FORWARDERS: Final = (ROUTER, SHOVEL, SHOVEL_TCP, *RIVALS)
-"""Those that can be compared at any time."""
+"""The forwarders of `hubex bench compare`."""
 MICRO: Final = 1e6
 MIB: Final = 1024 * 1024
 
@@ -38,7 +38,7 @@ class Options(Struct, frozen=True, kw_only=True):
     """What was asked for: a backlog to drain, or with `live` a load on a running forwarder."""
 
     messages: int = 0
-    """Measured in each round; 0: as many as come in `seconds`."""
+    """The messages to measure in each round; 0: as many as arrive in `seconds`."""
     run_up: int = 0
     rounds: int = 1
     clients: int = 50
@@ -48,7 +48,7 @@ class Options(Struct, frozen=True, kw_only=True):
     seed: int = 1
     mix: str = "rc-eda"
     forwarders: tuple[str, ...] = (ROUTER,)
-    """Of `FORWARDERS`, or `UNCONVERTED`. Each round has all of them."""
+    """Names from `FORWARDERS`, or `UNCONVERTED`. Each round runs all of them."""
     live: bool = False
     seconds: float = 0.0
     """Measured time of a load; 0: until `messages` are published."""
@@ -62,9 +62,9 @@ class Options(Struct, frozen=True, kw_only=True):
     converted_share: float = 0.0
     """Share of the clients whose recipient speaks an older version."""
     size_bytes: int = 0
-    """What smaller bodies grow to, as JSON; 0: they stay as they are."""
+    """Smaller bodies are padded to this size as JSON; 0: no padding."""
     nodes: int = 1
-    """Of the broker."""
+    """The number of broker nodes."""
 
     @property
     def planned(self) -> int:
@@ -86,10 +86,10 @@ class Round(Struct, frozen=True, kw_only=True):
     yardstick_us: float
     """CPU time of one JSON parse of one body: the mean of just before and just after."""
     workers_rss_bytes: tuple[int, ...]
-    """Peaks. The router has all shipped model packs loaded."""
+    """The peak of each worker. The router has all shipped model packs loaded."""
     verdict: Verdict
     latencies: dict[str, Latency] = {}
-    """Of a load: from due to arrival, by the recipient's format, and of reports."""
+    """For a load, the time from due to arrival: by the recipient's format, and for reports."""
     ready_seconds: float = 0.0
     """From the forwarder's start until it was ready; 0: it ran before."""
 
@@ -120,7 +120,7 @@ class Spread(Struct, frozen=True):
 
 
 class Found(Struct, frozen=True, kw_only=True):
-    """What every command writes down."""
+    """The fields that every result file has."""
 
     command: str
     started: str
@@ -141,12 +141,12 @@ class Result(Found, frozen=True, kw_only=True):
         return tuple(each for each in self.rounds if each.forwarder == forwarder)
 
     def spread(self, forwarder: str, figure: Callable[[Round], float]) -> Spread:
-        """Raises ValueError when there is no such round."""
+        """Return the median and range of a figure over a forwarder's rounds. Raises ValueError if it has none."""
         values = [figure(each) for each in self.of(forwarder)]
         return Spread(median(values), min(values), max(values))
 
     def ratio(self, forwarder: str) -> Spread:
-        """The router's rate over another's, round by round. Raises ValueError when one has no round."""
+        """Return the router's rate divided by another forwarder's, round by round. Raises ValueError without rounds."""
         others = {each.number: each.rate for each in self.of(forwarder)}
         values = [each.rate / others[each.number] for each in self.of(ROUTER) if each.number in others]
         return Spread(median(values), min(values), max(values))
@@ -158,7 +158,7 @@ class Result(Found, frozen=True, kw_only=True):
 
     @property
     def rivals_faults(self) -> tuple[str, ...]:
-        """What other libraries lost, copied or mixed up."""
+        """The rivals' losses, duplicates and reorderings, which do not fail the run."""
         return tuple(fault for each in self.rounds if each.forwarder in RIVALS for fault in _faults(each))
 
 
@@ -167,7 +167,7 @@ def _faults(each: Round) -> tuple[str, ...]:
 
 
 def write(result: Found, folder: Path) -> Path:
-    """Writes a new file, named by time and command. Raises OSError."""
+    """Write the result to a new file named by time and command; return its path. Raises OSError."""
     folder.mkdir(parents=True, exist_ok=True)
     path = folder / f"{time.strftime('%Y%m%dT%H%M%S')}-{result.command}.json"
     path.write_bytes(msgspec.json.format(msgspec.json.encode(result), indent=1) + b"\n")

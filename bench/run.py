@@ -30,13 +30,13 @@ STALL_SECONDS: Final = 30.0
 """A load of a number of messages ends when none has arrived for so long; the ledger then names the lost ones."""
 LOOK_SECONDS: Final = 0.05
 RUN_UP_SHARE: Final = 0.1
-"""Of the measured time of a load, before it."""
+"""The run-up of a load lasts this share of the measured time."""
 BYTES_PER_MESSAGE: Final = 8 * 1024
 """Room in a dispatch queue for each message, besides twice the size asked for."""
 ARRIVALS: Final = (RecordKind.RECEIVED, RecordKind.REPORTED)
 
 Say = Callable[[str, float], None]
-"""Gets what is being done, and the share of the whole that is done, 0 to 1."""
+"""Receives the current step and the overall progress, from 0 to 1."""
 Finished = Callable[[Round], None]
 
 
@@ -71,11 +71,11 @@ class Bench:
         )
 
     def run(self, finished: Finished, command: str = "run") -> Result:
-        """All rounds; `finished` gets each as it ends."""
+        """Run all rounds and return the result. `finished` is called after each round."""
         return self.measured(command, lambda: self._rounds(finished))
 
     def measured(self, command: str, rounds: Callable[[], Iterable[Round]]) -> Result:
-        """The result of these rounds, which are played while the vhost exists."""
+        """Create the vhost, play the rounds, remove the vhost, and return the result."""
         load_before, started = load_average(), time.strftime("%Y-%m-%dT%H:%M:%S%z")
         self.hub.remove()
         try:
@@ -162,13 +162,13 @@ class Bench:
         return each
 
     def load_round(self, number: int, forwarder: Forwarder, ready_seconds: float = 0.0) -> Round:
-        """One load on a forwarder that runs, and that goes on running."""
+        """Measure one load on a running forwarder, and leave it running."""
         options, say = self.options, self._teller(number, forwarder)
         before = self._yardstick_us()
         with self._load(forwarder, count=0 if options.seconds else options.planned, rate=options.rate) as load:
 
             def until(doing: str, seconds: float, arrivals: int) -> Moment:
-                """After `seconds`, or in a load of a number of messages when so many have arrived."""
+                """Wait for `seconds`, or in a load of a fixed size for `arrivals` messages; return that moment."""
                 begun = changed_at = time.monotonic()
                 arrived = 0
                 while True:
@@ -219,7 +219,7 @@ class Bench:
         )
 
     def _teller(self, number: int, forwarder: Forwarder) -> Say:
-        """Says what this round is doing, and what share of it is done."""
+        """Return the progress callback of this round."""
 
         def say(doing: str, share: float) -> None:
             rounds = self.options.rounds * len(self.options.forwarders)
@@ -228,7 +228,7 @@ class Bench:
         return say
 
     def _moment(self, forwarder: Forwarder) -> Moment:
-        """Now, and the CPU time used until now by the broker's processes and by the forwarder's."""
+        """Return the current time and the CPU time used so far by the broker and by the forwarder."""
         broker = sum(cpu_seconds(pid) for pid in self._broker_pids)
         return Moment(time.monotonic(), broker, forwarder.cpu_seconds())
 
@@ -241,14 +241,14 @@ class Bench:
 
 
 def _start(forwarder: Forwarder) -> float:
-    """Start it; how many seconds it took until it forwarded."""
+    """Start the forwarder; return the seconds until it was ready."""
     begun = time.monotonic()
     forwarder.start()
     return time.monotonic() - begun
 
 
 def _used(begin: Moment, end: Moment) -> dict[str, Any]:
-    """The times of a round between two moments."""
+    """Return the wall time and the CPU times between two moments."""
     return {
         "seconds": end.seconds - begin.seconds,
         "cpu_seconds": end.forwarder_cpu_seconds - begin.forwarder_cpu_seconds,

@@ -26,12 +26,12 @@ TICK_SECONDS: Final = 0.001
 """Due messages are sent at the next tick, so up to 1 ms of a latency is the load's own."""
 ENDLESS: Final = 1 << 62
 BACK_OFF_MOST_SECONDS: Final = 1.0
-"""Less than a real client, to see how soon the hub is back."""
+"""Shorter than a real client's, to see how soon the hub is back."""
 NACK_PAUSE_SECONDS: Final = 0.2
 CONNECTING_AT_ONCE: Final = 8
 BURST_ROUNDS: Final = 10
 BURST_SECONDS: Final = 0.1
-"""Less than the hub takes for a burst."""
+"""A burst is spread over this time, which is less than the hub needs to forward it."""
 
 
 class Note(NamedTuple):
@@ -72,7 +72,7 @@ class Sender:
         return self._publisher is not None
 
     async def live(self) -> None:
-        """Publish, over as many connections as it takes."""
+        """Publish until cancelled, reconnecting as needed."""
         backoff = Backoff(BACK_OFF_MOST_SECONDS)
         while True:
             lost: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -122,7 +122,7 @@ class Sender:
         publisher.flush()
 
     def _next(self, publisher: Publisher[Note]) -> bool:
-        """Publish one message. False when there is none."""
+        """Publish the next message; return False if there is none."""
         if self.again:
             note = self.again.popleft()
             self._publish(publisher, RecordKind.RESENT, note.like, note.due)
@@ -178,7 +178,7 @@ class Load:
         self.senders = [Sender(index, route, self) for index, route in enumerate(job.routes)]
 
     async def run(self, commands: Commands) -> None:
-        """Until END, or until every publish is confirmed after STOP or after `count` messages."""
+        """Send until END, or until every publish is confirmed after STOP or after `count` messages."""
         tasks = [asyncio.create_task(sender.live()) for sender in self.senders]
         tasks.append(asyncio.create_task(self._pace(commands)))
         try:
@@ -197,7 +197,7 @@ class Load:
         self._report(done=True)
 
     def count_connected(self) -> None:
-        """Called after each new connection. At a rate, the clock starts with the last one."""
+        """Note a new connection. The rate's clock starts when all senders are connected."""
         if all(sender.connected for sender in self.senders):
             self.all_connected.set()
 
@@ -230,8 +230,10 @@ class Load:
         await asyncio.gather(*bursts)
 
     async def _burst(self, due: int) -> None:
-        """`burst` messages that are due now, a few of each sender at a time. If each sent all of its own at once, the
-        last one's recipient would wait for all the others' messages, which would look like a gap after a fault."""
+        """Make `burst` messages due now, a few of each sender at a time.
+
+        If each sender published its share at once, the last recipient's wait would look like a gap caused by the fault.
+        """
         for at in range(BURST_ROUNDS):
             for index in range(self.job.burst * at // BURST_ROUNDS, self.job.burst * (at + 1) // BURST_ROUNDS):
                 self._make_due(index, due)

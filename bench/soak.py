@@ -23,7 +23,7 @@ from deploy.local import LocalCluster
 
 SEGMENT_SECONDS: Final = 300.0
 RUN_UP_SHARE: Final = 0.1
-"""Samples that are left out at the beginning, while caches fill."""
+"""The share of the samples to ignore at the start, while caches fill."""
 GROWTH_SHARE: Final = 0.05
 GROWTH_BYTES: Final = 2 * MIB
 """Growth below either of the two, over the whole soak, is the allocator's noise."""
@@ -48,7 +48,7 @@ class Soak(Found, frozen=True, kw_only=True):
 
 
 def soak(cluster: LocalCluster, folder: Path, options: Options, seconds: float, say: Say, finished: Finished) -> Soak:
-    """A load at `options.rate` for `seconds`."""
+    """Run a load at `options.rate` for `seconds`, sampling the router's processes."""
     begun = time.monotonic()
     segments = max(1, round(seconds / SEGMENT_SECONDS))
     bench = Bench(
@@ -102,7 +102,7 @@ class Sampler:
 
 
 def descriptors(pid: int, proc: Path = PROC) -> int:
-    """Open file descriptors of a process; 0 when it has ended."""
+    """Count the open file descriptors of a process; 0 if it is gone."""
     try:
         return len(os.listdir(proc / str(pid) / "fd"))
     except OSError:
@@ -110,7 +110,7 @@ def descriptors(pid: int, proc: Path = PROC) -> int:
 
 
 def growing(samples: Iterable[Sample]) -> Iterable[str]:
-    """A line for each process that grew, by the straight line through its samples, or that did not run all the time."""
+    """Yield a line for each process that grew, by linear regression, or that did not run the whole time."""
     found = list(samples)
     last = max((sample.seconds for sample in found), default=0.0)
     late = [sample for sample in found if sample.seconds >= last * RUN_UP_SHARE]

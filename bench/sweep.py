@@ -33,7 +33,7 @@ def combinations(
 
 
 def sweep(cluster: LocalCluster, folder: Path, points: Sequence[Options], say: Say, finished: Finished) -> Sweep:
-    """Measures each point in a vhost of its own."""
+    """Measure each point in a vhost of its own."""
     results: list[Result] = []
 
     def say_point(text: str, share: float) -> None:
@@ -47,7 +47,7 @@ def sweep(cluster: LocalCluster, folder: Path, points: Sequence[Options], say: S
 
 
 def markdown(found: Sweep) -> Iterable[str]:
-    """The lines of a table for `bench/README.md`: medians with their spread."""
+    """Yield the lines of a Markdown table of medians and their ranges."""
     yield f"| {' | '.join(HEADING)} |"
     yield "|" + "---:|" * len(HEADING)
     for result in found.results:

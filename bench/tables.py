@@ -1,4 +1,4 @@
-"""What a bench found, as text for people, and the page with the latencies."""
+"""Formats the results of a bench as tables and as a page of latencies."""
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -16,7 +16,7 @@ LATENCY_HEADING: Final = ("round", "ms", "count", "mean", *(f"p{at:g}" for at in
 
 
 def row(each: Round) -> tuple[str, ...]:
-    """One round as cells."""
+    """Format one round as a row under `HEADING`."""
     verdict = each.verdict
     rss = "/".join(f"{size / MIB:.0f}" for size in each.workers_rss_bytes) or "-"
     return (
@@ -33,7 +33,7 @@ def row(each: Round) -> tuple[str, ...]:
 
 
 def table(rows: Sequence[Sequence[str]], heading: Sequence[str] = HEADING) -> str:
-    """Rows under their heading, right-aligned."""
+    """Format rows under their heading, right-aligned."""
     widths = [max(map(len, column)) for column in zip(heading, *rows, strict=True)]
     lines = (
         "  ".join(cell.rjust(width) for cell, width in zip(cells, widths, strict=True)) for cells in (heading, *rows)
@@ -49,7 +49,7 @@ def _amount(options: Options) -> str:
 
 
 def latency_rows(rounds: Iterable[Round]) -> list[tuple[str, ...]]:
-    """The latencies of all rounds as cells, under `LATENCY_HEADING`; milliseconds."""
+    """Format the latencies of all rounds, in milliseconds, as rows under `LATENCY_HEADING`."""
     return [
         (
             str(each.number),
@@ -63,7 +63,7 @@ def latency_rows(rounds: Iterable[Round]) -> list[tuple[str, ...]]:
 
 
 def summary(result: Result) -> Iterable[str]:
-    """The lines below the table."""
+    """Yield the lines that follow the table: machine, versions, medians and verdict."""
     machine, options = result.machine, result.options
     yield (
         f"machine: {machine.cpu_model}, {machine.cores} cores, {machine.memory_bytes / MIB / 1024:.1f} GiB, Linux "
@@ -102,15 +102,14 @@ def summary(result: Result) -> Iterable[str]:
 
 
 def round_tables(result: Result) -> Iterable[str]:
-    """A table of the rounds, and one of their latencies when there are any."""
+    """Yield a table of the rounds, and one of their latencies if there are any."""
     yield "\n" + table([row(each) for each in result.rounds])
     if rows := latency_rows(result.rounds):
         yield "\n" + table(rows, LATENCY_HEADING)
 
 
 def write_page(result: Result, path: Path) -> Path | None:
-    """Writes the latencies of all rounds as an HTML page beside the result; None when there are none. Raises
-    OSError."""
+    """Write the latencies as an HTML page beside the result; return its path, or None without any. Raises OSError."""
     latencies = by_name((each.forwarder, each.latencies) for each in result.rounds)
     if not latencies:
         return None

@@ -16,7 +16,7 @@ import msgspec
 SAMPLES: Final = Path(__file__).parent / "samples"
 DROP_SHARE: Final = 0.47
 REPEATS: Final = (1, 1, 1, 2, 2, 3)
-"""Elements of a list. Three is the smallest limit in the models."""
+"""The possible lengths of a list. Three is the smallest limit in the models."""
 
 _FIRST: Final = ("Zoé", "Noël", "Inès", "Maël", "Chloé", "Hélène", "Gaëtan", "Léa", "Yanis", "Anouk", "Tarek", "Odile")
 _LAST: Final = ("Lefèvre", "N'Guyen", "Béranger", "Da Silva", "Kermarrec", "O'Brien", "Ouattara", "Müller", "Tissot")
@@ -112,7 +112,7 @@ class Sample(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def load_samples(folder: Path = SAMPLES) -> dict[str, Sample]:
-    """All samples by file name without suffix. Raises ValueError for a broken file."""
+    """Load all samples, by file name without suffix. Raises ValueError for an invalid file."""
     samples = {}
     for path in sorted(folder.glob("*.json")):
         try:
@@ -123,7 +123,7 @@ def load_samples(folder: Path = SAMPLES) -> dict[str, Sample]:
 
 
 def fill(value: Any, chance: Random) -> Any:
-    """A random body of a sample."""
+    """Return a random instance of a sample."""
     if isinstance(value, dict):
         return dict(_fill_fields(value, chance))
     if isinstance(value, list):

@@ -1,1 +1,1 @@
-"""Faults under load, and what the ledger says of it: `hubex bench chaos`."""
+"""`hubex bench chaos`: injects faults under load and accounts for every message."""

@@ -1,5 +1,7 @@
-"""What is kept of a failed run: the logs of brokers, balancer and router, the journals of the load, and a table of the
-messages that came twice without a mark. No payload is in any of it."""
+"""Saves the evidence of a failed run: all logs, the load's journals, and a table of unmarked duplicates.
+
+None of it contains payload.
+"""
 
 import shutil
 import time
@@ -21,8 +23,7 @@ _READ: Final = (RecordKind.RECEIVED, RecordKind.REREAD)
 
 
 def keep(cluster: LocalCluster, folder: Path, results: Path, pairs: Sequence[tuple[Client, Client]]) -> Path:
-    """Copies it into a new folder of `results`, which is returned. `folder` and `pairs` are the run's. Raises
-    OSError."""
+    """Copy the logs and journals of the run in `folder` into a new folder of `results`; return it. Raises OSError."""
     kept = results / f"{time.strftime('%Y%m%dT%H%M%S')}-chaos-logs"
     sources = {node.short_name: node.folder / "log" for node in cluster.nodes} | {"router": folder}
     if cluster.balancer:
@@ -44,8 +45,7 @@ def keep(cluster: LocalCluster, folder: Path, results: Path, pairs: Sequence[tup
 def unmarked_copies(
     found: Iterable[Record], senders: Sequence[str], inboxes: Sequence[str]
 ) -> Iterator[tuple[str, ...]]:
-    """A row under `COPIES_HEADING` for every reading of each message that was received more than once without a
-    mark."""
+    """Yield a row under `COPIES_HEADING` for every reading of each message that arrived unmarked more than once."""
     readings: dict[tuple[int, int], list[Record]] = {}
     for each in found:
         if each.kind in _READ and each.client != NOWHERE:

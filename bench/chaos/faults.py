@@ -33,13 +33,13 @@ class Victim(StrEnum):
 
 
 def victims_among(nodes: int) -> frozenset[Victim]:
-    """Those of a hub on one node, or on three behind a balancer."""
+    """Return the possible victims in a hub on one node, or on three behind a balancer."""
     of_a_cluster = {Victim.FOLLOWER, Victim.BALANCER, Victim.NODES, Victim.NODE_LINK}
     return frozenset(Victim) if nodes > 1 else frozenset(Victim) - of_a_cluster
 
 
 class FaultKind(Struct, frozen=True):
-    """`seconds`: until a killed victim is started again, a frozen one is woken, a cut is mended."""
+    """An action on a victim. After `seconds` the victim is restarted, resumed or reconnected."""
 
     act: Act
     victim: Victim
@@ -61,12 +61,12 @@ RESTART_SECONDS: Final = 1.0
 """The pause of an init system before it starts a dead service again."""
 FREEZE_SECONDS: Final = 20.0
 CUT_SECONDS: Final = 30.0
-"""Of the router from the broker: more than two of its heartbeats (20 s)."""
+"""How long the router is cut from the broker: more than two of its heartbeats (20 s)."""
 NODE_LIMIT_SECONDS: Final = 30.0
 LINK_LIMIT_SECONDS: Final = 45.0
-"""For the loss of one node, and of the link between two (docs/delivery.md#delays)."""
+"""The limits for the loss of one node, and of the link between two (docs/delivery.md#delays)."""
 BEYOND_SECONDS: Final = 10.0
-"""These faults last so much longer than their limit, which tells a stall from a slow hand-over."""
+"""These faults outlast their limit by this much, which distinguishes a stall from a slow failover."""
 
 KINDS: Final = (
     FaultKind(Act.KILL, Victim.WORKER, 0.0, 2.0),  # its supervisor starts it again
@@ -86,13 +86,13 @@ KINDS: Final = (
 
 
 class Fault(Struct, frozen=True):
-    """`chance`, 0 to 1, chooses among several victims."""
+    """One scheduled fault. `chance`, from 0 to 1, chooses among several victims."""
 
     kind: FaultKind
     chance: float
 
     def choose(self, count: int) -> int:
-        """Index of the victim among `count`."""
+        """Return the index of the victim among `count` candidates."""
         return min(int(self.chance * count), count - 1)
 
 
@@ -112,7 +112,7 @@ def kinds_of(
 
 
 def schedule(seed: int, kinds: Sequence[FaultKind]) -> Iterator[Fault]:
-    """Faults without end. Raises ValueError when there is no kind."""
+    """Yield faults endlessly. Raises ValueError if `kinds` is empty."""
     if not kinds:
         raise ValueError("no kind of fault can strike here")
     chance = Random(seed)

@@ -39,7 +39,7 @@ async def run(job: RelayJob, commands: Commands) -> None:
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Until one of the two ends; then the other is closed."""
+    """Copy bytes until either side ends, then close the writer."""
     with contextlib.suppress(OSError):
         while data := await reader.read(CHUNK_BYTES):
             writer.write(data)

@@ -16,11 +16,11 @@ from bench.procstat import Machine
 from bench.results import Found
 
 IN_HAND_MIN: Final = 50
-"""Messages that a fault must meet; otherwise it strikes again."""
+"""A fault must hit at least this many messages in flight, or it is repeated."""
 
 
 class Strike(Struct, frozen=True, kw_only=True):
-    """One fault as it was. Seconds; `at_seconds` since the load began."""
+    """The record of one injected fault. `at_seconds` counts from the start of the load."""
 
     at_seconds: float
     kind: FaultKind
@@ -30,7 +30,7 @@ class Strike(Struct, frozen=True, kw_only=True):
     unconfirmed: int
     """Unconfirmed outputs, by the same metrics."""
     owed: int
-    """By the journals, at the very moment: confirmed to their sender, neither arrived nor reported."""
+    """Messages that were confirmed but neither delivered nor reported when the fault struck, by the journals."""
     gap_seconds: float
     """The longest time without any arrival, from the fault to the recovery."""
     client_gap_seconds: float
@@ -42,7 +42,7 @@ class Strike(Struct, frozen=True, kw_only=True):
 
     @property
     def enough(self) -> bool:
-        """Whether it met enough messages by all three counts."""
+        """Whether the fault hit enough messages in flight, by all three counts."""
         return min(self.unsettled, self.unconfirmed, self.owed) >= IN_HAND_MIN
 
     @property
@@ -67,7 +67,7 @@ class Chaos(Found, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """What was broken. A gap above its limit counts only where the fault outlasted it; all are in `late`."""
+        """The broken promises. A gap above its limit counts only if the fault outlasted the limit; `late` has all."""
         stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
         return (
             *self.verdict.faults,
@@ -77,7 +77,7 @@ class Chaos(Found, frozen=True, kw_only=True):
 
     @property
     def unshown(self) -> tuple[str, ...]:
-        """What a complete run shows and this one did not."""
+        """The reasons why the run is incomplete."""
         return tuple(self._unshown())
 
     @property
@@ -116,7 +116,7 @@ TIMELINE_HEADING: Final = (
 
 
 def timeline_row(each: Strike) -> tuple[str, ...]:
-    """A fault as cells, under `TIMELINE_HEADING`."""
+    """Format a fault as a row under `TIMELINE_HEADING`."""
     return (
         f"{each.at_seconds:.1f}",
         each.kind.name,
@@ -132,7 +132,7 @@ def timeline_row(each: Strike) -> tuple[str, ...]:
 
 
 def summary(found: Chaos) -> Iterable[str]:
-    """The lines below the timeline."""
+    """Yield the lines that follow the timeline."""
     verdict = found.verdict
     yield (
         f"seed {found.seed}, {found.nodes} nodes, {found.workers} workers, {found.clients} clients: "

@@ -13,7 +13,7 @@ RELAY_SECONDS: Final = 10.0
 
 
 class RouterUnderTest:
-    """Use it inside `with`, which ends both processes. `broker` has further keys of that section."""
+    """A context manager that runs a router behind a relay. `broker` overrides keys of that section of its settings."""
 
     def __init__(self, hub: BenchHub, folder: Path, **broker: int) -> None:
         self._hub, self._folder, self._broker = hub, folder, broker
@@ -46,11 +46,11 @@ class RouterUnderTest:
         return self._process
 
     def workers(self) -> list[int]:
-        """Pids of the living workers."""
+        """Return the pids of the running workers."""
         return [process.pid for process in tree(self.running.pid)[1:]]
 
     def in_hand(self) -> tuple[int, int]:
-        """Unacknowledged inputs and unconfirmed outputs, by its metrics."""
+        """Return the numbers of unacknowledged inputs and unconfirmed outputs, from the router's metrics."""
         unsettled, unconfirmed = self.running.gauge("hubex_unsettled_inputs", "hubex_unconfirmed_outputs")
         return int(unsettled), int(unconfirmed)
 

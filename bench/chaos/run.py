@@ -31,40 +31,40 @@ RATE: Final = 100.0
 backlog. Overload would be no verdict on the hub."""
 CLIENTS: Final = 30
 RUN_UP_MESSAGES: Final = 5
-"""For each client, before anything is broken."""
+"""The messages for each client before the first fault."""
 READY_SECONDS: Final = 60.0
 SETTLE_SECONDS: Final = 120.0
 
 # Before a fault.
 CATCH_UP_SECONDS: Final = 120.0
-"""For the backlog of the fault before. A hub that is still behind then has no processor to spare beside its load."""
+"""The time to clear the previous fault's backlog. A hub that needs more has no spare CPU."""
 CALM_SECONDS: Final = 1.0
 BURST_OF_SECONDS: Final = 1.0
-"""So many seconds' worth of the offered rate is published at once."""
+"""A burst contains this many seconds of the offered rate."""
 BURST_MIN: Final = 800
 """Half a second's work for a hub on an idle machine."""
 BURSTS_MAX: Final = 5
 METRICS_SECONDS: Final = 0.6
 """How long the router's metrics may take to show a burst; they are written every 0.2 s."""
 TRIES_MAX: Final = 4
-"""Of a fault that met too few messages."""
+"""How often a fault is tried if it hits too few messages."""
 
 # After it.
 LOOK_SECONDS: Final = 0.2
 RECOVERY_SECONDS: Final = 180.0
 """The longest back-off (30 s), a missing confirm (30 s) and all retry delays (71 s), one after the other."""
 WHOLE_SECONDS: Final = 30.0
-"""For the broker after the recovery: a node boots in ten seconds, and HAProxy uses it after two more."""
+"""The time for the cluster to be complete again: a node boots in ten seconds, and HAProxy uses it after two more."""
 
 
 class ChaosOptions(Struct, frozen=True, kw_only=True):
-    """`seconds` of faults; each of `kinds` strikes at least once, however long that takes."""
+    """The options of a run. It lasts `seconds`, and longer if some of `kinds` have not struck yet."""
 
     seed: int
     seconds: float
     kinds: tuple[FaultKind, ...]
     clients: int = CLIENTS
-    """Every second one only reads."""
+    """Half of them only read."""
     workers: int = 2
     rate: float = RATE
 
@@ -81,7 +81,7 @@ class ChaosRun:
         self._hub = BenchHub(cluster, folder, clients, vhost=vhost, workers=options.workers)
 
     def run(self, struck: Callable[[Strike], None]) -> Chaos:
-        """The whole run; `struck` gets each fault when it is over. Errors of any part pass."""
+        """Run the load under faults and return the result. `struck` is called after each fault."""
         load_before, started = load_average(), time.strftime("%Y-%m-%dT%H:%M:%S%z")
         hub, options = self._hub, self._options
         hub.remove()
@@ -102,14 +102,13 @@ class ChaosRun:
         )  # fmt: skip
 
     def keep_evidence(self, results: Path) -> Path:
-        """Copies logs and journals of a failed run, before its cluster goes. Returns their folder; raises OSError."""
+        """Save a failed run's logs and journals before its cluster is removed; return their folder. Raises OSError."""
         return keep(self._cluster, self._folder, results, self._pairs)
 
     def _break_all(
         self, router: RouterUnderTest, rate: float, struck: Callable[[Strike], None]
     ) -> tuple[tuple[Strike, ...], Verdict, float, float]:
-        """The load under faults: the faults, its verdict, the rate that was really offered, and for how many
-        seconds."""
+        """Run the load under faults. Return the strikes, the verdict, the rate actually offered, and the duration."""
         burst = max(BURST_MIN, int(rate * BURST_OF_SECONDS))
         folder, seed = self._folder / "load", self._options.seed
         with LoadRun(self._hub.target, self._pairs, folder, rate=rate, burst=burst, seed=seed) as load:
@@ -127,7 +126,7 @@ class ChaosRun:
         return tuple(strikes), verdict, (offered.published + offered.waiting) / seconds, seconds
 
     def _strikes(self, striker: "Striker") -> Iterator[Strike]:
-        """Until the time is over and each kind has struck, or there was no recovery."""
+        """Yield strikes until the time is up and every kind has struck, or until the hub fails to recover."""
         options, begun, tried = self._options, time.monotonic(), set[str]()
         for fault in schedule(options.seed, options.kinds):
             share = (time.monotonic() - begun) / options.seconds
@@ -145,7 +144,7 @@ class ChaosRun:
 
 
 class Striker:
-    """Strikes faults under one load, one after the other."""
+    """Injects faults under one load, one at a time."""
 
     def __init__(self, load: LoadRun, router: RouterUnderTest, victims: Victims, rate: float) -> None:
         self._load, self._router, self._victims, self._rate = load, router, victims, rate
@@ -153,7 +152,7 @@ class Striker:
         self._begun = time.monotonic_ns()
 
     def strike(self, fault: Fault) -> Strike:
-        """Strike, mend (whatever happens in between), and wait for the recovery."""
+        """Inject a fault, undo it even on an error, and wait for the hub to recover."""
         tail = self._tail
         wait_until(self._has_caught_up, CATCH_UP_SECONDS, LOOK_SECONDS)
         time.sleep(CALM_SECONDS)
@@ -190,8 +189,8 @@ class Striker:
         )
 
     def _fill(self) -> tuple[int, int]:
-        """Publish bursts until the router's metrics show enough messages in hand. Returns what they showed last; it may
-        be too little."""
+        """Publish bursts until the router has enough messages in flight; return its last counts, which may be too
+        low."""
         in_hand = (0, 0)
         for _ in range(BURSTS_MAX):
             self._load.publish_burst()
@@ -205,14 +204,16 @@ class Striker:
         return in_hand
 
     def _has_caught_up(self) -> bool:
-        """Whether the hub is less than a second behind."""
+        """Return whether the hub is less than a second behind."""
         self._tail.advance_to_now()
         return self._tail.owed < self._rate
 
     def _has_recovered(self, mended: int) -> bool:
-        """Whether everything is connected and ready, no messages wait at their senders, and all that was confirmed
-        before the mending has arrived. Raises LoadError or LocalClusterError when a process of the load or the router
-        ended."""
+        """Return whether all is connected and ready, no sender is behind, and all confirmed before `mended` has
+        arrived.
+
+        Raises LoadError or LocalClusterError if the load or the router has exited.
+        """
         self._tail.advance_to_now()
         self._router.running.check()
         return (

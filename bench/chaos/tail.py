@@ -1,4 +1,4 @@
-"""What the hub owes at a given moment, and how long nothing arrived: read from the journals while a load runs.
+"""Follows the journals of a running load, to tell which messages are outstanding and how long nothing arrived.
 
 A moment is judged only after both journals have been written up to it.
 """
@@ -18,11 +18,11 @@ FLUSH_SECONDS: Final = 3 * STATUS_SECONDS
 """Journals are written every `STATUS_SECONDS`; a busy machine is late."""
 NANOSECONDS: Final = 1_000_000_000
 LOOK_BACK_NANOSECONDS: Final = 5 * NANOSECONDS
-"""Arrivals before a fault that are kept: a gap begins with the last of them."""
+"""How much history to keep before a fault, because a gap begins at the last arrival before it."""
 
 
 class Tail:
-    """`journals` are the senders' and the recipients'. Each inbox has one sender."""
+    """Follows the senders' and the recipients' journals. Each inbox must have exactly one sender."""
 
     def __init__(self, journals: Sequence[Path]) -> None:
         self._read = dict.fromkeys(journals, 0)
@@ -37,7 +37,7 @@ class Tail:
         """Begin and end of each time in which an inbox awaited a message and got none."""
 
     def advance(self, nanoseconds: int) -> None:
-        """To a moment, which is never before the last one. Later records wait for the next call."""
+        """Process the records up to a moment, which must not go backwards. Later records wait for the next call."""
         found = [self._ahead, *(self._fresh(journal) for journal in self._read)]
         self._ahead = []
         for record in merge(*found, key=attrgetter("nanoseconds")):
@@ -47,7 +47,7 @@ class Tail:
                 self._take(record)
 
     def advance_to_now(self) -> None:
-        """As far as both journals are surely written."""
+        """Process the records up to the last moment for which both journals are surely written."""
         self.advance(time.monotonic_ns() - int(FLUSH_SECONDS * NANOSECONDS))
 
     @property
@@ -56,11 +56,11 @@ class Tail:
         return len(self._owed)
 
     def owes_nothing_before(self, nanoseconds: int) -> bool:
-        """Whether all that was confirmed before has arrived or been reported."""
+        """Return whether everything confirmed before this moment has arrived or been reported."""
         return all(confirmed > nanoseconds for confirmed in self._owed.values())
 
     def forget_before(self, nanoseconds: int) -> None:
-        """Forget arrivals that are older than a gap can begin."""
+        """Forget arrivals that are too old to begin a gap at this moment."""
         start = nanoseconds - LOOK_BACK_NANOSECONDS
         self._arrivals = [at for at in self._arrivals if at >= start]
         self._waits = [wait for wait in self._waits if wait[1] >= start]
@@ -121,7 +121,7 @@ _TAKEN: Final = (RecordKind.CONFIRMED, RecordKind.RECEIVED, RecordKind.REPORTED)
 
 
 def longest_gap(times: Iterable[int], begin: int, end: int) -> float:
-    """Seconds between two of the times (ns, in order) around or after `begin`; see `Tail.gaps`."""
+    """Return the longest gap in seconds between sorted `times` (ns), from `begin` to `end`; see `Tail.gaps`."""
     longest, last = 0, begin
     for at in times:
         if at > end:

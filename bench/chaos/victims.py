@@ -1,4 +1,4 @@
-"""What a fault strikes, how, and how it is mended.
+"""Finds the victim of a fault, and the actions that inject and undo it.
 
 The victim is found first and then struck by one system call, so that the time of the fault is exact. Signals go through
 a pidfd, so they never reach another process that got the same pid.
@@ -21,7 +21,7 @@ from router.names import HUB_PREFIXES
 
 
 class Aim(NamedTuple):
-    """`mend` ends what `strike` began."""
+    """A fault that is ready: `strike` injects it and `mend` undoes it."""
 
     who: str
     strike: Callable[[], None]
@@ -29,19 +29,19 @@ class Aim(NamedTuple):
 
 
 def victims_of(cluster: LocalCluster) -> frozenset[Victim]:
-    """Those of a hub on this cluster."""
+    """Return the possible victims in a hub on this cluster."""
     missing = {Victim.BALANCER: cluster.balancer, Victim.NODES: cluster.network, Victim.NODE_LINK: cluster.network}
     return victims_among(len(cluster.nodes)) - {victim for victim, part in missing.items() if part is None}
 
 
 class Victims:
-    """Finds them in a router and its broker."""
+    """Finds victims among the processes of a router and its broker."""
 
     def __init__(self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest) -> None:
         self._cluster, self._hub, self._router = cluster, hub, router
 
     def whole(self) -> bool:
-        """Whether every node runs and sees the others, and the balancer uses all of them."""
+        """Return whether every node runs and sees the others, and the balancer uses all of them."""
         return self._cluster.status().serving and len(self._seen_least()[1]) == len(self._cluster.nodes)
 
     def make_whole(self) -> None:
@@ -53,7 +53,7 @@ class Victims:
             self._cluster.up()
 
     def _seen_least(self) -> tuple[Node, set[str]]:
-        """The node that sees the fewest nodes, and which; it sees none when it does not answer."""
+        """Return the node that sees the fewest running nodes, and their names. A silent node sees none."""
         found = [(node, node.running_peers()) for node in self._cluster.nodes]
         return min(found, key=lambda each: len(each[1]))
 
@@ -92,14 +92,14 @@ class Victims:
         return Aim(f"{one.short_name} from {others[0].short_name}" if single else one.name, cut, network.heal)
 
     def _ranked(self) -> list[Node]:
-        """Sorted by how many of the hub's queues each leads."""
+        """Return the nodes in ascending order of how many of the hub's queues they lead."""
         leaders = self._cluster.leaders(self._hub.vhost)
         leads = Counter(node for queue, node in leaders.items() if queue.startswith(HUB_PREFIXES))
         return sorted(self._cluster.nodes, key=lambda node: leads[node.name])
 
 
 def _signalled(act: Act, pid: int, start_again: Callable[[], None] = lambda: None, who: str = "") -> Aim:
-    """Raises ProcessLookupError when there is no such process."""
+    """Prepare to kill or freeze a process. Raises ProcessLookupError if it does not exist."""
     descriptor = os.pidfd_open(pid)
 
     def mend() -> None:

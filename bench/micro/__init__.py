@@ -1,1 +1,1 @@
-"""Micro-benchmarks of the checks, by pytest-benchmark. They pass and fail nothing: see bench/README.md."""
+"""Micro-benchmarks, run by pytest-benchmark (`hubex bench micro`). They enforce no limit on time."""

@@ -48,7 +48,7 @@ def rules() -> Rules:
 
 
 def deliveries(count: int, in_use: Rules) -> list[Delivery]:
-    """Decided messages, each forwarded to an inbox."""
+    """Return `count` deliveries that were each decided to be forwarded."""
     started = time.time()
     bodies = Bodies(seed=1, started=started, count=count)
     made = []
@@ -62,7 +62,7 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
 
 
 def observe(recorder: Recorder, messages: list[Delivery], wall: float) -> None:
-    """What the flow tells of a batch of messages that are forwarded and confirmed."""
+    """Record a batch of messages as received, confirmed and settled, as the flow would."""
     for delivery in messages:
         recorder.received(delivery, wall)
     for delivery in messages:
@@ -71,7 +71,7 @@ def observe(recorder: Recorder, messages: list[Delivery], wall: float) -> None:
 
 
 def frames(delivery: Delivery) -> bytes:
-    """A delivery as the broker writes it: method, header, body."""
+    """Encode a delivery as the broker does: method, header and body frames."""
     tag, names = b"\x01t", (delivery.exchange.encode(), KEY.encode())
     method = b"\x00\x3c\x00\x3c" + tag + delivery.tag.to_bytes(8, "big") + b"\x00"
     method += b"".join(bytes((len(name),)) + name for name in names)
@@ -164,7 +164,7 @@ def metrics(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 
 def observed(messages: list[Delivery], _: Rules) -> Callable[[], object]:
-    """Received, published and settled, with their share of the flushes."""
+    """Return a function that logs and counts the messages, including their share of the flushes."""
     log, counts = EventLog("/dev/null", worker=0, backlog_bytes=BACKLOG_BYTES), Counts()
     recorder, encode = Recorder(log, counts, 0, "v", CLIENTS), msgspec.json.Encoder().encode
     due = 0.0

@@ -1,4 +1,4 @@
-"""What the accept path is measured against: a JSON reader, then a general validator over the same schemas.
+"""General JSON Schema validators, to compare the fast path with.
 
 They check what the accept path checks, as one schema, and are spared what costs them most: they know the use case, so
 that no `oneOf` over all use cases is tried.
@@ -21,7 +21,7 @@ Check = Callable[[bytes], object]
 
 
 def rivals(pack: Path, manifest: Manifest, case: UseCase) -> dict[str, Check]:
-    """By name, each a function of the raw content that raises when it is refused."""
+    """Return validators by name. Each takes the raw content and raises if it is invalid."""
     schema = content_schema(pack, manifest, case)
     fast = fastjsonschema.compile(schema, use_default=False, detailed_exceptions=False)
     rust = jsonschema_rs.validator_for(schema, validate_formats=True).validate
@@ -32,7 +32,7 @@ def rivals(pack: Path, manifest: Manifest, case: UseCase) -> dict[str, Check]:
 
 
 def content_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
-    """One schema of the envelope's content whose messages are of this use case."""
+    """Build a single schema for the content of an envelope with this use case."""
     envelope, header, model = (_read(pack, entry.file) for entry in (manifest.envelope, manifest.header, case))
     envelope["definitions"]["Message"] = {
         "type": "object",
@@ -48,7 +48,7 @@ def content_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
 
 
 def message_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
-    """One schema of whole messages, envelope included, of this use case."""
+    """Build a single schema for whole messages of this use case."""
     schema = content_schema(pack, manifest, case)
     definitions = schema["definitions"]
     return {
@@ -59,7 +59,7 @@ def message_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
 
 
 def _read(pack: Path, file: str) -> Schema:
-    """A schema with its code lists inside, to be one of the definitions of another."""
+    """Read a schema with its code lists inlined, for use as a definition inside another."""
     schema: Schema = _within(json.loads((pack / file).read_bytes()), file, pack)
     return {name: value for name, value in schema.items() if name not in ("$id", "$schema")}
 

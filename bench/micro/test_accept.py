@@ -1,4 +1,4 @@
-"""The accept path, decoding included, and beside it what else could check the same bytes."""
+"""The fast path of validation, including decoding, beside general validators on the same bytes."""
 
 from collections.abc import Callable
 from itertools import cycle
@@ -34,7 +34,7 @@ class _Envelope(msgspec.Struct):
 
 
 def contents(model: str) -> list[bytes]:
-    """The raw contents of different valid messages."""
+    """Return the raw contents of different valid messages."""
     bodies = Bodies(seed=1, started=1.8e9, mix=dict.fromkeys(SAMPLES[model], 1.0), count=BODIES)
     whole = [bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body for n in range(BODIES)]
     return [bytes(msgspec.json.decode(body, type=_Envelope).content) for body in whole]
@@ -48,7 +48,7 @@ def checkers(model: str) -> dict[str, Callable[[bytes], Any]]:
 
 
 def spoiled(content: bytes) -> bytes:
-    """The same content with an empty use case: a checker that takes it looks at nothing."""
+    """Return the content with an empty use case, which any working validator must refuse."""
     (element,) = orjson.loads(content)
     message = element["jsonContent"]["embeddedJsonContent"]["message"]
     message[list(message)[-1]] = {}

@@ -1,5 +1,4 @@
-"""FastStream with fastjsonschema: a subscriber a queue that checks each message against the published schemas, then
-publishes it on. What a team without time would write.
+"""A forwarder made with FastStream and fastjsonschema: it validates each message and publishes it on.
 
 The schema is the envelope's with the one use case inside that the message names: no `oneOf` over all of them is tried.
 """
@@ -31,7 +30,7 @@ class Checks:
         self._checks: dict[str, Any] = {}
 
     def check(self, body: bytes) -> None:
-        """Raises what its libraries raise for a message that is not valid, KeyError for one of no use case."""
+        """Validate a message. Raises the libraries' own errors if it is invalid or has no known use case."""
         document = orjson.loads(body)
         message = document["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
         root = next(name for name in message if name in self._cases)
@@ -71,7 +70,7 @@ async def forwarding(job: ForwardJob) -> AsyncIterator[Callable[[], str]]:
 
 
 async def _body(message: RabbitMessage) -> bytes:
-    """The body as it came. By default FastStream decodes it, and it would have to be encoded again."""
+    """Return the raw body. By default FastStream decodes it, and it would have to be encoded again."""
     return bytes(message.body)
 
 

@@ -33,7 +33,7 @@ class Source(Reader):
         self._on_contents([event for event in events if isinstance(event, Content) and event.tag])
 
     def acknowledge(self, channel: int, tag: int) -> None:
-        """Everything up to `tag`."""
+        """Acknowledge all deliveries up to `tag`."""
         self._link.write(writer.ack(channel, tag, True))
 
 
@@ -65,7 +65,7 @@ class NullForwarder:
         self._ack_planned = False
 
     async def open(self) -> None:
-        """Raises BrokerError."""
+        """Open both connections and start consuming. Raises BrokerError."""
         await self._publisher.open()
         await self._source.open(self._job.queues, self._job.prefetch)
 

@@ -8,11 +8,11 @@ from bench.job import ForwardJob
 from bench.processes import END, STATUS_SECONDS, STOP, Commands, report
 
 Forwarding = AbstractAsyncContextManager[Callable[[], str]]
-"""Forwards while it is open. Its function says why it does not work any more, "" while it does."""
+"""Forwards while it is open. It yields a function that returns why it has failed, or ""."""
 
 
 def main(open_forwarding: Callable[[ForwardJob], Forwarding]) -> None:
-    """Entry point of a rival's module."""
+    """Run a rival as a child process of the bench."""
 
     async def run(job: ForwardJob, commands: Commands) -> None:
         async with open_forwarding(job) as lost:
@@ -27,5 +27,5 @@ def main(open_forwarding: Callable[[ForwardJob], Forwarding]) -> None:
 
 
 def url_of(job: ForwardJob) -> str:
-    """The broker, as the router's user."""
+    """Return the broker's URL for the router's user."""
     return str(job.target.address.url(job.target.router_user, job.target.router_password))
