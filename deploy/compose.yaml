@@ -34,14 +34,20 @@ x-hubex: &hubex
   volumes: ["site:/etc/hubex", "packs:/packs"]
 
 services:
-  # Passwords and certificates, once. They last a year.
+  # Passwords, certificates and the first directory, once. The certificates last a year.
   certificates:
     <<: *hubex
     # The volumes are root's until they are given to those who read them.
     user: "0"
     cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
     environment: {}
-    volumes: ["./pki/pilot.sh:/pilot.sh:ro", "site:/etc/hubex", "broker-tls:/broker", "router:/router", "packs:/packs"]
+    volumes:
+      - ./pki/pilot.sh:/pilot.sh:ro
+      - ./kubernetes/example/clients.toml:/first-directory.toml:ro
+      - site:/etc/hubex
+      - broker-tls:/broker
+      - router:/router
+      - packs:/packs
     entrypoint:
       - sh
       - -euc
@@ -49,7 +55,7 @@ services:
         sh /pilot.sh . broker localhost
         cp -r tls/ca.pem tls/crl admin.password /broker
         cp tls/servers/broker.pem /broker/server.pem
-        touch clients.toml
+        [ -s clients.toml ] || cat /first-directory.toml >clients.toml
         cp --parents tls/ca.pem tls/hubex-router.pem monitor.password /router
         chown -R 10001 . /router /packs
         chown -R 999 /broker

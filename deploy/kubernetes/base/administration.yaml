@@ -21,11 +21,16 @@ spec:
         fsGroup: 10001 # may read the Secrets and write to the volume
         seccompProfile: {type: RuntimeDefault}
       initContainers:
-        # Vhosts, queues, users and rights. It waits for the broker, and says so. `--take`: the directory on the broker
-        # is newer than an empty volume.
+        # Vhosts, queues, users and rights. It waits for the broker, and says so. `--take`: after the loss of the
+        # volume, the directory on the broker is newer than the first one.
         - name: topology
           image: hubex
-          command: [sh, -c, "touch clients.toml; until hubex topology apply --take; do sleep 5; done"]
+          command:
+            - sh
+            - -ec
+            - |
+              [ -s clients.toml ] || cat /etc/hubex/first-directory.toml >clients.toml
+              until hubex topology apply --take; do sleep 5; done
           workingDir: &data /var/lib/hubex
           env: &environment
             - {name: HUBEX_CONFIG, value: /etc/hubex/hubex.toml}
@@ -65,6 +70,9 @@ spec:
             defaultMode: 0440
             sources:
               - configMap: {name: hubex}
+              - configMap:
+                  name: first-directory
+                  items: [{key: clients.toml, path: first-directory.toml}]
               - secret:
                   name: hubex-router
                   items: [{key: ca.crt, path: tls/ca.pem}, {key: tls-combined.pem, path: tls/hubex-router.pem}]

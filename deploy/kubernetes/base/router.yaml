@@ -57,8 +57,8 @@ spec:
             # 0.14 ms of CPU a message (deploy/README.md): room for 1800 messages/s. No limit, because a quota would stop
             # the process in the middle of a burst.
             requests: {cpu: 250m, memory: 768Mi}
-            # 180 MiB, and 128 MiB of messages in hand for each vhost: four of them. With more, the hub refuses to start
-            # and says what it needs.
+            # 180 MiB, and 128 MiB of messages in hand for each vhost: four of them. With more, `hubex health` says what
+            # it needs.
             limits: {memory: 768Mi}
           securityContext:
             allowPrivilegeEscalation: false
@@ -89,7 +89,7 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: router}
   minReplicas: 2
-  maxReplicas: 8 # topology.shards: a ninth worker would have no queue to read
+  maxReplicas: 8 # `shards` in clients.toml: a ninth worker would have no queue to read
   metrics:
     # A worker uses one core at most.
     - type: Resource

@@ -8,6 +8,8 @@ images:
 configMapGenerator:
   - name: hubex
     files: [hubex.toml]
+  - name: first-directory
+    files: [clients.toml]
 patches:
   - path: sizes.yaml
   - path: addresses.yaml

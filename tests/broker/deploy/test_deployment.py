@@ -17,9 +17,11 @@ import kubernetes_validate
 import pytest
 from msgspec import structs
 
+from admin.topology.directory_faults import directory_faults
 from deploy.local.balancer import haproxy
 from router.process.machine import UNSETTLED_MAX_BYTES, needed_bytes
 from router.settings.config import Config, load_config
+from router.settings.directory_file import read_directory_file
 from tests.support.deployment import DEPLOY, Cluster, Container, built, compose_containers, pilot, shell
 from tests.support.listening import free_port
 from tests.support.needs import HAPROXY, KUSTOMIZE, MONITORING, need
@@ -123,6 +125,16 @@ def test_every_key_of_the_hub_is_known_and_its_files_are_there(containers: list[
             assert missing <= ({"certificate_file"} if others else set()) | unused, container.name
 
 
+def test_the_first_apply_finds_a_directory_without_faults(containers: list[Container]) -> None:
+    (first,) = (each for each in of(containers, "hubex") if "topology apply" in " ".join(each.command))
+    folder = first.here(first.folder)
+    if first.command[0] == "sh":
+        shell(f"hubex() {{ :; }}\n{first.command[-1]}", {"/etc/hubex": first.here("/etc/hubex")}, folder)
+    content = read_directory_file(folder / "clients.toml").content
+    assert list(directory_faults(configuration(first), content, ())) == []
+    assert [(vhost.name, vhost.perimeter) for vhost in content.vhosts] == [("15-nexsis_v1.9", "15-18")]
+
+
 def test_a_router_has_no_secret_but_its_own(containers: list[Container]) -> None:
     (router,) = (each for each in of(containers, "hubex") if each.name.startswith("router"))
     files = {name for _, _, names in os.walk(router.root, followlinks=True) for name in names}
@@ -136,13 +148,13 @@ def _file(container: Container, file: str) -> Path:
 
 def test_a_router_has_the_memory_and_the_time_that_it_asks_for(cluster: Cluster, in_cluster: list[Container]) -> None:
     (router,) = (each for each in in_cluster if each.name == "router/hubex")
-    config = configuration(router)
+    config, directory = configuration(router), read_directory_file(DEPLOY / "kubernetes/example/clients.toml").content
     workers, in_hand = config.workers.count, config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
-    assert workers and needed_bytes(workers, len(config.vhosts), in_hand) <= router.memory_bytes
+    assert workers and needed_bytes(workers, len(directory.vhosts), in_hand) <= router.memory_bytes
     pod = cluster.get("Deployment", "router")["spec"]["template"]["spec"]
     assert pod["terminationGracePeriodSeconds"] > config.workers.drain_seconds + 5
     scaler = cluster.get("HorizontalPodAutoscaler", "router")["spec"]
-    assert 2 <= scaler["minReplicas"] < scaler["maxReplicas"] * workers <= config.topology.shards
+    assert 2 <= scaler["minReplicas"] < scaler["maxReplicas"] * workers <= directory.shards
 
 
 def serving(containers: list[Container]) -> list[Container]:

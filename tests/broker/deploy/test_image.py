@@ -75,7 +75,8 @@ def _looked_at(archive: tarfile.TarFile, layer: str) -> Iterator[str]:
 def hub(tls_cluster: LocalCluster, tmp_path: Path) -> Iterator[Hub]:
     """Its broker's side, in the vhost of the example; no router runs."""
     clients = [client for client in CLIENTS if client.id in (A, S)]
-    with Hub(tls_cluster, tmp_path, clients, vhost="15-nexsis_v1.9") as made:
+    own = {"vhost": load_config(KUBERNETES / "example" / "hubex.toml", {}).hub.vhost}
+    with Hub(tls_cluster, tmp_path, clients, vhost="15-nexsis_v1.9", perimeter="15-18", hub=own) as made:
         made.apply()
         yield made
         made.remove()
