@@ -309,10 +309,7 @@ def test_a_directory_that_was_lost_begins_anew_with_the_file(
         )
         monkeypatch.setattr("router.broker.directory_reader.ANSWER_SECONDS", 1.0)
     site.done("topology", "apply")
-    assert (
-        site.version().changes[0].did is Did.ADDED
-        and site.version().content.clients[0].blocked
-        and not site.rights("a")
-    )
+    assert {change.name: change.did for change in site.version().changes}[A] is Did.ADDED
+    assert site.version().content.clients[0].blocked and not site.rights("a")
     assert read_directory_file(site.directory).version == site.version().number
     assert site.done("topology", "plan") == ["nothing to change"]

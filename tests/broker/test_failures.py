@@ -103,7 +103,7 @@ def test_a_vhost_that_the_broker_does_not_have_is_waited_for(cluster: LocalClust
     with Hub(cluster, tmp_path, vhost="failures-later") as hub, removed_afterwards(hub):
         hub.start(ready=False)
         text = waits_visibly(hub)
-        assert hub.vhost in text and "refuses the vhost" in text
+        assert hub.bench.config.hub.vhost in text and "refuses the vhost" in text
         hub.apply()
         hub.wait_ready()
         hub.party(A2).receives(hub.party(A).send(hub.party(A).message(A2)))

@@ -22,10 +22,10 @@ from router.core.clients import Client, Format
 from router.names import UNREADABLE, shard_queue
 from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader
-from router.status.health import Health, PartKind
+from router.status.health import Health, Layout, PartKind
 from tests.support.amqp import Properties
 from tests.support.browser import ARTEFACTS, chromium, window
-from tests.support.hub import FENCE, A, Hub, S, wait_until
+from tests.support.hub import FENCE, SHARDS, A, Hub, S, wait_until
 from tests.support.listening import free_port
 from tests.support.needs import BROWSER
 
@@ -104,7 +104,7 @@ def test_a_clients_consumers_with_the_tags_of_workers_are_no_replicas(hub: Hub) 
     with closing(hub.another_party(A)) as poser:
         poser.amqp.call(commands.Basic.Consume(queue=inbox, consumer_tag="hubex.ghost-00000000-0.x"))
         wait_until("it is listed", lambda: any(each.queue.name == inbox for each in monitor.consumers(hub.vhost)))
-        reader = BrokerReader(config, monitor, "")
+        reader = BrokerReader(config, monitor, "", lambda: Layout(vhosts=hub.vhosts, shards=SHARDS))
         reader.check()
         (replica,) = [part for part in reader.parts() if part.kind is PartKind.REPLICA]
         assert "ghost" not in replica.name
@@ -176,7 +176,7 @@ def test_a_policy_that_has_deleted_an_inbox_is_named_still(cluster: LocalCluster
         inbox, api = f"{A}.in.message", hub.management
         policy = {"pattern": f"^{inbox}$", "apply-to": "queues", "definition": {"expires": 100}}
         config = load_config(hub.config, {})
-        reader = BrokerReader(config, monitor_of(config), "")
+        reader = BrokerReader(config, monitor_of(config), "", lambda: Layout(vhosts=hub.vhosts, shards=SHARDS))
         reader.check()
         api.put("operator-policies", hub.vhost, "one", body=policy)
         wait_until("the inbox is gone", lambda: inbox not in {queue["name"] for queue in api.get("queues", hub.vhost)})

@@ -2,20 +2,26 @@
 
 from pathlib import Path
 
+import pytest
+
 from deploy.local import LocalCluster
 from router import names
 from router.broker.monitor import monitor_of
 from router.core.clients import Client
 from router.process.periodic_checks import StuckDeadLetters
 from router.settings.config import load_config
+from router.status.health import Layout
 from tests.support.amqp import Properties
 from tests.support.hub import A, Hub, removed_afterwards, wait_until
 
 
-def test_a_letter_without_a_way_is_seen_for_as_long_as_it_waits(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_a_letter_without_a_way_is_seen_for_as_long_as_it_waits(
+    cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("router.process.periodic_checks.SLOW_PERIOD_SECONDS", 0.0)
     with Hub(cluster, tmp_path, (Client(A),), vhost="stuck") as hub, removed_afterwards(hub):
         hub.apply()
-        stuck = StuckDeadLetters(monitor_of(load_config(hub.config, {})), [hub.vhost])
+        stuck = StuckDeadLetters(monitor_of(load_config(hub.config, {})), lambda: Layout(vhosts=hub.vhosts))
 
         def seen() -> int | None:
             stuck.check()
@@ -26,6 +32,6 @@ def test_a_letter_without_a_way_is_seen_for_as_long_as_it_waits(cluster: LocalCl
         hub.admin.publish("", Client(A).inbox("message"), b"{}", Properties(delivery_mode=2, expiration="1"))
         assert hub.admin.confirm()
         wait_until("the broker tells of it", lambda: seen() == 1)
-        away = StuckDeadLetters(None, [hub.vhost])
+        away = StuckDeadLetters(None, lambda: Layout(vhosts=hub.vhosts))
         away.check()
         assert away.messages() == {}
