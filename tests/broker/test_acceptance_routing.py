@@ -3,10 +3,11 @@
 import json
 import re
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
+from pamqp.commands import Queue
 
 from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import Body, encoded, in_seconds, inner, message
@@ -166,10 +167,20 @@ def test_10_a_report_about_a_dead_letter_that_dies_too(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_27_two_in_flight_with_the_same_message_id(hub: Hub) -> None:
+@pytest.fixture
+def unbound(hub: Hub) -> Iterator[Party]:
+    """A client whose inbox has lost its binding, so that the broker returns what the router publishes to it."""
+    party = hub.party("fr.health.samu008")
+    binding = {"queue": party.inbox("message"), "exchange": "hub.inbox", "routing_key": party.inbox("message")}
+    hub.admin.call(Queue.Unbind(**binding))
+    yield party
+    hub.admin.call(Queue.Bind(**binding))
+
+
+def test_27_two_in_flight_with_the_same_message_id(hub: Hub, unbound: Party) -> None:
     a, b = hub.party(A), hub.party(A2)
     # Many pairs at once: the unroutable one comes first in every other pair.
-    pairs = [(a.message(b), a.message("fr.health.nobody")) for _ in range(100)]
+    pairs = [(a.message(b), a.message(unbound)) for _ in range(100)]
     bodies = []
     for number, pair in enumerate(pairs):
         for each in pair if number % 2 else reversed(pair):
@@ -179,7 +190,7 @@ def test_27_two_in_flight_with_the_same_message_id(hub: Hub) -> None:
     for number, (routable, _) in enumerate(pairs):
         arrived = b.receives(payloads[routable["distributionID"]])
         assert arrived.properties.message_id == f"the-same-{number // 2}"
-    references = [a.report(501, "fr.health.nobody.in.message")["referencedDistributionID"] for _ in pairs]
+    references = [a.report(501, unbound.inbox("message"))["referencedDistributionID"] for _ in pairs]
     assert len(set(references)) == len(pairs)
     assert set(references) == {unroutable["distributionID"] for _, unroutable in pairs}
     hub.quiet(a, b)

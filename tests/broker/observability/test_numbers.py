@@ -131,11 +131,9 @@ def metrics_agree(hub: Hub, run: Run, verdict: Verdict) -> None:
     for name in ("retried", "parked", "discarded", "expired"):
         assert value(f"messages_{name}_total") == 0
     assert value("possible_duplicates_total") == value("unreported_total") == 0
-    returned = verdict.reports_by_code[NO_INBOX]
     assert value("publishes_total", kind="forward", outcome="confirmed") == verdict.delivered
-    assert value("publishes_total", kind="forward", outcome="returned") == returned
     assert value("publishes_total", kind="report", outcome="confirmed") == verdict.reported
-    assert value("publishes_total") == value("confirm_seconds_count") == verdict.published + returned
+    assert value("publishes_total") == value("confirm_seconds_count") == verdict.published
     assert value("delivery_seconds_count") == value("decide_seconds_count") == verdict.published
     for (sender, outcome), messages in run.by_sender.items():
         assert value("sender_messages_total", sender=sender, outcome=outcome) == messages

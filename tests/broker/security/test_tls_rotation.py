@@ -155,7 +155,8 @@ def _router_connections(hub: Hub) -> list[dict[str, str]]:
     """All of the router's, once both of each worker's sessions are there: the API learns of them a moment later."""
 
     def listed() -> list[dict[str, str]] | None:
-        connections = hub.management.get("vhosts", hub.vhost, "connections")
+        vhosts = (hub.vhost, hub.bench.config.hub.vhost)
+        connections = [each for vhost in vhosts for each in hub.management.get("vhosts", vhost, "connections")]
         found = [each for each in connections if each.get("user") == "hubex-router" and "peer_cert_issuer" in each]
         return found if SESSIONS <= {each.get("user_provided_name") for each in found} else None
 
