@@ -88,8 +88,13 @@ class Worker:
         loop.add_signal_handler(signal.SIGHUP, self._directory.read_packs)
         self._link.start(self._orphaned)
         self._link.ready(False, WAITS)
-        url, follower = self._url(self._config.hub.vhost, "directory"), self._directory
-        link = DirectoryLink(url, lambda: next_context(self._tls), follower.take, follower.failed)
+        own, follower = self._config.hub.vhost, self._directory
+        link = DirectoryLink(
+            self._url(own, "directory"),
+            lambda: next_context(self._tls),
+            follower.take,
+            lambda why: follower.failed(f"{own}: {why}"),
+        )
         following = loop.create_task(follower.run())
         following.add_done_callback(self._session_ended)
         others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often())]

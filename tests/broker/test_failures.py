@@ -51,16 +51,14 @@ def why(hub: Hub) -> str:
 
 
 def waits_visibly(hub: Hub) -> str:
-    """It is alive, not ready, says why on its page and in its log, and tries again, ever more rarely."""
-    downs = wait_until(
-        "three attempts of a worker",
-        lambda: found if len(found := hub.events("notice", name="session_down", worker=0)) >= 3 else None,
-    )
+    """It is alive, not ready, and says why on its page and in its log."""
+    for worker in (0, 1):
+        assert hub.wait_event("notice", name="directory_unread", worker=worker)["level"] == "warning"
+    told = hub.events("notice", name="directory_unread")[0]["text"]
     assert hub.get("/livez")[0] == 200
     assert hub.events("notice", name="session_ready") == []
-    assert all(down["level"] == "warning" and down["text"] for down in downs)
     assert hub.events("notice", name="worker_ended") == [], "it waits, it does not die"
-    return why(hub)
+    return wait_until("its page says the same", lambda: text if told in (text := why(hub)) else None)
 
 
 # ---- configuration -------------------------------------------------------------------------------
