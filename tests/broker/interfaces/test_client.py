@@ -144,7 +144,7 @@ def test_recv_is_for_test_clients_only(hub: Hub) -> None:
     one_line(recv(hub, REAL), REAL, "test = true")
     one_line(recv(hub, "fr.health.nobody"), "fr.health.nobody")
     one_line(send(hub, "--as", "fr.health.nobody"), "fr.health.nobody")
-    one_line(send(hub, "--as", S, "--vhost", "other"), "'other' is not in the configuration")
+    one_line(send(hub, "--as", S, "--vhost", "other"), "'other' is not in the directory")
 
 
 def test_recv_never_reads_beside_another_consumer(hub: Hub) -> None:
@@ -243,7 +243,6 @@ def test_each_trouble_is_one_line(hub: Hub, tmp_path: Path, command: tuple[str])
     wrong = str(tmp_path / "wrong")
     one_line(hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=wrong), "refuses the login", S)
     one_line(hub.hubex(*arguments, HUBEX_HUB__VHOST="missing"), "'missing'")
-    one_line(hub.hubex(*arguments, "--vhost", "other"), "'other'")
     one_line(hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=""), "clients_password_file")
     one_line(hub.hubex(*arguments, HUBEX_BROKER__PORT="0"), "broker.port")
 

@@ -65,11 +65,13 @@ def test_up_with_every_part_by_http_and_by_command(hub: Hub) -> None:
     """The router cannot read the administrator's password."""
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
     assert hub.get("/health")[0] == 200
+    wait_until("the directory's pack is checked", lambda: report(hub)["parts"][-1]["kind"] == "pack")
     kinds = [part["kind"] for part in report(hub)["parts"]]
     assert kinds == [
         "hub",
         "replica",
         "replica",
+        "directory",
         "broker node",
         "queues",
         "policies",
@@ -81,7 +83,7 @@ def test_up_with_every_part_by_http_and_by_command(hub: Hub) -> None:
     ]
     done = hub.hubex("health", "--config", str(hub.config))
     assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.splitlines()[0] == "UP" and len(done.stdout.splitlines()) == 12
+    assert done.stdout.splitlines()[0] == "UP" and len(done.stdout.splitlines()) == 13
     assert json.loads(hub.hubex("health", "--json", "--config", str(hub.config)).stdout)["health"] == "UP"
 
 
