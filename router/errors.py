@@ -6,7 +6,7 @@
 
 
 class BrokerError(Exception):
-    """`what` is a short text without payload."""
+    """The broker, the network or the configuration failed. `what` is a short text without payload."""
 
     def __init__(self, what: str) -> None:
         super().__init__(what)

@@ -1,6 +1,6 @@
 """Which dispatch queue a client's messages pass, and which worker reads which queue (docs/delivery.md#assignment).
 
-Law: both follow from a set of names alone, so everybody who sees the same set agrees without a coordinator. Each queue
+Law: both are computed from names alone, so all workers that see the same names agree without a coordinator. Each queue
 has an owner and a stand-by. The stand-by is the worker that owns the queue if the owner dies, so a death moves a queue
 once. A worker gives a queue up only to an owner that is already subscribed.
 
@@ -25,15 +25,17 @@ SHARDS_MAX: Final = 100
 
 @lru_cache(maxsize=65_536)
 def shard_of(client_id: str, shards: int) -> int:
-    """The number of a client's dispatch queue (rendezvous hashing). Never change this function: running hubs would look
-    for a client's messages in the wrong queue."""
+    """Return the number of a client's dispatch queue, by rendezvous hashing.
+
+    Never change this function: running hubs would look for a client's messages in the wrong queue.
+    """
     if not 1 <= shards <= SHARDS_MAX:
         raise ValueError(f"shards is {shards}, allowed are 1 to {SHARDS_MAX}")
     return max(range(shards), key=lambda shard: blake2b(f"{client_id}|{shard}".encode(), digest_size=8).digest())
 
 
 def shard_number(queue: str) -> int | None:
-    """The number of a dispatch queue, None for any other queue: the inverse of `names.shard_queue`."""
+    """Return the number of a dispatch queue, or None for any other queue. The inverse of `names.shard_queue`."""
     number = queue.removeprefix(SHARD_QUEUE_PREFIX)
     if number == queue or not (number.isascii() and number.isdecimal()):
         return None
@@ -46,12 +48,12 @@ TAG_PREFIX: Final = "hubex"
 
 
 def consumer_tag(worker: str, queue: str) -> str:
-    """The consumer tag of a worker; a worker's id has no dot."""
+    """Return a worker's consumer tag for a queue. A worker's id contains no dot."""
     return f"{TAG_PREFIX}.{worker}.{queue}"
 
 
 def worker_of(tag: str) -> str | None:
-    """The worker that a consumer tag names; None for a consumer that is not the hub's."""
+    """Return the worker named in a consumer tag, or None if the tag is not the hub's."""
     words = tag.split(".", 2)
     return words[1] if len(words) == 3 and words[0] == TAG_PREFIX else None
 
@@ -74,7 +76,7 @@ class Readers(Struct, frozen=True):
 
 
 def readers(queues: Sequence[str], workers: Collection[str], salt: str) -> dict[str, Readers]:
-    """The readers of each queue, among `workers` (at least one). The loads of two workers differ by one at most.
+    """Assign an owner and a stand-by to each queue. The loads of the `workers` (at least one) differ by one at most.
 
     `salt` is the vhost: otherwise the same workers would have one queue more in each vhost.
     """
@@ -93,7 +95,7 @@ def readers(queues: Sequence[str], workers: Collection[str], salt: str) -> dict[
 
 
 def _owners(queues: int, workers: Collection[str], pairs: Sequence[tuple[bytes, str, str]]) -> dict[str, str]:
-    """Greedily by weight: every worker gets its even share, and as many as there are queues left over get one more."""
+    """Assign queues greedily by weight. Each worker gets an even share, and some get one of the queues left over."""
     if not workers:
         return {}
     share, left_over = divmod(queues, len(workers))
@@ -118,15 +120,15 @@ class Move(Enum):
     OWN = auto()
     """Subscribe as the owner."""
     STAND_BY = auto()
-    """Subscribe behind the owner."""
+    """Subscribe after the owner, as the next in line."""
     STAND_IN = auto()
-    """Subscribe to a queue whose owner does not come."""
+    """Subscribe to a queue whose owner is absent."""
     HAND_OVER = auto()
-    """Close the channel, drained, and subscribe again behind the owner."""
+    """Drain and close the channel, then subscribe again after the owner."""
     GIVE_UP = auto()
-    """Close the channel, drained, of a queue that is delivered here."""
+    """Drain and close the channel on which this worker is the active consumer."""
     LEAVE = auto()
-    """Close the channel of a queue that is delivered to another worker."""
+    """Close the channel of a queue whose active consumer is another worker."""
 
 
 UNHURRIED: Final = frozenset((Move.STAND_IN, Move.HAND_OVER, Move.GIVE_UP))
@@ -134,7 +136,7 @@ UNHURRIED: Final = frozenset((Move.STAND_IN, Move.HAND_OVER, Move.GIVE_UP))
 
 
 def move(me: str, wanted: Readers, now: QueueConsumers, held: bool) -> Move | None:
-    """What worker `me` does about a queue, `held` if it is subscribed to it; None if all is as it should be."""
+    """Return what worker `me` must do about a queue, or None. `held` means that it is subscribed to the queue."""
     mine, second = wanted.owner == me, wanted.standby == me
     if held:
         if mine:
@@ -157,18 +159,18 @@ def move(me: str, wanted: Readers, now: QueueConsumers, held: bool) -> Move | No
 
 
 AWAY_SECONDS: Final = 10.0
-"""Without a reading for this long, a worker counts on no other worker; a queue without a consumer for this long is read
-by whoever notices."""
+"""After this long without a reading, a worker assumes that it is alone. After this long without a consumer, a queue is
+consumed by any worker that notices."""
 YOUNG_SECONDS: Final = 10.0
-"""For this long after its start a worker counts on the others of its supervisor without seeing them: they start
-together, and the broker may list new consumers 5 s late."""
+"""For this long after its start a worker assumes that its siblings are running: they start together, and the broker may
+list new consumers 5 s late."""
 
 
 class Assignment:
-    """What one worker has to do in one vhost, after each reading of who consumes what. Times are monotonic seconds.
+    """Decides which queues of a vhost one worker consumes, from readings of the broker's consumers.
 
-    Each of `groups` is shared out by itself: the queues of one group are alike. `siblings` are the workers of this
-    one's supervisor, itself included.
+    Each of `groups` is spread over the workers separately. `siblings` are the workers of the same supervisor, including
+    this one. Times are monotonic seconds.
     """
 
     def __init__(self, me: str, siblings: Set[str], groups: Sequence[Sequence[str]], salt: str) -> None:
@@ -178,20 +180,20 @@ class Assignment:
         self.begin(0.0)
 
     def begin(self, now: float) -> None:
-        """The worker has new connections, and is subscribed to nothing."""
+        """Reset the state for new connections, on which nothing is subscribed yet."""
         self._began = self._read_at = now
         self._seen: frozenset[str] = frozenset()
         self._asked: dict[str, Move] = {}
         self._deserted: dict[str, float] = {}
         """Since when a queue has had no consumer."""
         self._handed_over: dict[str, float] = {}
-        """When; of queues that readings still show as this worker's. They may be some seconds old, or list consumers
-        that are gone, so the queue is not handed over again for a while."""
+        """When each queue was handed over, while readings still show it as this worker's. Readings can be stale, so the
+        queue is not handed over again for a while."""
         self.settled = False
         """Whether the last reading shows each queue with its reader, as far as this worker can tell."""
 
     def moves(self, seen: Mapping[str, QueueConsumers] | None, held: Set[str], now: float) -> dict[str, Move]:
-        """What to do now, by queue. `seen` is None when the broker did not tell; `held` are the queues subscribed to.
+        """Return the moves to make now, by queue. `seen` is None if the reading failed; `held` are the subscriptions.
 
         A failed reading changes nothing. After 10 s without one the worker subscribes to all other queues too.
         """
@@ -231,16 +233,16 @@ class Assignment:
                 and all(listed.get(queue, NOBODY).active == self.me for queue in mine)
             )
         )
-        # A failed reading takes nothing back: on a cluster with a sick node every other one may fail.
+        # Keep earlier requests after a failed reading: with a sick node in the cluster, every other one may fail.
         self._asked = asked if seen is not None else self._asked | asked
         return due
 
     def handed_over(self, queue: str, now: float) -> None:
-        """The worker did a HAND_OVER, perhaps later than it was asked to."""
+        """Record that a HAND_OVER was carried out, possibly later than it was requested."""
         self._handed_over[queue] = now
 
     def owned(self) -> int:
-        """How many queues this worker is the owner of."""
+        """Return how many queues this worker owns."""
         return sum(each.owner == self.me for each in self._readers.values())
 
     def _wanted(self, now: float) -> Mapping[str, Readers]:

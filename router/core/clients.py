@@ -38,7 +38,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     editor: str = ""
     naming: Naming = Naming.IN_OUT
     format: Format | None = None
-    """None: JSON for health clients, XML for everybody else (`wire_format` decides)."""
+    """None means JSON for health clients and XML for all others (see `wire_format`)."""
     test: bool = False
     """True: `hubex recv` may read its inboxes. Never true for a client with a real consumer."""
     ordering: Ordering = Ordering.RELAXED
@@ -47,14 +47,14 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     receives: tuple[str, ...] = ()
     """Where it receives: one of `vhosts` for each perimeter. Empty: on all of them."""
     groups: tuple[str, ...] = ()
-    """What the sharing policy may call it by (`group:<name>`)."""
+    """The groups by which the sharing policy may refer to it (`group:<name>`)."""
     blocked: bool = False
     """True: it has no rights on the broker. Its inboxes stay, and what it sent before is delivered."""
     max_message_bytes: Annotated[int, Meta(ge=0)] = 0
     """The largest body that it can receive; 0: the hub's own limit. A larger one goes back to its sender."""
     speaks_for: tuple[str, ...] = ()
-    """Of a partner hub, who is behind it: ids, and prefixes (`fr.fire` is each `fr.fire.…` too). It publishes for them,
-    and receives for them, unless they are clients themselves. Empty: it speaks only for itself."""
+    """For a partner hub, the parties behind it: ids or prefixes (`fr.fire` covers every `fr.fire.…`). It publishes and
+    receives for them, unless they are clients themselves. Empty: it speaks only for itself."""
 
     @property
     def wire_format(self) -> Format:
@@ -68,7 +68,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
 
     @property
     def publish_keys(self) -> tuple[str, ...]:
-        """Every routing key it may publish with, and that its shard is bound by."""
+        """The routing keys that it may publish with, which bind its dispatch queue."""
         if self.naming is Naming.FLAT:
             return (self.id,)
         return tuple(names.in_out_key(self.id, kind) for kind in names.KINDS)
@@ -91,13 +91,16 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
 
 
 def force_of(party: str) -> str:
-    """How the ids of its force begin: the first two words and a dot."""
+    """Return the id prefix of a party's force: its first two words and a dot."""
     return ".".join((*party.split(".")[:2], ""))
 
 
 class KeyOwner(Struct, frozen=True):
-    """Whose a routing key is. `kind` is the kind that the key names, "" for a `flat` key. `is_own`: its client is of
-    the hub's own force; `known` is false for a client that only the key tells of."""
+    """The client that a routing key belongs to.
+
+    `kind` is the kind in the key, "" for a `flat` key. `is_own` means that the client is of the hub's own force.
+    `known` is false if the client is not in the directory and was inferred from the key.
+    """
 
     client: Client
     kind: str
@@ -106,8 +109,7 @@ class KeyOwner(Struct, frozen=True):
 
 
 def owner_by_key(key: str) -> KeyOwner | None:
-    """The client of a key that the directory does not know: its naming is that of the key. None where no client can be
-    called so."""
+    """Infer a client and its naming from a key that the directory lacks; return None if the id would be invalid."""
     client_id, kind = names.sender_of(key)
     if any(_faults_of_id(client_id, IdRules("", (client_id,)))):
         return None
@@ -147,13 +149,15 @@ class DirectoryError(ValueError):
 
 ID_PATTERN: Final = re.compile(r"[a-z0-9]+([.-][a-z0-9]+)*")
 _CONTROL = re.compile("[\x00-\x20\x7f\ud800-\udfff\ufffe\uffff]")
-"""And what neither UTF-8 nor XML can write: a routing key may be any bytes."""
+"""Control characters, spaces, and characters that UTF-8 or XML cannot encode. A routing key may be any bytes."""
 _LONGEST_SUFFIX_BYTES = len(".out.message")
 
 
 class IdRules(Struct, frozen=True):
-    """What ids are judged by. `extra_ids` are allowed though they have characters that `ID_PATTERN` does not know
-    (never control characters or blanks, never a topic wildcard)."""
+    """The rules for client ids.
+
+    `extra_ids` need not match `ID_PATTERN`, but may still not contain control characters, spaces or topic wildcards.
+    """
 
     hub_id: str = names.DEFAULT_HUB_ID
     extra_ids: tuple[str, ...] = ()
@@ -163,9 +167,9 @@ USUAL_IDS: Final = IdRules()
 
 
 def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[DirectoryFault, ...]:
-    """All faults of a list of clients, in their order; `()` when it can be used.
+    """Return all faults of a list of clients, in their order.
 
-    Collisions are looked for over all vhosts together: a name means one client.
+    Names must be unique across all vhosts.
     """
     clients = tuple(clients)
     faults = [
@@ -198,8 +202,10 @@ def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
 
 
 def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
-    """Those behind a hub need no queue, so that they may have characters that an id has not. `own` is how ids of the
-    hub's own force begin."""
+    """Yield the faults of a client's `speaks_for`. `own` is the id prefix of the hub's own force.
+
+    Parties behind a partner hub have no queues, so they may use characters that client ids may not.
+    """
     if client.speaks_for and client.id.startswith(own):
         detail = f"speaks_for is for partner hubs, and this client is of the hub's own force ({own}*)"
         yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
@@ -213,7 +219,7 @@ def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
 
 
 def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """A message has one way to its recipient."""
+    """Yield a fault for each party that two partner hubs claim, which would give it two routes."""
     speakers: dict[str, str] = {}
     for client in clients:
         for party in dict.fromkeys(client.speaks_for):
@@ -224,7 +230,7 @@ def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
 
 
 def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each id or inbox that two clients share. Both namings count, since a client may change its."""
+    """Yield a fault for each id or inbox that two clients share, under either naming."""
     seen: set[str] = set()
     inboxes: dict[str, str] = {}
     for client in clients:

@@ -10,7 +10,7 @@ from router.core.vhosts import SHIPPED_PERIMETERS, Perimeter, Vhost
 
 
 class Directory:
-    """Immutable: a new version of the directory makes another one. Raises DirectoryError when two clients share a name.
+    """The clients and routes of one vhost, immutable. Raises DirectoryError if two clients share a name.
 
     `clients` are all clients of the hub. `former` are clients as they were until lately: what they sent is still
     delivered and reported. Without `routes` the hub has this one vhost.
@@ -59,7 +59,7 @@ class Directory:
         now = self.routes.clients
         left = {each.id: now.get(each.id, each) for each in former if each.is_on(vhost) and each.id not in self.by_id}
         self.senders = (*self.clients, *left.values())
-        """All whose messages may be in this vhost's queues."""
+        """All clients, current or former, whose messages may be in this vhost's queues."""
         self.removed = frozenset(client.id for client in former if client.id not in now)
         self.owners = {key: owner for client in self.senders for key, owner in self._owned_keys(client)}
         """By routing key: the client that publishes with it here, or did so lately."""

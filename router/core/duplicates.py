@@ -1,8 +1,7 @@
-"""The window of `distributionID`s per client: a repeat inside it is forwarded with the mark.
+"""Detects resent messages by their `distributionID`, so that they are forwarded marked as possible duplicates.
 
-Bounded: 10 minutes or 10 000 ids a client, whichever is less; ids are kept as 64-bit hashes (about 200 bytes each, all
-told), so a client costs at most 2 MB. A collision marks a message wrongly, which is harmless. It belongs to the queue
-and outlives connections; a worker that takes the queue over begins an empty one.
+Each client's window holds 10 minutes or 10 000 ids, as 64-bit hashes: at most 2 MB. A hash collision marks a message
+needlessly, which is harmless. The window survives reconnects, but not a hand-over to another worker.
 """
 
 from collections import deque
@@ -13,13 +12,13 @@ WINDOW_IDS: Final = 10_000
 
 
 class DuplicateWindow:
-    """Seen ids of the clients of one shard."""
+    """The recent ids of the clients of one dispatch queue."""
 
     def __init__(self) -> None:
         self._clients: dict[str, tuple[dict[int, int], deque[tuple[int, float]]]] = {}
 
     def repeated(self, client: str, distribution_id: str, now: float) -> bool:
-        """True if this client's id was seen within the window; remembers it. `now` is any clock in seconds."""
+        """Remember a client's id and return whether it was already in the window. `now` is any clock in seconds."""
         known = self._clients.get(client)
         if known is None:
             known = self._clients[client] = ({}, deque())
@@ -30,7 +29,7 @@ class DuplicateWindow:
             if seen[key] == 1:
                 del seen[key]
             else:
-                seen[key] -= 1  # it came again since: that one is still inside
+                seen[key] -= 1  # a later arrival of the same id is still in the window
         key = hash(distribution_id)
         times = seen.get(key, 0)
         seen[key] = times + 1
@@ -38,7 +37,7 @@ class DuplicateWindow:
         return times > 0
 
     def forget_idle(self, now: float) -> None:
-        """Drop clients whose last id is older than the window; called now and then, costs one look a client."""
+        """Forget the clients whose newest id is older than the window. Call it periodically."""
         oldest = now - WINDOW_SECONDS
         for client in [name for name, (_, order) in self._clients.items() if order[-1][1] < oldest]:
             del self._clients[client]

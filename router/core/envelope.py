@@ -1,4 +1,4 @@
-"""From a body to what the checks look at: the EDXL-DE envelope as Structs, its content judged by the model pack.
+"""Parses a body into its EDXL-DE envelope, and validates its content against the model pack.
 
 XML is mapped to the JSON text of the same message, so that one set of checks serves both formats. The fast path only
 accepts; what it does not accept goes to the pack's list of faults, whose verdict stands.
@@ -23,7 +23,7 @@ from validators.xml import in_elements
 
 
 class ExplicitAddress(Struct, forbid_unknown_fields=True, gc=False):
-    """To whom: `explicitAddressValue` is the recipient's client id."""
+    """The address of a message: `explicitAddressValue` is the recipient's client id."""
 
     explicitAddressScheme: str
     explicitAddressValue: str
@@ -60,11 +60,11 @@ _decode = msgspec.json.Decoder(Envelope).decode
 _QUOTES: Final = msgspec.json.encode(
     Envelope("", "", "", "", "", "", Descriptor("", ExplicitAddress("", "")), Raw(b"0"))
 ).count(b'"')
-"""Around the names and texts of an envelope."""
+"""The number of quotes in an envelope without its content."""
 _CONTENT: Final = b'"content":'
 _NO_CONTENT: Final = _CONTENT + b"0}"
 _REFERENCE_IN_BYTES: Final = re.compile(
-    # Neighbours of a repeat never match what it repeats, so nothing is read over and over: linear whatever the bytes.
+    # Runs in linear time on any input: no repeated part can also match what is next to it.
     rb'"distributionID"\s*:\s*"([^"\\\x00-\x1f]{1,1024})"'
     rb"|<(?:\w+:)?distributionID>\s*([^<\s\x00-\x1f][^<\x00-\x1f]{0,1023})"
 )
@@ -81,8 +81,10 @@ _CLOSING_TAG: Final = re.compile(rb"\s*</")
 
 
 def plain_read(body: bytes) -> tuple[Envelope, float] | None:
-    """As `fast_read`, for a body that has each field of the envelope once and its content last; None for any other. The
-    content is cut out unparsed: if it is one valid JSON value, the whole body is JSON."""
+    """Read the envelope like `fast_read`, if each field occurs once and the content is last; else return None.
+
+    The content is sliced out unparsed. If it turns out to be one valid JSON value, the whole body is valid JSON.
+    """
     at = body.find(_CONTENT)
     if at < 0 or not body.endswith(b"]}"):
         return None
@@ -94,7 +96,7 @@ def plain_read(body: bytes) -> tuple[Envelope, float] | None:
 
 
 def fast_read(body: bytes) -> tuple[Envelope, float] | None:
-    """The envelope and its expiry (epoch seconds) when everything about the envelope is plainly right, else None."""
+    """Return the envelope and its expiry in epoch seconds, or None if anything about the envelope is doubtful."""
     try:
         envelope = _decode(body)
         parse_date_time(envelope.dateTimeSent)
@@ -107,11 +109,12 @@ def fast_read(body: bytes) -> tuple[Envelope, float] | None:
 
 
 def is_plain(body: bytes, content: Raw) -> bool:
-    """Whether a body that `fast_read` accepted has each field of the envelope once. msgspec keeps the last of two equal
-    fields. A recipient that keeps the first would see another sender, so duplicates go to the slow path.
+    """Return whether a body that `fast_read` accepted has each field of the envelope once. msgspec keeps the last of
+    two equal fields. A recipient that keeps the first would see another sender, so duplicates go to the slow path.
 
     All fields are required and no other is accepted, so counting the quotes outside the content is enough. Also False
-    where a text of the envelope contains a quote."""
+    where a text of the envelope contains a quote.
+    """
     last = bytes(content)
     if body.endswith(b"}") and body.endswith(last, 0, len(body) - 1):
         return body.count(b'"', 0, len(body) - 1 - len(last)) == _QUOTES
@@ -120,8 +123,10 @@ def is_plain(body: bytes, content: Raw) -> bool:
 
 
 def slow_read(body: bytes) -> tuple[Envelope, float] | None:
-    """The envelope of a valid body that the fast path did not accept; None if it cannot be read, or is of a kind that
-    has no inbox (an imported pack may know more kinds)."""
+    """Read the envelope of a valid body that the fast path did not accept.
+
+    Return None if it is unreadable, or if its kind has no inbox (an imported pack may allow more kinds).
+    """
     try:
         whole = orjson.loads(body)
         envelope = msgspec.convert({**whole, "content": Raw(orjson.dumps(whole["content"]))}, Envelope)
@@ -132,7 +137,7 @@ def slow_read(body: bytes) -> tuple[Envelope, float] | None:
 
 
 def reference_id(body: bytes) -> str:
-    """`referencedDistributionID` of an error report: from the envelope, the bytes, or the placeholder."""
+    """Return the id to quote in an error report: from the parsed body, else from its bytes, else a placeholder."""
     try:
         whole: Any = orjson.loads(body)
     except ValueError:
@@ -145,7 +150,7 @@ def reference_id(body: bytes) -> str:
 
 
 def scan_reference(body: bytes) -> str:
-    """The id as found in the raw bytes, without decoding the body (used alone for poison); linear in the body."""
+    """Find the distributionID in the raw bytes, in linear time and without decoding them. Safe for poison."""
     match = _REFERENCE_IN_BYTES.search(body)
     while match is not None:
         if match[1]:
@@ -157,15 +162,17 @@ def scan_reference(body: bytes) -> str:
 
 
 def scan_sender(body: bytes) -> str:
-    """The senderID as found in the raw bytes, "" for none."""
+    """Find the senderID in the raw bytes; return "" if there is none."""
     match = _SENDER_IN_BYTES.search(body)
     return (match[1] or match[2]).decode("utf-8", "replace") if match is not None else ""
 
 
 def is_error_report(body: bytes) -> bool:
-    """Whether the raw bytes say that it is an error report, valid or not. Nobody gets a report about a report: two hubs
-    that refuse each other's reports would never stop."""
-    kind = _KIND_IN_BYTES.search(body)  # the envelope's own; a content may quote another one behind it
+    """Return whether the raw bytes look like an error report, valid or not.
+
+    Reports are never answered with reports: two hubs that refused each other's would loop for ever.
+    """
+    kind = _KIND_IN_BYTES.search(body)  # the first match is the envelope's; the content may quote another
     return kind is not None and b"Error" in kind.groups() and _HOLDS_ERROR.search(body) is not None
 
 
@@ -184,7 +191,7 @@ class Reading(Struct, frozen=True):
 
 
 class Unread(Struct, frozen=True):
-    """A body that is refused; `envelope` where it could be read nevertheless."""
+    """A body that failed to parse or validate. `envelope` is set if that part was readable."""
 
     code: Code
     cause: str
@@ -193,7 +200,7 @@ class Unread(Struct, frozen=True):
 
 
 def read_xml(body: bytes, pack: Pack) -> Reading | Unread:
-    """As `read_json`, by the JSON text of the same message."""
+    """Convert an XML body to JSON, then validate it like `read_json`."""
 
     def explain(faults: Sequence[Fault]) -> str:
         return cause_of(in_elements(faults, pack.manifest.envelope.root))
@@ -211,7 +218,7 @@ def read_xml(body: bytes, pack: Pack) -> Reading | Unread:
 
 
 def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope, float] | None:
-    """The envelope and its expiry, without a look at the content; None when the fast path cannot read them."""
+    """Return the envelope and its expiry without validating the content, or None if the fast path cannot read it."""
     if written_in is Format.JSON:
         return fast_read(body)
     try:
@@ -221,7 +228,7 @@ def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope
 
 
 def read_json(text: bytes, pack: Pack, explain: Callable[[Sequence[Fault]], str] = cause_of) -> Reading | Unread:
-    """Parse and check against the pack. What is wrong is refused with 300, what is valid and unreadable with 102."""
+    """Parse a JSON body and validate it. An invalid one gets code 300, a valid but unreadable one 102."""
     if is_crowded_json(text):
         quick = fast_read(text)
         reference = cut(quick[0].distributionID) if quick else scan_reference(text)
@@ -235,7 +242,7 @@ def read_json(text: bytes, pack: Pack, explain: Callable[[Sequence[Fault]], str]
             faults = refused.faults
     quick = fast_read(text)
     if quick is None or not is_plain(text, quick[0].content):
-        faults = ()  # what `plain_read` took for the content was none
+        faults = ()  # `plain_read` sliced out something other than the content
     elif plain is None:
         try:
             return Reading(*quick, *pack.judge(quick[0].content), text)

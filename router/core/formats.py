@@ -1,4 +1,4 @@
-"""JSON and XML, the two formats of one message (docs/protocol.md#formats): which one it has, and the other one.
+"""Detects a message's format, JSON or XML, and converts it to the other (docs/protocol.md#formats).
 
 A change of format adds nothing. It changes only what XML cannot carry, and names those fields.
 """
@@ -20,7 +20,7 @@ FORMATS: Final = {JSON_TYPE: Format.JSON, XML_TYPE: Format.XML}
 
 
 def written_in(properties: Properties | None, client: Client | None) -> Format | None:
-    """The format that a client's message has by its content type; None when that is neither."""
+    """Return the format that a client's content type declares, or None if it is neither JSON nor XML."""
     content_type = properties.content_type if properties is not None else None
     if content_type in FORMATS:
         return FORMATS[content_type]
@@ -30,12 +30,12 @@ def written_in(properties: Properties | None, client: Client | None) -> Format |
 
 
 def _is_partners_xml(content_type: str | None) -> bool:
-    """Whether this content type means XML when a partner hub writes it: `text/xml`, or none."""
+    """Return whether the content type means XML when it comes from a partner hub: `text/xml`, or none."""
     return not content_type or _plain(content_type) == "text/xml"
 
 
 def _plain(content_type: str | None) -> str:
-    """Without parameters, in lower case."""
+    """Return a content type in lower case, without its parameters."""
     return (content_type or "").partition(";")[0].strip().lower()
 
 
@@ -58,8 +58,10 @@ _DECLARED: Final = re.compile(
 
 
 def readable(xml: bytes) -> bytes:
-    """XML as it came, but for two things in front of it that many readers fail on: a byte-order mark, and a declaration
-    of another encoding than the UTF-8 that it is in (.NET writes `utf-16` and Python `utf8`)."""
+    """Remove a byte-order mark and correct the declared encoding to UTF-8, since many XML readers fail on these.
+
+    .NET declares `utf-16`, and Python `utf8`. The rest of the body is unchanged.
+    """
     declared = _DECLARED(xml)
     if declared is not None and declared[2].lower() != b"utf-8":
         xml = declared[1] + b"UTF-8" + xml[declared.end() :]

@@ -1,4 +1,4 @@
-"""What is not settled yet: the inputs of a consuming channel, the outputs of a publishing channel.
+"""Tracks the unacknowledged deliveries of a consuming channel and the unconfirmed publishes of a publishing one.
 
 Law (docs/delivery.md#settlement): an input is acknowledged only when every output derived from it is confirmed and none
 was returned. Nothing here awaits, so no cancel can strike between a read and a write.
@@ -21,7 +21,7 @@ class UnsettledInputs:
     def __init__(self) -> None:
         self._waiting: deque[Delivery] = deque()
         self.add: Callable[[Delivery], None] = self._waiting.append
-        """The next delivery; tags only grow within a channel."""
+        """Adds the next delivery. Tags only grow within a channel."""
         self.held = 0
         """How many wait for another attempt or behind such a message: nothing is published for them."""
         self.to_requeue: list[int] = []
@@ -29,26 +29,28 @@ class UnsettledInputs:
         settle them."""
 
     def __len__(self) -> int:
-        """How many are being decided on or published."""
+        """Count the inputs that are being decided on or published, without the held ones."""
         return len(self._waiting) - self.held
 
     def hold(self, delivery: Delivery) -> None:
-        """Others pass it from now on."""
+        """Mark a delivery as held, so that later ones can be acknowledged before it."""
         self.held += not delivery.held
         delivery.held = True
 
     def release(self, delivery: Delivery) -> None:
-        """It is decided on (again)."""
+        """Mark a held delivery as active again."""
         self.held -= delivery.held
         delivery.held = False
 
     def open_bytes(self) -> int:
-        """The bodies of those that are being decided on or published, and what was made of them for other vhosts."""
+        """Return the size of the inputs that are not held, including their converted copies for other vhosts."""
         return sum(len(delivery.body) + delivery.relayed_bytes for delivery in self._waiting if not delivery.held)
 
     def take_acks(self) -> list[tuple[int, bool]]:
-        """What is settled and not acknowledged yet, as tags and `multiple`: one cumulative tag for the settled prefix,
-        and single tags while something is held."""
+        """Remove the settled inputs and return their acknowledgements as `(tag, multiple)`.
+
+        Normally one cumulative tag covers the settled prefix. While any input is held, each gets its own.
+        """
         waiting, tag = self._waiting, 0
         while not self.held and waiting and waiting[0].settled:
             tag = waiting.popleft().tag
@@ -62,7 +64,7 @@ class UnsettledInputs:
 
 
 TARGETS_KEPT: Final = 2048
-"""More inboxes than the clients of one dispatch queue write to; about 300 bytes each."""
+"""The number of `basic.publish` frames to cache, about 300 bytes each: more than one dispatch queue has recipients."""
 
 
 class UnconfirmedOutputs:
@@ -80,7 +82,7 @@ class UnconfirmedOutputs:
         return len(self._open)
 
     def publish(self, output: Output, now: float, max_frame_bytes: int, frames: list[bytes]) -> None:
-        """Append the frames of a publish. An exception leaves the numbers in step."""
+        """Number a publish and append its frames. An exception leaves the numbering in step with the broker's."""
         method = self._methods.get((output.exchange, output.queue)) or self._new_method(output)
         output.published_at = now
         self.last_number = number = self.last_number + 1
@@ -97,13 +99,14 @@ class UnconfirmedOutputs:
         return method
 
     def returned(self, number: int) -> None:
-        """`basic.return` of a publish; its confirm follows on the same channel. Raises FrameError."""
+        """Note the `basic.return` of a publish, whose confirm will follow. Raises FrameError for an unknown number."""
         if number not in self._open:
             raise FrameError("a return of a publish that is not open")
         self._open[number].returned = True
 
     def take(self, number: int, multiple: bool) -> list[Output]:
-        """The outputs that a confirm (ack or nack) closes, in the order of their publishing. Raises FrameError."""
+        """Remove and return the outputs that an ack or nack covers, oldest first. Raises FrameError if there are
+        none."""
         numbers = [number] if number in self._open else []
         if multiple and number <= self.last_number:
             numbers.clear()
@@ -116,7 +119,7 @@ class UnconfirmedOutputs:
         return list(map(self._open.pop, numbers))
 
     def older_than(self, moment: float) -> list[Output]:
-        """Open outputs published before `moment`, in the order of their publishing."""
+        """Return the unconfirmed outputs published before `moment`, oldest first."""
         late: list[Output] = []
         for output in self._open.values():
             if output.published_at >= moment:
@@ -125,12 +128,12 @@ class UnconfirmedOutputs:
         return late
 
     def shift(self, seconds: float) -> None:
-        """Do not count this time: the broker was blocked."""
+        """Extend the confirm timers by the time for which the broker blocked publishers."""
         for output in self._open.values():
             output.published_at += seconds
 
     def drain(self) -> list[Output]:
-        """Everything open, which this ledger then forgets: the channel is gone."""
+        """Remove and return all unconfirmed outputs, after their channel has closed."""
         left = list(self._open.values())
         self._open.clear()
         return left

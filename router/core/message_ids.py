@@ -1,7 +1,7 @@
-"""The ids by which people search for a message, for logs, events and spans. They are checked in `decide.py`, not here.
+"""Extracts the ids by which people search for a message in logs, events and spans. `decide.py` checks them.
 
-Law: only what looks like an id is written down. Anything else in such a field may be a sentence about a patient: a
-digest takes its place (`redacted`). The ids of message and case are searched in the undecoded JSON of the content.
+Law: only what looks like an id is recorded. Anything else in an id field might describe a patient, and is replaced by a
+digest (`redacted`). The ids of message and case are found in the undecoded JSON of the content.
 """
 
 import re
@@ -19,11 +19,11 @@ _CHARACTERS: Final = "[0-9A-Za-z._:/-]"
 """The characters of every id in the national samples, and of URNs. No blank and no escape."""
 
 look_like_ids: Final = re.compile(rf"{_CHARACTERS}{{0,{MAX_ID_CHARACTERS}}}").fullmatch
-"""Whether an id, or several in a row, may be written down as they are."""
+"""Matches one id, or several joined, that may be logged unredacted."""
 
 
 def redacted(identifier: str) -> str:
-    """An id as logs may show it: cut or, where it does not look like one, `sha256:` and 16 digits of its digest."""
+    """Return an id as logs may show it: truncated, or as `sha256:` and 16 digits if it does not look like an id."""
     short = cut(identifier)
     if look_like_ids(short):
         return short
@@ -48,7 +48,7 @@ CASE_ID: Final = _field("caseId")
 
 
 def first_id(content: bytes, field: IdField) -> str:
-    """The first value of this field in a content's JSON text; "" where there is none."""
+    """Return the first value of a field in a content's JSON text, or ""."""
     at = content.find(field.name)
     if at < 0:
         return ""
@@ -61,7 +61,7 @@ def first_id(content: bytes, field: IdField) -> str:
 
 ERROR_STEP: Final = "ERREUR"
 STEPS: Final = frozenset(("RECU", ERROR_STEP, "INTEGRE", "CONSULTE", "SUPPRIME"))
-"""How far a recipient is with a message. Other words are not written down."""
+"""The known steps of an acknowledgement. Other values are not logged."""
 ABOUT_ANOTHER: Final = frozenset(kind for kind, inbox in KIND_OF_DISTRIBUTION.items() if inbox in (ACK, INFO))
 """The distributionKinds of messages about another message."""
 
@@ -106,7 +106,7 @@ ABOUT_NONE: Final = Reference()
 
 
 def referenced(content: Raw) -> Reference:
-    """What a message is about, by the JSON of its envelope's `content`; `ABOUT_NONE` where it does not say."""
+    """Return the message that an acknowledgement or error report refers to, or `ABOUT_NONE`."""
     try:
         elements = _decode(content)
     except msgspec.DecodeError:

@@ -1,8 +1,7 @@
-"""What follows from each outcome of a publish and from each failure of the broker: two tables, no empty cell.
+"""Two complete tables: what follows from each outcome of a publish, and from each failure of the broker.
 
-Law: an input is settled only by steps that say DONE (or by PUBLISH_NEXT, where nothing is left to publish). Every
-other step replaces the output or leaves the input to the broker. Below the tables: which inboxes get no publish for
-now.
+Law: an input is settled only by steps that say DONE (or by PUBLISH_NEXT, where nothing is left to publish). Every other
+step replaces the output or leaves the input to the broker. The inboxes' circuit breaker is here too.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto
@@ -10,8 +9,10 @@ from typing import Final
 
 
 class OutputKind(StrEnum):
-    """What an output is, by its label in the metrics. (A string, as Outcome is an integer, because both are keys on the
-    hot path: a plain Enum's hash is Python code.)"""
+    """The purpose of a publish; also its label in the metrics.
+
+    It is a StrEnum, and Outcome an IntEnum, because both are keys on the hot path and a plain Enum hashes slowly.
+    """
 
     FORWARD = "forward"
     """The message to its recipient's inbox."""
@@ -163,12 +164,12 @@ class CircuitBreaker:
         self.probing = False
 
     def nacked(self, inbox: str, waited_seconds: float) -> None:
-        """Open the breaker if the nack came so late that the inbox is silent, not full."""
+        """Open the inbox's breaker if its nack came so late that the inbox is silent rather than full."""
         if waited_seconds >= SILENT_NACK_SECONDS:
             self.open.add(inbox)
 
     def may_probe(self) -> bool:
-        """True when no half-open probe is under way; from then on one is."""
+        """Claim the single half-open probe; return False if one is already under way."""
         free, self.probing = not self.probing, True
         return free
 

@@ -22,8 +22,8 @@ _NOT_IN_XML: Final = re.compile(r"[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0
 
 
 class Report(Struct, frozen=True):
-    """What an error report says to `recipient` about a message that came with the key of `client`: itself, or a partner
-    hub that it is behind."""
+    """The content of an error report. `client` reads it: the `recipient` itself, or the partner hub that speaks for
+    it."""
 
     client: Client
     recipient: str
@@ -33,14 +33,14 @@ class Report(Struct, frozen=True):
 
 
 def report_id(hub_id: str, body: bytes, key: str, now: float) -> str:
-    """distributionID of a hub's report: unique by what it is about and when (nanoseconds), without chance."""
+    """Derive a unique distributionID for a report from the message and the time, without randomness."""
     digest = blake2b(f"{key}|{now!r}|".encode("utf-8", "surrogateescape"), digest_size=16)
     digest.update(body)
     return f"{hub_id}_{UUID(bytes=digest.digest(), version=4)}"
 
 
 def report(about: Report, identifier: str, pack: Pack, now: float) -> tuple[str, bytes]:
-    """The report's content type and body; `now` in epoch seconds. XML cannot write every id: it gets U+FFFD there."""
+    """Return a report's content type and body. In XML, forbidden characters become U+FFFD. `now` is epoch seconds."""
     if about.client.wire_format is Format.JSON:
         return JSON_TYPE, report_body(about.recipient, about.code, about.cause, about.reference, identifier, now)
     recipient, cause, reference = (
@@ -50,7 +50,7 @@ def report(about: Report, identifier: str, pack: Pack, now: float) -> tuple[str,
 
 
 def report_faults(pack: Pack) -> tuple[Fault, ...]:
-    """What keeps a pack from holding the hub's own reports; () when it holds them, in both formats."""
+    """Return the faults that a pack finds in the hub's own error reports, in JSON or XML."""
     body = report_body(DEFAULT_HUB_ID, Code.INVALID_MESSAGE, "", NO_REFERENCE, DEFAULT_HUB_ID, 0.0)
     try:
         pack.xml.write_message(body)
@@ -60,7 +60,7 @@ def report_faults(pack: Pack) -> tuple[Fault, ...]:
 
 
 def report_body(recipient: str, code: Code, cause: str, reference: str, identifier: str, now: float) -> bytes:
-    """The report as JSON bytes; `now` in epoch seconds. Its sender is the hub that `identifier` (`report_id`) names."""
+    """Encode a report as JSON. Its sender is the hub named in `identifier`; `now` is epoch seconds."""
     sent = datetime.fromtimestamp(int(now), UTC)
     error = {
         "errorCode": {"statusCode": int(code), "statusString": code.name},

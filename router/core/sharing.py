@@ -16,7 +16,7 @@ from router.names import DEFAULT_HUB_ID
 GROUP: Final = "group:"
 ANYTHING_BELOW: Final = ".*"
 EXERCISE: Final = "exercise"
-"""What refuses exercise traffic is called so in counts and log lines; no rule may be."""
+"""The rule name under which refused exercise traffic is counted and logged. No real rule may use it."""
 
 Parties = tuple[str, ...] | None
 """Each a client id, a prefix of ids (`fr.health.*`) or a group of clients (`group:normandie`); None: everybody."""
@@ -42,7 +42,7 @@ class Policy(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class SharingFault(Struct, frozen=True):
-    """One wrong place; `detail` reads on after it."""
+    """A fault in the policy: its place, and what is wrong there."""
 
     path: str
     detail: str
@@ -52,7 +52,7 @@ class SharingFault(Struct, frozen=True):
 
 
 def policy_faults(policy: Policy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID) -> tuple[SharingFault, ...]:
-    """All that is wrong with a policy beside this directory; `()` when it can be used."""
+    """Return all faults of a policy, given the directory's clients."""
     here = tuple(clients)
     ids, groups = {client.id for client in here}, {group for client in here for group in client.groups}
     own = force_of(hub_id)
@@ -72,7 +72,7 @@ def policy_faults(policy: Policy, clients: Iterable[Client], hub_id: str = DEFAU
 
 
 def use_case_faults(policy: Policy, known: Collection[str]) -> tuple[SharingFault, ...]:
-    """Use cases of the rules that no model pack in use knows."""
+    """Return a fault for each use case in the rules that no model pack in use has."""
     return tuple(
         SharingFault(f"sharing.rule[{number}].use_cases", f"{use_case!r} is in no model pack that a vhost names")
         for number, rule in enumerate(policy.rule)
@@ -95,14 +95,14 @@ def _party_faults(path: str, parties: Parties, ids: set[str], groups: set[str], 
 
 
 class Refused(Struct, frozen=True):
-    """What the policy refuses: the rule's name (`EXERCISE` where none is needed) and the use case, "" for any."""
+    """A refusal by the policy: the rule's name (or `EXERCISE`), and the use case ("" for any)."""
 
     rule: str
     use_case: str
 
 
 class Sharing:
-    """A policy made ready for one vhost's clients: a message costs three look-ups, whatever the number of rules."""
+    """A policy compiled into bit masks: a message costs three look-ups, however many rules there are."""
 
     __slots__ = ("_cases", "_confined", "_deny", "_every_case", "_names", "_open", "_recipients", "_senders", "policy")
 
@@ -126,8 +126,10 @@ class Sharing:
     def refused(
         self, client_id: str, sender: str, reader: str, recipient: str, use_cases: Sequence[str], exercise: bool
     ) -> Refused | None:
-        """What forbids a message from `sender` to `recipient`; None when nothing does. It was published with the key of
-        `client_id` and goes to the inbox of `reader`, which may be partner hubs. All its use cases must be allowed."""
+        """Return why the policy forbids a message, or None if it allows all its use cases.
+
+        `client_id` published it for `sender`, and `reader` would read it for `recipient`. Either may be a partner hub.
+        """
         if self._open:
             return None
         fits = self._senders.bits(client_id)
@@ -173,8 +175,8 @@ class _Side:
                 self._known[client.id] |= groups.get(group, 0)
 
     def bits(self, party: str) -> int:
-        """The rules that a party fits; one that the directory does not list (behind a partner hub) is looked
-        up word by word, as deep as the longest prefix."""
+        """Return the mask of the rules that match a party. One that is not in the directory is matched by its
+        prefixes."""
         known = self._known.get(party)
         return self._found(party) if known is None else known
 

@@ -35,7 +35,7 @@ class StrictOrder:
         return False
 
     def hold(self, sequence: MessageSequence) -> None:
-        """Let others pass its head and its followers."""
+        """Hold a sequence's head and followers, so that other messages pass them."""
         for delivery in (sequence.head, *sequence.followers):
             self._inputs.hold(delivery)
 
@@ -73,13 +73,13 @@ class StrictOrder:
         return [sequence.head for sequence in found]
 
     def shift(self, seconds: float) -> None:
-        """Do not count this time: the broker was blocked."""
+        """Extend the sequences' deadlines by the time for which the broker blocked publishers."""
         for sequence in self.sequences.values():
             if sequence.failing_since is not None:
                 sequence.failing_since += seconds
 
     def dissolve(self) -> list[Delivery]:
-        """Forget every sequence. Returns the messages that waited: nobody will decide on them any more."""
+        """Forget every sequence, and return the waiting messages, which will not be decided on this channel."""
         left = [follower for sequence in self.sequences.values() for follower in sequence.followers]
         left += [sequence.head for sequence in self.sequences.values() if sequence.held]
         for sequence in self.sequences.values():

@@ -22,8 +22,8 @@ from router.core.vhosts import PartnerLink, Perimeter, Vhost, perimeters_by_name
 SHARING: Final = "the sharing policy"
 SHARDS: Final = "the number of shards"
 FORMER_SECONDS: Final = 24 * 3600
-"""No message lives longer: by then nothing is left that a removed client has sent. A client that was given another
-naming has so long to change over."""
+"""How long a former client is remembered: as long as any message lives. A client whose naming changed has this long to
+switch over."""
 REMOVALS_KEPT: Final = 1000
 
 Entry = Client | Vhost | Perimeter | PartnerLink | Policy | int
@@ -50,7 +50,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True):
     sharing: Policy = Policy()
     vhosts: tuple[Vhost, ...] = field(default=(), name="vhost")
     perimeters: tuple[Perimeter, ...] = field(default=(), name="perimeter")
-    """Beside the shipped ones."""
+    """The site's own perimeters, in addition to the shipped ones."""
     links: tuple[PartnerLink, ...] = field(default=(), name="link")
     # One queue keeps about one core of the broker busy; eight suit a small cluster.
     shards: Annotated[int, Meta(ge=1, le=SHARDS_MAX)] = 8
@@ -107,9 +107,10 @@ class Former(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """`by` and `at` say who wrote it and when (UTC); `changes` has one line for each entry.
+    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each entry's last change.
 
-    A field that a newer release adds makes it unreadable: a command of this release would drop that field."""
+    A field that a newer release adds makes it unreadable: a command of this release would drop that field.
+    """
 
     number: int
     by: str

@@ -54,7 +54,7 @@ class PartnerLink(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults
     client: Annotated[str, Meta(min_length=1)]
     host: Annotated[str, Meta(pattern=r"^([^\s:/@?#\[\]]+|[0-9A-Fa-f:.]+)$")]
     vhost: Annotated[str, Meta(min_length=1)]
-    """Both hubs call it so."""
+    """The vhost's name, which is the same on both hubs."""
     ca_file: Annotated[str, Meta(pattern="^/")]
     certificate_file: Annotated[str, Meta(pattern="^/")]
     tls_name: str = ""

@@ -1,7 +1,7 @@
 """The processes of a hub: a supervisor without an event loop, and the workers that it starts and watches.
 
-Each process imports this before all else: on a disk that is nearly full, Python is to write no bytecode. Before 3.12.8
-and 3.13.1 it keeps a file that was written only in part, and from then on no process can import that module.
+Importing this package turns off bytecode writing on a nearly full disk. Before 3.12.8 and 3.13.1, Python keeps a partly
+written file, and no process can import that module afterwards.
 """
 
 import os

@@ -53,7 +53,7 @@ class Supervision(Struct, frozen=True, kw_only=True):
     first_backoff_seconds: float = 0.5
     longest_backoff_seconds: float = 30.0
     steady_seconds: float = 60.0
-    """A worker that ran for so long did not fail at its start: its pauses begin anew."""
+    """A worker that has run this long is considered healthy, which resets its back-off."""
 
 
 def supervision_of(config: Config) -> Supervision:
@@ -73,7 +73,7 @@ class RestartPauses:
         self._failures = 0
 
     def after(self, alive_seconds: float) -> float:
-        """The pause in seconds after a death at the age of `alive_seconds`."""
+        """Return the seconds to wait before restarting a worker that died at the age of `alive_seconds`."""
         if alive_seconds >= self._rules.steady_seconds:
             self._failures = 0
         self._failures += 1
@@ -84,7 +84,7 @@ class RestartPauses:
 
 
 def hang_deadline(rules: Supervision, started_at: float, last_beat_at: float | None) -> float:
-    """The time at which a worker without further heartbeats counts as hung."""
+    """Return the time at which a worker counts as hung unless it sends another heartbeat."""
     if last_beat_at is None:
         return started_at + rules.startup_seconds
     return last_beat_at + rules.heartbeat_timeout_seconds
@@ -155,7 +155,7 @@ class Child:
         return process
 
     def read(self, now: float) -> bool:
-        """Read the worker's messages; false when it has closed its end of the link."""
+        """Read the worker's messages; return False if it has closed its end of the link."""
         assert self.link is not None
         while True:
             try:
@@ -197,7 +197,7 @@ class Child:
             self.process.send_signal(number)
 
     def silent_too_long(self, now: float) -> bool:
-        """True when the process lives and its event loop has sent no heartbeat for too long."""
+        """Return whether the process is running but its heartbeat is overdue."""
         if self.process is None or self.hung:
             return False
         return now >= hang_deadline(self._rules, self._started_at, self._last_beat_at)
@@ -216,8 +216,7 @@ class Child:
         self.signal(STACK_SIGNAL)
 
     def gone(self, now: float, *, again: bool) -> tuple[Cause, float]:
-        """The process has ended: set `restart_at` if it shall start `again`. Returns the cause and its age in
-        seconds."""
+        """Record the process's exit, and schedule a restart if `again`. Return the cause and its age in seconds."""
         code = None if self.process is None else self.process.returncode
         cause = Cause.HANG if self.hung else Cause.SIGNAL if code is not None and code < 0 else Cause.EXIT
         alive_seconds = now - self._started_at
@@ -231,7 +230,7 @@ class Child:
         return cause, alive_seconds
 
     def status(self) -> WorkerStatus:
-        """The state that the HTTP pages show."""
+        """Return the state that the HTTP pages show."""
         return WorkerStatus(
             index=self.index,
             pid=None if self.process is None else self.process.pid,

@@ -18,8 +18,11 @@ from validators import Pack
 
 
 class DirectoryFollower:
-    """Belongs to the event loop. It calls `replace(rules)` with the rules of all vhosts that the worker can serve,
-    `changed()` when `version` or `faults` may have changed, and `notice(level, name, text)` for the log."""
+    """Keeps a worker's rules up to date. Use it on the event loop's thread only.
+
+    It calls `replace(rules)` with the rules of all vhosts that the worker can serve, `changed()` when `version` or
+    `faults` may have changed, and `notice(level, name, text)` for the log.
+    """
 
     def __init__(
         self,

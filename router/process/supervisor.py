@@ -28,7 +28,7 @@ WATCHED = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
 
 
 class Supervisor:
-    """`run` belongs to the main thread; `status` and `metrics` may be read by any."""
+    """Runs the workers. Call `run` on the main thread; `status` and `metrics` may be read from any."""
 
     def __init__(self, rules: Supervision, log: EventLog, *, clock: Callable[[], float] = time.monotonic) -> None:
         self._rules = rules
@@ -228,7 +228,7 @@ class SignalQueue:
         self._writer.close()
 
     def take(self) -> list[signal.Signals]:
-        """The signals since the last call, oldest first."""
+        """Return the signals received since the last call, oldest first."""
         try:
             data = self.reader.recv(4096)
         except BlockingIOError:
@@ -237,4 +237,4 @@ class SignalQueue:
 
 
 def _noted(number: int, frame: FrameType | None) -> None:
-    """A handler that does nothing: the wake-up socket has the number."""
+    """Do nothing: the wake-up socket already has the signal's number."""

@@ -26,7 +26,7 @@ _BOUNDS: Final = (*map(str, LATENCY_BOUNDS_SECONDS), "+Inf")
 
 
 class WorkerMetrics(Collector):
-    """`take` and `ended` are called by the supervisor's loop, `collect` by any thread."""
+    """The sum of the workers' metrics. The supervisor's loop calls `take` and `ended`; any thread may `collect`."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -49,12 +49,12 @@ class WorkerMetrics(Collector):
                     counted[series] = values if before is None else tuple(map(add, before, values))
 
     def ended(self, worker: int) -> None:
-        """The worker's process has ended."""
+        """Drop the gauges of a worker whose process has ended."""
         with self._lock:
             self._gauges.pop(worker, None)
 
     def collect(self) -> Iterator[Metric]:
-        """The metrics of which some worker has a series, in the order of the catalogue."""
+        """Yield the metrics that any worker has reported, in the order of the catalogue."""
         merged = self._merged()
         for metric in METRICS:
             if metric.name not in merged:
@@ -71,7 +71,7 @@ class WorkerMetrics(Collector):
                 yield family
 
     def _merged(self) -> dict[str, list[tuple[tuple[str, ...], Values]]]:
-        """Metric -> labels and values of each series."""
+        """Merge all workers' series; return their labels and values by metric."""
         with self._lock:
             merged = self._counted.copy()
             gauges = [of_worker.copy() for of_worker in self._gauges.values()]
@@ -86,8 +86,10 @@ class WorkerMetrics(Collector):
 
 
 def _kind(change: Change) -> MetricType | None:
-    """None for a metric that this process does not know in this form: after an upgrade a restarted worker may be newer
-    than its supervisor."""
+    """Return the type of a change's metric, or None if its name, labels or values do not fit this catalogue.
+
+    After an upgrade, a restarted worker may be newer than its supervisor.
+    """
     name, *labels = change.series or ("",)
     metric = BY_NAME.get(name)
     if metric is None or len(labels) != len(metric.labels):
@@ -97,7 +99,7 @@ def _kind(change: Change) -> MetricType | None:
 
 
 def family_of(metric: Described) -> CounterMetricFamily | GaugeMetricFamily:
-    """A counter or gauge of the catalogue, without samples."""
+    """Create an empty counter or gauge family for a metric of the catalogue."""
     family = CounterMetricFamily if metric.kind is MetricType.COUNTER else GaugeMetricFamily
     return family(metric.name, metric.meaning, labels=metric.labels)
 
@@ -122,7 +124,7 @@ class SupervisorMetrics(Collector):
         self._of_broker = of_broker
 
     def collect(self) -> Iterator[Metric]:
-        """The families, in the order of the catalogue."""
+        """Yield the supervisor's metrics, in the order of the catalogue."""
         samples = self._samples(self._status())
         for metric in METRICS:
             if metric.home is Home.SUPERVISOR:

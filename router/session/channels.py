@@ -18,14 +18,15 @@ from router.session.life import Life
 from router.session.pipeline import Pipeline
 
 RESTART_SECONDS: Final = 1.0
-"""At most, before a pipeline that failed alone subscribes again: a missing queue is asked for once a second."""
+"""The longest pause before a failed pipeline subscribes again, so a missing queue is polled about once a second."""
 UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
-"""The same after an unreadable message: it leaves its queue at the delivery limit, and the others wait until then."""
+"""The pause after an unreadable message. It is short because the queue is blocked until that message reaches the
+delivery limit."""
 DRAIN_CHECK_SECONDS: Final = 0.01
 
 
 class Channels:
-    """The channels of one life. `worker` is the name that the consumer tags carry.
+    """Opens and closes the channels on one pair of connections. `worker` is the name in the consumer tags.
 
     With `new_link`, each queue is consumed on a connection of its own, which this function makes: then a message that
     ends its connection delays no other queue (docs/delivery.md#unreadable-messages).
@@ -50,7 +51,7 @@ class Channels:
         return self._new_link is not None
 
     async def open(self, pipeline: Pipeline) -> None:
-        """Both channels of a pipeline, then its subscription. Raises BrokerError."""
+        """Open both channels of a pipeline and subscribe. Raises BrokerError."""
         if pipeline.publishing is None:
             opening = self._publishing.channel(confirms=True, timeout_seconds=None)
             channel = await self._life.answer(opening, RPC_TIMEOUT_SECONDS, "the broker opens no channel")
@@ -109,7 +110,7 @@ class Channels:
         return link is not None and link.inbound.undeliverable
 
     def _lost(self, pipeline: Pipeline, channel: object, failure: Failure) -> None:
-        """A channel ended, perhaps one that the pipeline has replaced."""
+        """Restart a pipeline whose channel ended, unless the channel was already replaced."""
         if (
             channel in (pipeline.consuming, pipeline.publishing)
             and not pipeline.restarting
@@ -149,7 +150,7 @@ class Channels:
                 pipeline.restarting = True
 
     async def resubscribe(self, pipeline: Pipeline) -> None:
-        """Close the consuming channel, drained, and subscribe again: with another prefetch, or behind the owner."""
+        """Drain and close the consuming channel, then subscribe again: with another prefetch, or after the owner."""
         if not await self._close_drained(pipeline):
             return
         try:
@@ -158,7 +159,7 @@ class Channels:
             self._lost(pipeline, pipeline.consuming, Failure.CHANNEL_CLOSED)
 
     async def leave(self, pipeline: Pipeline) -> None:
-        """Close both channels, drained, for good."""
+        """Drain and close both channels, and remove the pipeline."""
         if not await self._close_drained(pipeline):
             return
         publishing = pipeline.publishing
@@ -185,8 +186,10 @@ class Channels:
             return True
 
     async def waiting_in(self, queues: Collection[str]) -> set[str]:
-        """Those of these queues that have ready messages. One that has no leader or cannot be asked counts as empty.
-        Raises nothing but a cancel."""
+        """Return those of the queues that have ready messages. Raises only CancelledError.
+
+        A queue that has no leader or does not answer counts as empty.
+        """
         waiting: set[str] = set()
         if not queues:
             return waiting
@@ -212,4 +215,4 @@ class Channels:
 
 
 async def _never_called(_: object) -> None:
-    """aiormq requires a callback, but the hub's own reader takes the deliveries first."""
+    """Do nothing: aiormq requires a callback, but the hub's own reader takes the deliveries first."""

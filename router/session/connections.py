@@ -1,4 +1,4 @@
-"""The two connections of a vhost, until one fails. Their events go to the flow; what it asks for is done here.
+"""The consuming and the publishing connection of a vhost. They pass events to the flow and carry out its requests.
 
 Law: workers consume and publish on separate connections (docs/delivery.md#settlement). Whatever fails, both are cut and
 the broker redelivers.
@@ -28,7 +28,7 @@ from router.session.outbox import Alarm, Broken, CatchUp, Probe, ReadInputs, Req
 CHECK_SECONDS: Final = 0.5
 LATE_SECONDS: Final = 2.0
 PROBE_SECONDS: Final = 5.0
-"""Between two probes: an empty message that lives for a second."""
+"""The interval at which an empty, short-lived message is published to check that the broker stores."""
 
 
 class Settings(Struct, frozen=True):
@@ -44,7 +44,8 @@ class Settings(Struct, frozen=True):
 
 
 class Connections:
-    """`alarm(blocked, seconds)` is called when the broker begins and stops to block publishers."""
+    """One pair of connections. `alarm(blocked, seconds)` is called when the broker starts or stops blocking
+    publishers."""
 
     def __init__(
         self,
@@ -58,9 +59,12 @@ class Connections:
         read_cases: Callable[[float], Awaitable[bool]],
         isolate: bool = False,
     ) -> None:
-        """`tls` is called before each connection, so that the next one has the newest certificates; `lost(role)` when a
-        connection that is in use ends; `read_cases` reads all that is known of vehicles, in so many seconds. With
-        `isolate` each queue is consumed on a connection of its own."""
+        """Prepare the connections.
+
+        `tls` is called for each one, so that it gets the newest certificates. `lost(role)` is called when one ends
+        while in use. `read_cases(timeout)` reads the records about vehicles. With `isolate`, each queue is consumed on
+        a connection of its own.
+        """
         self._settings, self.life, self.flow, self._alarm = settings, life, flow, alarm
         self._read_cases = read_cases
         self._loop = asyncio.get_running_loop()
@@ -102,9 +106,10 @@ class Connections:
         await self._prove_stored()
 
     async def close(self, polite: bool) -> None:
-        """Never hangs. All that was unsettled is the broker's to redeliver."""
+        """Close or abort all connections, without ever hanging. The broker redelivers whatever is unsettled."""
         await self.life.cancel_tasks()
-        self.flow.shared.breaker.probing = False  # a task cancelled before its first step says nothing itself
+        # a probe that was cancelled before it started cannot reset this itself
+        self.flow.shared.breaker.probing = False
         for link in (*self._consuming_links(), self._publishing):
             if polite:
                 await link.close()
@@ -115,12 +120,12 @@ class Connections:
     # ---- events ----------------------------------------------------------------------------------
 
     def consumed(self, events: list[Event]) -> None:
-        """Events of the consuming connection."""
+        """Handle events of the consuming connection."""
         self.flow.consumed(events)
         self.proceed()
 
     def published(self, events: list[Event]) -> None:
-        """Events of the publishing connection."""
+        """Handle events of the publishing connection."""
         try:
             self.flow.published(events)
         except (FrameError, MalformedProperties) as error:
@@ -175,18 +180,18 @@ class Connections:
     # ---- probes ----------------------------------------------------------------------------------
 
     async def _prove_stored(self) -> None:
-        """A publish to the hub's own probe queue must be confirmed."""
+        """Publish to the hub's probe queue and wait for the confirm. Raises BrokerError."""
         silent = "the broker does not store: the probe was not confirmed"
         await self.life.answer(self._publishing.store_probe(PROBE), self._settings.confirm_timeout_seconds, silent)
 
     async def probe_often(self) -> None:
-        """An idle session notices an alarm or silence only by publishing, and `/readyz` must tell the truth."""
+        """Probe the broker until cancelled. An idle session would otherwise not notice an alarm or silence."""
         while True:
             await asyncio.sleep(PROBE_SECONDS)
             await self._prove_stored()
 
     async def _probe(self, output: Output) -> None:
-        """The half-open probe of an inbox's circuit breaker."""
+        """Publish the half-open probe of an inbox's circuit breaker, and act on its outcome."""
         outcome = Outcome.LOST
         try:
             outcome = await self._probing.attempt(output)
@@ -205,7 +210,7 @@ class Connections:
             self.proceed()
 
     def answered(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """What became of outputs in another vhost."""
+        """Handle the outcomes of publishes in other vhosts."""
         now = time.monotonic()
         for output, outcome in answers:
             pipeline = self.flow.pipelines.get(output.delivery.queue)
@@ -216,7 +221,7 @@ class Connections:
     # ---- the clock -------------------------------------------------------------------------------
 
     async def _check_often(self) -> None:
-        """Confirms that do not come, heartbeats, held messages."""
+        """Check heartbeats, overdue confirms and held messages periodically, until cancelled."""
         at = time.monotonic()
         while True:
             await asyncio.sleep(CHECK_SECONDS)

@@ -1,4 +1,4 @@
-"""The flow of one vhost in one worker: events of both connections in, turns for the pipelines, bounds on memory.
+"""Schedules the pipelines of one vhost in one worker fairly, feeds them events, and bounds their memory.
 
 Law: nothing here awaits. A flood delays its own dispatch queue only: a pipeline gets a slice of deliveries at a time,
 one that had none left goes before those that have many, and a turn ends in time for the loop to read its sockets.
@@ -21,7 +21,7 @@ from router.session.shared import Shared, State
 _OPEN = State.OPEN  # looked up once, as in `router.core.delivery`
 
 SLICE_DELIVERIES: Final = 16
-"""Decided for one pipeline before the next one's slice: a few ms."""
+"""The most deliveries that one pipeline decides before the next one's turn: a few milliseconds."""
 TURN_SECONDS: Final = 0.010
 """After this long the loop reads, writes and sends heartbeats, then deciding goes on. Checked after each decision,
 because a message made to be costly may take a second."""
@@ -31,9 +31,11 @@ BACKLOG_BATCH_SECONDS: Final = 0.050
 """Publishes are gathered for so long, instead of for one turn, while all of them come from backlogs. A message costs
 the broker less in a larger batch."""
 COSTLY_SECONDS: Final = 0.0005
-"""After a decision that took this much of a processor (most take a tenth) the loop reads at once: a flood of such
-messages delays the others by one message, not by a whole turn. Waiting for a processor does not count: on busy cores
-one decision in twenty to fifty waits, and if each ended a turn, the broker would get smaller batches."""
+"""After a decision that took this much CPU (most take a tenth), the loop reads its sockets at once.
+
+A flood of such messages then delays others by one message, not by a whole turn. Time spent waiting for a core does not
+count: it is common on a busy machine, and would make the batches smaller.
+"""
 
 
 class Flow:
@@ -52,12 +54,12 @@ class Flow:
         self.by_publish: dict[int, Pipeline] = {}
         """By the number of a channel that is open."""
         self.writable = True
-        """False while the publishing socket takes no more."""
+        """False while the publishing socket's buffer is full."""
         self.blocked_since: float | None = None
         """Since when a resource alarm of the broker has blocked publishers."""
         self._reading = True
         self._woken: deque[Pipeline] = deque()
-        """Those that had nothing to decide on, and have deliveries again."""
+        """Pipelines that were idle and have deliveries again. They go first."""
         self._others: deque[Pipeline] = deque()
         self._batch_began_at = 0.0
         self._batch_seconds = 0.0
@@ -68,7 +70,7 @@ class Flow:
     # ---- bytes have come -------------------------------------------------------------------------
 
     def consumed(self, events: list[Event]) -> None:
-        """Events of the consuming connection."""
+        """Queue the deliveries of the consuming connection in their pipelines."""
         shared = self.shared
         now = shared.clock()
         for event in events:
@@ -100,7 +102,10 @@ class Flow:
                 self._woken.append(pipeline)
 
     def published(self, events: list[Event]) -> None:
-        """Events of the publishing connection. Raises FrameError or MalformedProperties when they do not add up."""
+        """Handle the confirms, returns and alarms of the publishing connection.
+
+        Raises FrameError or MalformedProperties if they match no publish.
+        """
         now = self.shared.clock()
         for event in events:
             if isinstance(event, Blocked):
@@ -119,13 +124,13 @@ class Flow:
                 self._channel_closed(pipeline)
 
     def _channel_closed(self, pipeline: Pipeline | None) -> None:
-        """By the broker: write nothing more on either channel. The session opens both again."""
+        """Stop writing on a pipeline's channels after the broker closed one. The session reopens both."""
         if pipeline is not None:
             pipeline.stop()
             pipeline.orphan()
 
     def _alarm(self, blocked: bool, now: float) -> None:
-        """Confirm timers stand still while the broker blocks publishers."""
+        """Stop the confirm timers while the broker blocks publishers; resume them afterwards."""
         since = self.blocked_since
         if blocked and since is None:
             self.blocked_since = now
@@ -190,25 +195,25 @@ class Flow:
     # ---- the session's part ----------------------------------------------------------------------
 
     def finish(self, pipeline: Pipeline, output: Output, outcome: Outcome, now: float) -> None:
-        """What became of an output, when no confirm on its channel tells: a half-open probe, or silence."""
+        """Apply an outcome that did not come as a confirm on the channel: that of a half-open probe, or silence."""
         pipeline.finish(output, outcome, now)
         if pipeline.ready:
             self._wake(pipeline)
 
     def catch_up(self, pipeline: Pipeline, done: bool) -> None:
-        """All is known of vehicles, or could not be read in time."""
+        """Resume a pipeline after the records about vehicles were read (`done`) or timed out."""
         pipeline.catch_up(done)
         if pipeline.ready:
             self._wake(pipeline)
 
     def answered(self, pipeline: Pipeline, output: Output, outcome: Outcome, now: float) -> None:
-        """What became of an output in another vhost."""
+        """Apply the outcome of a publish in another vhost."""
         pipeline.answered(output, outcome, now)
         if pipeline.ready:
             self._wake(pipeline)
 
     def replace_rules(self, rules: Rules) -> None:
-        """From the next decision on. Messages that need not wait any more go first."""
+        """Use new rules from the next decision on. Held messages that they release go first."""
         self.shared.rules = rules
         for pipeline in self.pipelines.values():
             if released := pipeline.order.released(rules.directory):
@@ -216,7 +221,7 @@ class Flow:
                 self._wake(pipeline)
 
     def try_held(self) -> None:
-        """Call often: held messages are decided on again when their time has come."""
+        """Wake the held messages whose next attempt is due. Call it often."""
         for pipeline in self.pipelines.values():
             if due := pipeline.order.due(self.shared.clock()):
                 pipeline.ready += due
@@ -229,13 +234,13 @@ class Flow:
             pipeline.release_held()
 
     def abandon(self, pipeline: Pipeline) -> None:
-        """Both channels of a pipeline are gone."""
+        """Forget a pipeline's channels after both have closed."""
         self.by_consume.pop(pipeline.consume_number, None)
         self.by_publish.pop(pipeline.outputs.channel, None)
         pipeline.abandon()
 
     def silent_outputs(self, older_than: float) -> list[tuple[Pipeline, Output]]:
-        """Open outputs published before `older_than`, by the clock of `shared`."""
+        """Return the unconfirmed outputs published before `older_than`, by the clock of `shared`."""
         return [
             (pipeline, output)
             for pipeline in self.by_publish.values()

@@ -1,4 +1,5 @@
-"""One life of a session's two connections: it begins with them, and ends with the first failure that needs new ones."""
+"""The scope of a session's two connections: its tasks start with them, and end at the first failure that needs new
+ones."""
 
 import asyncio
 import math
@@ -14,7 +15,11 @@ T = TypeVar("T")
 
 
 class Life:
-    """`ended` gets the reason. `broken` counts failures over all lives; those that follow from the end do not count."""
+    """The tasks and the state of one pair of connections.
+
+    `ended` resolves to the reason why they ended. `broken` counts failures across reconnects, except those that are
+    caused by the end itself.
+    """
 
     def __init__(self, broken: dict[Failure, int]) -> None:
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -25,12 +30,13 @@ class Life:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def end(self, why: str) -> None:
-        """Both connections are to be cut."""
+        """End the scope, which makes the session abort both connections."""
         if not self.ended.done():
             self.ended.set_result(why)
 
     def broke(self, failure: Failure, why: str = "") -> bool:
-        """Count a failure, and end this life if its scope is the session. False when it has ended before."""
+        """Count a failure, and end the scope if it needs new connections. Return False if the scope had already
+        ended."""
         if self.ended.done():
             return False
         self._broken[failure] += 1
@@ -47,7 +53,7 @@ class Life:
             self._unblocked_at = time.monotonic()
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """A task that ends with this life. If it fails, this life ends."""
+        """Start a task that is cancelled when the scope ends. If the task fails, the scope ends."""
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._done)
@@ -59,12 +65,12 @@ class Life:
             self.end(error.what if isinstance(error, BrokerError) else type(error).__name__)
 
     async def cancel_tasks(self) -> None:
-        """Returns when all have ended, also those that others began meanwhile."""
+        """Cancel all tasks and wait for them, including any that are started meanwhile."""
         while self._tasks:
             await cancelled(*self._tasks)
 
     async def answer(self, work: Coroutine[Any, Any, T], timeout_seconds: float, silent: str) -> T:
-        """What the publishing connection answers; BrokerError(`silent`) when nothing comes in time.
+        """Await a call on the publishing connection; raise BrokerError(`silent`) if it does not answer in time.
 
         While the broker blocks publishers the wait goes on: an alarm ends by itself, a reconnect would not end it.
         The broker reads the request only after the alarm, and then has at least `timeout_seconds` to answer.

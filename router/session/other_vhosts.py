@@ -18,7 +18,7 @@ from router.core.outputs import Output
 
 
 class OtherVhosts:
-    """`answered` is set by the session; it gets what became of each output."""
+    """A session's links to other vhosts. The session sets `answered`, which receives each output's outcome."""
 
     def __init__(
         self,
@@ -29,7 +29,7 @@ class OtherVhosts:
         confirm_timeout_seconds: float,
         failed: Callable[[str], None],
     ) -> None:
-        """`url(vhost, role)`; `failed(why)` when another vhost, or what is known of vehicles, cannot be reached."""
+        """Prepare the links. `url` takes a vhost and a role; `failed(why)` is called when a link fails."""
         self.answered: Answered = _unheard
         self.fleets = Fleets()
         self._links: dict[str, RelayLink] = {}
@@ -52,17 +52,17 @@ class OtherVhosts:
             self._links[vhost].publish(output for output in outputs if output.vhost == vhost)
 
     async def catch_up(self, timeout_seconds: float) -> bool:
-        """Read all that is known of vehicles. False when that was not possible in time."""
+        """Read all records about vehicles; return False on timeout."""
         if self._reading is None:
             self._reading = asyncio.get_running_loop().create_task(self._cases.run())
         return await self._cases.catch_up(timeout_seconds)
 
     async def close(self) -> None:
-        """All outputs are answered, or nobody waits for them any more."""
+        """Close all links, without waiting for outstanding confirms."""
         if self._reading is not None:
             await cancelled(self._reading)
         await asyncio.gather(*[link.close() for link in self._links.values()])
 
 
 def _unheard(_: object) -> None:
-    """Before the session is there."""
+    """Ignore outcomes until the session has set `answered`."""

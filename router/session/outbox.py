@@ -1,4 +1,4 @@
-"""What the flow wants done by the session, as data: the flow decides without `await`, the session carries it out.
+"""The I/O that the flow requests, as data: the flow decides without `await`, and the session carries it out.
 
 Law: publishes and acknowledgements leave in the order in which they were decided, at most one write for each connection
 and batch. Everything else is a request, carried out after the writes.
@@ -60,10 +60,10 @@ class Outbox:
     """Filled by a flow and its pipelines, emptied by the session."""
 
     def __init__(self, relay: Callable[[list[Output]], None]) -> None:
-        """`relay` publishes outputs in other vhosts."""
+        """Create an empty outbox. `relay` publishes outputs in other vhosts."""
         self._relay = relay
         self.frames: list[bytes] = []
-        """Publishes, in pieces."""
+        """The frames of the publishes to write."""
         self.relayed: list[Output] = []
         """Publishes in other vhosts."""
         self.gathering = False

@@ -152,7 +152,7 @@ class Pipeline:
         return True
 
     def _decide(self, delivery: Delivery, parking: str = "") -> None:
-        """Decide on a delivery and carry that out. With a reason in `parking`, park it whatever it holds."""
+        """Decide on a delivery and act on the decision. With a reason in `parking`, park it unread."""
         shared = self._shared
         shared.unsettled_bytes += len(delivery.body)
         wall = shared.wall()
@@ -344,7 +344,7 @@ class Pipeline:
                 self.finish(output, Outcome.NACKED, now)
 
     def finish(self, output: Output, outcome: Outcome, now: float) -> None:
-        """Do what the table of outcomes says."""
+        """Take the step that the table of outcomes prescribes for an output."""
         shared, delivery = self._shared, output.delivery
         shared.observer.outcome(output.kind, outcome, now - output.published_at)
         if delivery.ledger is not self.inputs:
@@ -419,7 +419,7 @@ class Pipeline:
         shared, size = self._shared, len(delivery.body)
         shared.unsettled_bytes -= size
         is_unknown = isinstance(delivery.decision, Wait)
-        # Nothing waits behind a message that no queue accepts: no client can have this name.
+        # A message that no queue accepts gets a sequence of its own, under a name that no client can have.
         name = delivery.publisher if is_unknown else f"message {delivery.tag}"
         goes_first = delivery.sequence is not None or self.order.enter(name, delivery)
         sequence = delivery.sequence

@@ -16,11 +16,11 @@ from router.session.pipeline import Pipeline
 from router.session.shared import Source, State
 
 STOPPED_SECONDS: Final = 10.0
-"""Messages that wait for so long while their consumer is idle are not late: a healthy broker takes milliseconds."""
+"""A healthy broker delivers within milliseconds. If messages wait this long for an idle consumer, it has stopped."""
 
 
 class Queues:
-    """The queues of one vhost, over all lives of its connections. `read` returns who consumes what, None if unknown."""
+    """The queues of one vhost, across reconnects. `read` returns their consumers, or None if that is unknown."""
 
     def __init__(
         self,
@@ -30,7 +30,7 @@ class Queues:
         prefetch: int,
         cautious: bool,
     ) -> None:
-        """`cautious`: the worker before this one crashed, and what crashed it may be the first message to come."""
+        """Track the sources. `cautious` means that the previous worker crashed, perhaps on the next message to come."""
         self._sources = {source.queue: source for source in sources}
         self.assignment, self._read, self._prefetch = assignment, read, prefetch
         self.cautious = cautious
@@ -40,7 +40,7 @@ class Queues:
         self._seen: Mapping[str, QueueConsumers] = {}
 
     async def follow(self, life: Life, flow: Flow, channels: Channels) -> None:
-        """Read once who consumes what, and do what follows for this worker. Raises BrokerError."""
+        """Read the queues' consumers once, and subscribe or hand over as the assignment says. Raises BrokerError."""
         seen = await self._read()
         self._seen = seen or {}
         for queue, known in flow.pipelines.items():
@@ -76,7 +76,7 @@ class Queues:
             waited = waiting
 
     def _is_starved(self, flow: Flow, queue: str) -> bool:
-        """Whether the broker should deliver here what it has, and has not for a while."""
+        """Return whether this worker may be the queue's active consumer, but has been idle for `STOPPED_SECONDS`."""
         pipeline = flow.pipelines.get(queue)
         idle_since = pipeline.idle_since() if pipeline is not None and flow.blocked_since is None else None
         return (
@@ -86,7 +86,7 @@ class Queues:
         )
 
     def _may_be_active(self, queue: str) -> bool:
-        """Whether the last reading shows no other worker that the broker delivers to."""
+        """Return whether the last reading shows no other worker as the queue's active consumer."""
         return self._seen.get(queue, NOBODY).active in (None, self.assignment.me)
 
     def _hand_over(self, pipeline: Pipeline, move: Move, life: Life, channels: Channels) -> None:
@@ -99,8 +99,11 @@ class Queues:
 
 
 def may_hand_over(pipeline: Pipeline, now: float) -> bool:
-    """Wait up to 60 s while strict-order messages are held: a hand-over redelivers them, and eight deliveries count as
-    poison."""
+    """Return whether a pipeline may be handed over now.
+
+    Wait up to 60 s while strict-order messages are held: a hand-over redelivers them, and eight deliveries count as
+    poison.
+    """
     if not pipeline.inputs.held:
         pipeline.hand_over_by = None
         return True

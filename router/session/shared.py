@@ -1,4 +1,4 @@
-"""What all pipelines of one vhost share while its connections live, and the words for what they are."""
+"""The state that all pipelines of a vhost share while its connections last, and the types that describe them."""
 
 from collections.abc import Callable
 from enum import Enum, auto
@@ -31,7 +31,7 @@ class Source(NamedTuple):
 
 
 def sources_of(shards: int) -> list[Source]:
-    """Every queue that a vhost's workers consume."""
+    """Return every queue that a vhost's workers consume."""
     return [
         *(Source(names.shard_queue(shard), Role.SHARD) for shard in range(shards)),
         Source(names.UNKNOWN_QUEUE, Role.UNKNOWN),
@@ -42,7 +42,7 @@ def sources_of(shards: int) -> list[Source]:
 
 
 def groups_of(sources: list[Source]) -> tuple[list[str], list[str]]:
-    """Dispatch queues and all others, because each group is spread evenly over the workers."""
+    """Split the sources into dispatch queues and others. Each group is spread evenly over the workers."""
     shards = [source.queue for source in sources if source.role is Role.SHARD]
     return shards, [source.queue for source in sources if source.role is not Role.SHARD]
 
@@ -59,7 +59,8 @@ class Observer(Protocol):
 
 
 class Shared:
-    """`clock` is monotonic, `wall` epoch time, `processor` how long this thread had a processor; all in seconds."""
+    """The state shared by a vhost's pipelines. Clocks in seconds: `clock` monotonic, `wall` epoch, `processor` CPU
+    time."""
 
     def __init__(
         self,
@@ -73,7 +74,7 @@ class Shared:
         relay: Callable[[list[Output]], None],
         fleets: Fleets | None = None,
     ) -> None:
-        """`relay` publishes outputs in other vhosts."""
+        """Create the state. `relay` publishes outputs in other vhosts."""
         self.rules, self.breaker, self.observer = rules, breaker, observer
         self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
         self.processor = processor
@@ -82,9 +83,9 @@ class Shared:
         self.max_frame_bytes = OFFERED_FRAME_BYTES
         self.stopping = False
         self.pending_bytes = 0
-        """Of inputs that wait for a decision, for another attempt, or behind such a message."""
+        """The size of the inputs that wait for a decision, for another attempt, or behind such a message."""
         self.unsettled_bytes = 0
-        """Of inputs that were decided on and are not settled, and of outputs that have a body of their own."""
+        """The size of the inputs that are decided but not settled, and of outputs that have their own body."""
 
     def build_report(self, delivery: Delivery, refused: Refuse, wall: float) -> Output | None:
         """Return the error report about a delivery, or None if nobody gets one."""

@@ -27,7 +27,7 @@ from router.session.queues import Queues
 from router.session.shared import Observer, Shared, Source, State
 
 READ_SECONDS: Final = 1.0
-"""Between two readings of who consumes what."""
+"""The interval between two readings of the queues' consumers."""
 SETTLING_MAX_SECONDS: Final = 5.0
 """A session is ready after this time although queues may still change hands: another worker may be away."""
 FORGET_SECONDS: Final = 60
@@ -64,16 +64,16 @@ class VhostSession:
         self._subscribed: dict[str, int] = {}
         self._stopping = asyncio.Event()
         self.blocked_seconds = 0.0
-        """Time that the publishing connection was blocked, ended blocks only."""
+        """The total time for which the broker blocked publishers, not counting a block in progress."""
         self.failures = {"consume": 0, "publish": 0}
         """Connections lost while in use, by role."""
         self.broken = dict.fromkeys(Failure, 0)
-        """How often what broke between the hub and the broker."""
+        """The count of each kind of failure between the hub and the broker."""
 
     # ---- what the worker asks --------------------------------------------------------------------
 
     def replace_rules(self, rules: Rules) -> None:
-        """From the next decision on; what was decided before stays."""
+        """Use new rules from the next decision on. Earlier decisions stand."""
         self.rules = rules
         if self._connections is not None:
             self._connections.flow.replace_rules(rules)
@@ -81,11 +81,11 @@ class VhostSession:
 
     @property
     def hand_overs(self) -> int:
-        """Queues closed, drained, for another worker."""
+        """The number of queues that were drained and closed for another worker."""
         return self._queues.hand_overs
 
     def gauges(self) -> dict[str, int]:
-        """What is open right now."""
+        """Return the current values of the session's gauges."""
         flow = self._connections.flow if self._connections is not None else None
         pipelines = list(flow.pipelines.values()) if flow is not None else []
         return {
@@ -99,7 +99,7 @@ class VhostSession:
         }
 
     def subscriptions(self) -> dict[str, int]:
-        """Queue -> 1 when it is subscribed to, of each queue that it ever was."""
+        """Return 1 for each subscribed queue, 0 for former ones."""
         self._subscribed = dict.fromkeys(self._subscribed, 0)
         if self._connections is not None:
             pipelines = self._connections.flow.pipelines.items()
@@ -107,13 +107,13 @@ class VhostSession:
         return self._subscribed
 
     def connection_states(self) -> dict[str, str]:
-        """open, blocked or down, by role."""
+        """Return "open", "blocked" or "down" for each connection, by role."""
         opened = "open" if self._ready else "down"
         blocked = self._connections is not None and self._connections.life.blocked
         return {"consume": opened, "publish": "blocked" if blocked else opened}
 
     async def run(self) -> None:
-        """Returns after `stop`; a cancel cuts the connections."""
+        """Connect and work until `stop`, reconnecting after failures. Cancelling aborts the connections."""
         backoff = Backoff()
         try:
             while not self._stopping.is_set():
@@ -128,7 +128,7 @@ class VhostSession:
         self._status(False, "stopped")
 
     async def stop(self, deadline_seconds: float) -> None:
-        """Drain: decide nothing new, wait for the confirms of what was published, acknowledge, close; or cut."""
+        """Stop deciding, wait up to the deadline for confirms and acknowledge them, then close the connections."""
         self._stopping.set()
         connections = self._connections
         if connections is not None:
@@ -142,7 +142,7 @@ class VhostSession:
     # ---- one life of the connections -------------------------------------------------------------
 
     async def _live(self) -> str:
-        """Open everything and run until something fails; why it failed."""
+        """Connect and work until something fails; return the reason."""
         settings, life = self._settings, Life(self.broken)
         shared = Shared(
             self.rules,
@@ -178,8 +178,10 @@ class VhostSession:
                 self._connections = None
 
     async def _follow_assignment(self, connections: Connections) -> None:
-        """Each second. Ready when no queue is about to change hands: the messages of such a queue would be redelivered,
-        and marked as possible duplicates."""
+        """Follow the assignment every second, until cancelled.
+
+        Become ready only when no queue is about to change hands, since its messages would be redelivered and marked.
+        """
         began = forgot = time.monotonic()
         while True:
             now = time.monotonic()
@@ -196,7 +198,8 @@ class VhostSession:
             await self._queues.follow(connections.life, connections.flow, connections.channels)
 
     def _answered(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Of outputs in other vhosts. After a failure the broker redelivers what they were made of."""
+        """Pass on the outcomes of publishes in other vhosts. Without connections drop them: the inputs are
+        redelivered."""
         if self._connections is not None:
             self._connections.answered(answers)
 

@@ -31,7 +31,7 @@ T = TypeVar("T", bound=Struct)
 
 
 def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
-    """The file that a command reads: the option, HUBEX_CONFIG, or ./hubex.toml if it exists."""
+    """Return the configuration file to read: the option, else HUBEX_CONFIG, else ./hubex.toml if it exists."""
     if option is not None:
         return option
     if named := environ.get("HUBEX_CONFIG"):
@@ -40,7 +40,7 @@ def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
 
 
 def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
-    """The file (None: the built-in defaults), with the environment's overrides.
+    """Load a configuration file (None: the defaults) and apply the environment's overrides.
 
     Relative paths begin at the file's folder, or without a file at the working directory. Raises ConfigError with every
     fault.
@@ -70,12 +70,12 @@ def config_of(table: dict[str, Any], base: Path, environ: Mapping[str, str]) -> 
 
 
 def as_bytes(config: Config) -> bytes:
-    """The whole configuration with its secrets, for a worker process; `from_bytes` reads it."""
+    """Encode the whole configuration, including its secrets, for a worker process."""
     return msgspec.json.encode(config, enc_hook=str)
 
 
 def from_bytes(text: bytes) -> Config:
-    """What `as_bytes` wrote."""
+    """Decode a configuration that `as_bytes` encoded."""
     return msgspec.json.decode(text, type=Config, dec_hook=lambda _, value: Path(value))
 
 
@@ -111,7 +111,7 @@ def _lay(table: dict[str, Any], value: Any, name: str, key: str | None = None) -
 
 
 def _nearest(variable: str) -> Iterable[str]:
-    """Suggestions for a mistyped variable: those of its section, else the sections."""
+    """Suggest names for a mistyped variable: those of its section, or else the sections."""
     section = variable.partition("__")[0] + "__"
     return [known for known in _VARIABLES if known.startswith(section)] or _SECTION_VARIABLES
 
@@ -133,7 +133,7 @@ _SECTION_VARIABLES: Final = tuple(
 
 
 def _contradictions(config: Config) -> Iterable[SettingsFault]:
-    """Faults of values that are valid each by itself, but not together."""
+    """Yield the faults of values that are valid alone but contradict each other."""
     for name, section in (
         ("broker", config.broker),
         ("management", config.management),
@@ -199,7 +199,7 @@ def _is_loopback(host: str) -> bool:
 
 
 def _with_absolute_paths(section: T, base: Path) -> T:
-    """The section with its paths made absolute, from `base`. "" and "-" are no paths."""
+    """Return the section with its paths resolved against `base`, except for "" and "-"."""
     changed: dict[str, Any] = {}
     for field in fields(section):
         value = getattr(section, field.name)
@@ -218,7 +218,7 @@ def _is_file(field: FieldInfo) -> bool:
 
 
 def config_reference() -> list[tuple[str, str, str]]:
-    """Every key with its default and meaning, for the table in the documentation."""
+    """Return every key with its default and meaning, for the table in the documentation."""
     rows: list[tuple[str, str, str]] = []
     for section in fields(Config):
         for field in fields(section.type):

@@ -27,7 +27,7 @@ class DirectoryFileError(SettingsError):
 
 
 class DirectoryFile(Struct, frozen=True):
-    """`version` is the number of the directory version that the file last agreed with; commands write it."""
+    """The file's content. `version`, written by commands, is the directory version that the file last agreed with."""
 
     version: int = 0
     content: Content = Content()
@@ -60,7 +60,7 @@ def listed_content(config: Config) -> Content:
 
 
 def read_directory(path: Path, ids: IdRules = USUAL_IDS) -> tuple[Client, ...]:
-    """The clients of the file. Raises DirectoryFileError when anything in it is wrong."""
+    """Return the clients in the file. Raises DirectoryFileError if anything in it is wrong."""
     return read_directory_file(path, ids).content.clients
 
 

@@ -1,4 +1,4 @@
-"""Deployed directories of the national hub, made into clients: the CSV, and the newer `clients.yaml`."""
+"""Imports clients from the national hub's directories: the CSV, and the newer `clients.yaml`."""
 
 import csv
 import io
@@ -27,8 +27,9 @@ _FLAGS: Final = {
 def import_deployed_csv(
     text: str, vhosts: tuple[str, ...], ids: IdRules = USUAL_IDS, fire_vhosts: tuple[str, ...] = ()
 ) -> tuple[Client, ...]:
-    """The clients of a deployed directory, `client_id;useXML;directCISU;editor`, all with naming `flat`, on `vhosts`.
-    Who speaks the fire service's models itself (`directCISU`) is also on `fire_vhosts`.
+    """Parse the national hub's CSV (`client_id;useXML;directCISU;editor`) into `flat` clients on `vhosts`.
+
+    Clients with `directCISU`, which speak the fire service's models themselves, are also on `fire_vhosts`.
 
     The file may have a header line with the columns in any order. Raises DirectoryFileError with every wrong line.
     """
@@ -50,10 +51,9 @@ def import_deployed_csv(
 def merge_imported(
     clients: Sequence[Client], imported: Sequence[Client], ids: IdRules = USUAL_IDS
 ) -> tuple[Client, ...]:
-    """`clients`, updated from a deployed directory, with new ones at the end. No client is removed.
+    """Update `clients` from imported ones and append the new ones. No client is removed.
 
-    Existing clients keep what that does not have: naming, vhosts and test mark. Raises DirectoryFileError when the
-    result is not a valid directory.
+    Existing clients keep their naming, vhosts and test mark. Raises DirectoryFileError if the result is invalid.
     """
     told = {client.id: client for client in imported}
     merged = [_updated(client, told.pop(client.id, client)) for client in clients]
@@ -148,8 +148,9 @@ class _Clients(Struct):
 
 
 def import_clients_yaml(text: str, perimeters: Mapping[str, str], ids: IdRules = USUAL_IDS) -> tuple[Client, ...]:
-    """The clients of a newer deployed directory, each on the vhosts that are called `<perimeter>_v<version>` as its own
-    perimeters and versions. `perimeters`: those of the directory's vhosts, by name.
+    """Parse the national hub's `clients.yaml`, placing each client on its vhosts `<perimeter>_v<version>`.
+
+    `perimeters` maps the directory's vhosts to their perimeters.
 
     A health client is on vhosts of the fire service only if it speaks their models itself (`directCISU`): the hub
     converts for all others. Of several versions it receives in the newest, as on the national hub. Raises

@@ -71,7 +71,7 @@ def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
 
 
 def _with_comments(lines: list[str], at: int) -> int:
-    """The index of the first comment line right above a table. A comment at the top of the file belongs to the file."""
+    """Return the index where a table's leading comment starts. A comment at the top of the file is not the table's."""
     first = at
     while first and lines[first - 1].lstrip().startswith("#"):
         first -= 1
@@ -106,12 +106,12 @@ def _table(kind: str, entry: Struct) -> str:
 
 
 def _is_said(field: FieldInfo, value: Any) -> bool:
-    """Keys at their default are left out."""
+    """Return whether a key must be written: it is required or differs from its default."""
     return bool(field.required or value != field.default)
 
 
 def _plain(value: Any) -> Any:
-    """The value as TOML reads it."""
+    """Return the value as a TOML parser would give it."""
     return list(value) if isinstance(value, tuple) else value
 
 

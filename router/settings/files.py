@@ -54,7 +54,7 @@ def locked(folder: Path) -> Iterator[None]:
 
 
 def read_toml(path: Path, error_class: type[SettingsError]) -> dict[str, Any]:
-    """The file's table. A byte order mark is allowed. Raises `error_class` when the file cannot be read."""
+    """Parse a TOML file, allowing a byte-order mark. Raises `error_class` if it is unreadable."""
     try:
         return tomllib.loads(path.read_bytes().decode("utf-8-sig"))
     except OSError as error:

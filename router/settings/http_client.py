@@ -29,8 +29,7 @@ class _Through(urllib.request.BaseHandler):
 
 
 def opener(*, proxy: str = "", tls: ssl.SSLContext | None = None) -> urllib.request.OpenerDirector:
-    """`proxy` is the one in the configuration (http://host:port), "" for none. `tls` has the trusted authorities, None
-    for those of the system."""
+    """Build an opener. `proxy` is http://host:port or ""; without `tls` it trusts the system's authorities."""
     handlers: list[urllib.request.BaseHandler] = [urllib.request.ProxyHandler({}), _NoRedirect()]
     if proxy:
         handlers.append(_Through(proxy))

@@ -1,4 +1,4 @@
-"""The model packs that the vhosts name, loaded, their slow path compiled."""
+"""Loads the model packs that the vhosts name, and compiles their validators."""
 
 from hashlib import sha256
 from pathlib import Path
@@ -25,7 +25,7 @@ class Packs:
         self._loaded: dict[str, tuple[str, Pack]] = {}
 
     def load(self, name: str) -> tuple[str, Pack]:
-        """The pack as its files are now, and their digest. Raises PacksError; then the one loaded before stays."""
+        """Return a pack's digest and the pack, reloaded if its files have changed. Raises PacksError."""
         digest = pack_digest(pack_folder(name, self._imported))
         if self._loaded.get(name, ("", None))[0] != digest:
             self._loaded[name] = digest, _load(name, self._imported)
@@ -38,8 +38,10 @@ def pack_of(config: Config, directory: Directory) -> Pack:
 
 
 def pack_digest(folder: Path) -> str:
-    """SHA-256 over the names and contents of a pack's files, hexadecimal: the same wherever the pack is the same. What
-    cannot be read is not in it; `load` says what that is."""
+    """Return the SHA-256 of the names and contents of a pack's files, in hexadecimal.
+
+    Unreadable files are skipped; `load` reports them.
+    """
     whole = sha256()
     for file in sorted(folder.rglob("*.json")):
         try:

@@ -37,7 +37,7 @@ class SettingsError(ValueError):
 
 
 def read_struct(cls: type[S], table: object, path: str, faults: list[SettingsFault]) -> S | None:
-    """`table` as a `cls`. Appends to `faults` everything that is wrong, and then returns None."""
+    """Convert `table` to a `cls`. If it is invalid, append every fault to `faults` and return None."""
     if not isinstance(table, Mapping):
         faults.append(SettingsFault(path, f"is {_kind(table)}", f"a table with the keys {_listed(_names(cls))}"))
         return None
@@ -87,26 +87,26 @@ def _decode_custom(cls: type, value: Any) -> Any:
 
 
 def is_secret(field: FieldInfo) -> bool:
-    """True for a field whose value is never shown."""
+    """Return whether a field's value must never be shown."""
     info = inspect.type_info(field.type)
     return isinstance(info, inspect.Metadata) and bool((info.extra or {}).get("secret"))
 
 
 def description(field: FieldInfo) -> str:
-    """What a field means, as its Meta says."""
+    """Return a field's description from its Meta."""
     info = inspect.type_info(field.type)
     return str((info.extra_json_schema or {}).get("description", "")) if isinstance(info, inspect.Metadata) else ""
 
 
 def takes_text(field: FieldInfo) -> bool:
-    """True when the field can hold text, which is then written without quotes in an environment variable."""
+    """Return whether the field holds text, which an environment variable gives without quotes."""
     info = _plain(inspect.type_info(field.type))
     options = info.types if isinstance(info, inspect.UnionType) else (info,)
     return any(isinstance(option, (inspect.StrType, inspect.EnumType, inspect.CustomType)) for option in options)
 
 
 def describe(type_: Any) -> str:
-    """What a field allows, in words."""
+    """Describe in words the values that a type allows."""
     return _describe(_plain(inspect.type_info(type_)))
 
 

@@ -30,9 +30,10 @@ class TlsFiles:
     """The authorities that one user's connections trust, and the certificate that they show."""
 
     def __init__(self, path: str, ca_file: str, certificate_file: str, key_file: str = "", tell: Tell = nobody) -> None:
-        """`path` is the key of `certificate_file` in the configuration. `tell` is called once with the reason when the
-        files can no longer be used, and with "" when they can again. Raises ConfigError when they cannot be used
-        now."""
+        """Load the files, or raise ConfigError. `path` is the configuration key of `certificate_file`.
+
+        `tell` is called once with the reason when the files become unusable, and with "" when they work again.
+        """
         self._read = partial(_context, path, ca_file, certificate_file, key_file)
         self._last = self._read()
         self._tell = tell
@@ -40,8 +41,10 @@ class TlsFiles:
         """What is wrong with the files as they were at the last `context`."""
 
     def context(self) -> ssl.SSLContext:
-        """For the next connection. Never raises: files that cannot be used (half written, missing, a key that is not
-        the certificate's) leave the last ones in use."""
+        """Reload the files and return a context for the next connection.
+
+        Never raises: if they are missing, half written or mismatched, the last good context is returned.
+        """
         before = self.why
         try:
             self._last, self.why = self._read(), ""
@@ -53,19 +56,19 @@ class TlsFiles:
 
 
 def next_context(files: TlsFiles | None) -> ssl.SSLContext | None:
-    """For the next connection; None without TLS."""
+    """Return the context for the next connection, or None without TLS."""
     return None if files is None else files.context()
 
 
 def broker_tls(broker: BrokerConfig, tell: Tell = nobody) -> TlsFiles | None:
-    """For the router's connections; None without TLS. Raises ConfigError."""
+    """Load the router's TLS files; return None without TLS. Raises ConfigError."""
     if not broker.has_tls:
         return None
     return TlsFiles("broker.certificate_file", broker.ca_file, broker.certificate_file, broker.key_file, tell)
 
 
 def management_context(config: Config) -> ssl.SSLContext | None:
-    """For one connection of the administrator; None without TLS. Raises ConfigError."""
+    """Return a context for the administrator's AMQP connection, or None without TLS. Raises ConfigError."""
     if not config.broker.has_tls:
         return None
     file = config.management.certificate_file
@@ -76,7 +79,7 @@ def management_context(config: Config) -> ssl.SSLContext | None:
 
 
 def watch_tls(config: Config, tell: Tell = nobody) -> TlsFiles | None:
-    """For a listener of the event stream; None without TLS. Raises ConfigError."""
+    """Load the TLS files of the event stream's user; return None without TLS. Raises ConfigError."""
     if not config.broker.has_tls:
         return None
     file = config.watch.certificate_file
@@ -86,8 +89,10 @@ def watch_tls(config: Config, tell: Tell = nobody) -> TlsFiles | None:
 
 
 def client_tls(config: Config, client_id: str) -> TlsFiles | None:
-    """For connections as a client whose certificate is in `directory.clients_certificates`; None without TLS or without
-    that folder. Raises ConfigError."""
+    """Load a client's TLS files from `directory.clients_certificates`. Raises ConfigError.
+
+    Return None without TLS or without that folder.
+    """
     folder = config.directory.clients_certificates
     if not folder or not config.broker.has_tls:
         return None
@@ -96,7 +101,7 @@ def client_tls(config: Config, client_id: str) -> TlsFiles | None:
 
 
 def _context(path: str, ca_file: str, certificate_file: str, key_file: str) -> ssl.SSLContext:
-    """TLS 1.2 or newer. The server's certificate must be signed by an authority of `ca_file` and name the host.
+    """Build a context for TLS 1.2 or newer that verifies the server's name and its chain to `ca_file`.
 
     Raises ConfigError, which names the file's key in the configuration and nothing of the file's content.
     """
@@ -120,7 +125,7 @@ def _unusable(path: str, error: OSError, allowed: str) -> ConfigError:
 
 
 def _no_password() -> str:
-    """A locked key would make OpenSSL ask at the terminal; the file's mode protects keys here."""
+    """Refuse an encrypted key, for which OpenSSL would prompt at the terminal."""
     raise OSError(0, "the key is locked by a password")
 
 
@@ -131,7 +136,7 @@ HUNG_UP: Final = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 
 
 def handshake_failure(error: ssl.SSLError) -> str:
-    """Why the TLS handshake with a server failed, in words."""
+    """Explain in words why the TLS handshake with a server failed."""
     reason = error.reason or type(error).__name__
     if isinstance(error, ssl.SSLCertVerificationError):
         # Neither attribute is set when the error does not come from OpenSSL.
@@ -151,7 +156,7 @@ def handshake_failure(error: ssl.SSLError) -> str:
 
 
 def read_certificates(file: Path) -> "list[x509.Certificate]":
-    """Every certificate of a PEM file, in its order; keys in it are ignored. Raises PkiError."""
+    """Read all certificates of a PEM file in order, ignoring keys. Raises PkiError."""
     from cryptography import x509
 
     try:
@@ -163,7 +168,7 @@ def read_certificates(file: Path) -> "list[x509.Certificate]":
 
 
 def common_names(certificate: "x509.Certificate") -> Sequence[str]:
-    """Every CN of the subject; as a rule one."""
+    """Return every CN of the certificate's subject, usually one."""
     from cryptography.x509.oid import NameOID
 
     return [str(each.value) for each in certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
