@@ -190,7 +190,7 @@ async def refusals(login: Login) -> AsyncIterator[None]:
     """Turn aiormq's errors into BrokerRefusal.
 
     aiormq cancels its own futures when a connection is lost: that becomes a BrokerRefusal too. A cancel of the calling
-    task passes, also one that a library lost (see "ending" below).
+    task passes, also one that a library lost.
     """
     try:
         yield

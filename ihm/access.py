@@ -33,8 +33,10 @@ _GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
 
 
 class Guest(Struct, frozen=True):
-    """Whoever was invited: `clients` are those that he may act as or look at; an operator sees the states of all
-    messages, and no body. `ends_at` is epoch seconds."""
+    """An invited person, who may act as or look at `clients`. `ends_at` is epoch seconds.
+
+    An operator sees the state of every message, but no body.
+    """
 
     name: str
     clients: tuple[str, ...]
@@ -46,14 +48,14 @@ class Access:
     """The invitations of one `hubex ihm`. For one thread; a command in another process may use the same file."""
 
     def __init__(self, file: Path) -> None:
-        """Raises SettingsError when the file cannot be used."""
+        """Open the file. Raises SettingsError if it cannot be used."""
         self._database = open_database(file, "ihm.file", _SCHEMA)
 
     def close(self) -> None:
         self._database.close()
 
     def invite(self, name: str, clients: tuple[str, ...], is_operator: bool) -> str:
-        """A new invitation; its token, which is kept nowhere."""
+        """Create an invitation and return its token, of which only a digest is stored."""
         token = secrets.token_urlsafe(TOKEN_BYTES)
         self._database.execute(
             "INSERT INTO invitation (token, name, clients, is_operator, ends_at) VALUES (?, ?, ?, ?, ?)",
@@ -66,12 +68,12 @@ class Access:
         return self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
 
     def guests(self) -> list[Guest]:
-        """Who is invited now, the newest first."""
+        """Return the current guests, newest first, after deleting expired invitations."""
         self._database.execute("DELETE FROM invitation WHERE ends_at < ?", (time.time(),))
         return [_guest(row) for row in self._database.execute(f"{_GUEST} ORDER BY ends_at DESC")]
 
     def enter(self, token: str) -> str | None:
-        """A cookie for the browser that shows this token; None when the invitation is unknown, revoked or over."""
+        """Exchange an invitation's token for a session cookie; return None if it is unknown, revoked or expired."""
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
         added = self._database.execute(
             "INSERT INTO session SELECT ?, token FROM invitation WHERE token = ? AND ends_at > ?",
@@ -80,7 +82,7 @@ class Access:
         return cookie if added.rowcount else None
 
     def guest(self, cookie: str) -> Guest | None:
-        """Whose browser this is; None when its invitation is over."""
+        """Return the guest that a cookie belongs to, or None if the invitation has ended."""
         row = self._database.execute(
             f"{_GUEST} JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
             (_digest(cookie), time.time()),
@@ -88,7 +90,7 @@ class Access:
         return None if row is None else _guest(row)
 
     def leave(self, cookie: str) -> None:
-        """This browser has to be invited again, or to use its link again."""
+        """End a session. The invitation's link still works."""
         self._database.execute("DELETE FROM session WHERE cookie = ?", (_digest(cookie),))
 
 

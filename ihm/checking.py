@@ -13,13 +13,13 @@ from validators.xml.writing import Unwritable
 
 
 async def check(request: Request) -> Response:
-    """As `hubex validate --format json`."""
+    """Validate the body, answering like `hubex validate --format json`."""
     judged, lang = await _judged(request)
     return answer(verdict(judged, lang))
 
 
 async def convert(request: Request) -> Response:
-    """The body in the other format, where it is valid."""
+    """Convert a valid body to the other format."""
     judged, lang = await _judged(request)
     if judged.faults:
         return answer(verdict(judged, lang), 422)
@@ -32,7 +32,7 @@ async def convert(request: Request) -> Response:
 
 
 async def packs(request: Request) -> Response:
-    """The names of all model packs; their files are beside it (`/packs/v3/manifest.json`)."""
+    """List the model packs. Their files are served under `/packs/<name>/`."""
     return answer(list(hub_of(request).packs))
 
 

@@ -1,4 +1,4 @@
-"""What a body says, for the people who look at it. Pure; nothing here fails for what a body contains."""
+"""Summarizes a body for the message list. Pure; no content makes it fail."""
 
 from collections import deque
 from typing import Any, Final
@@ -15,7 +15,7 @@ TITLE_CHARACTERS: Final = 80
 
 
 def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
-    """The row of a message whose body somebody wrote or read; `publisher` is "" of a report by the hub itself."""
+    """Build the list entry for a body. `publisher` is "" for the hub's own reports."""
     read = summary(body)
     text = judge(pack, body).json or b""
     said, _, about = read.about.rpartition(" ")
@@ -34,7 +34,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
 
 
 def title(text: bytes) -> str:
-    """The first label of the content and the first town: "Malaise, Nantes". "" where there is neither."""
+    """Build a title from the content's first label and first town, like "Malaise, Nantes"; "" without either."""
     try:
         content = orjson.loads(text)["content"][0]
     except (ValueError, LookupError, TypeError):

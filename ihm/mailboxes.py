@@ -1,4 +1,4 @@
-"""Inboxes that are read because somebody looks at them.
+"""Reads a client's inboxes while somebody views its page.
 
 A client's inboxes are read while one of its pages is open, and a minute longer. A message is stored first and then
 acknowledged to the broker. Where other software reads them nothing is taken, and the page says which software it is.
@@ -37,7 +37,7 @@ class Reading(Struct, frozen=True):
 
 
 class Mailboxes:
-    """Belongs to the event loop. `close` gives everything back."""
+    """The readers of the viewed clients' inboxes. Use it on the event loop's thread, and `close` it at the end."""
 
     def __init__(self, parties: Parties, history: History) -> None:
         self._parties, self._history = parties, history
@@ -48,7 +48,7 @@ class Mailboxes:
 
     @contextmanager
     def looked_at(self, party: Party) -> Iterator[None]:
-        """While a page of this party is open."""
+        """Read a party's inboxes for the duration of the block, while one of its pages is open."""
         name = party.name
         self._open[name] = self._open.get(name, 0) + 1
         if party.playable and (name not in self._readers or self._readers[name].done()):
@@ -100,7 +100,7 @@ class Mailboxes:
             self._history.wake()
 
     def _who_reads(self, party: Party) -> Reading:
-        """As the broker's management API tells it; without, only that somebody does."""
+        """Identify the other consumer of a party's inboxes through the management API, if possible."""
         api = monitor_api(self._parties.config)
         with suppress(ManagementError, KeyError, TypeError):
             for inbox in party.client.inboxes if api is not None else ():

@@ -1,4 +1,4 @@
-"""As whom one can act, and what the hub's directory says of them."""
+"""The clients that guests can view or act as, read from the hub's directory."""
 
 import asyncio
 import time
@@ -29,7 +29,7 @@ class Party(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """As it stands in a page's address."""
+        """The party's name in a page's URL."""
         return f"{self.client.id}@{self.vhost}"
 
 
@@ -37,7 +37,7 @@ class Parties:
     """The clients of the hub's directory. Belongs to the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        """Raises DirectoryFileError."""
+        """Start with the vhosts of this machine's file. Raises DirectoryFileError."""
         self.config = config
         self.vhosts = listed_content(config).vhosts
         """As they were when the directory was last read; before that, those of this machine's file."""
@@ -67,7 +67,7 @@ class Parties:
         return (await self.directories()).get(vhost) or Directory((), vhost)
 
     async def of(self, client_id: str) -> list[Party]:
-        """Return a client in each of its vhosts: first where it can be played, and of those where it receives."""
+        """Return a party for each of a client's vhosts: playable ones first, and among them those where it receives."""
         found = [
             Party(client, vhost, directory.pack, client.test and vhost in self.config.ihm.vhosts)
             for vhost, directory in (await self.directories()).items()
@@ -76,6 +76,6 @@ class Parties:
         return sorted(found, key=lambda party: (not party.playable, not party.client.receives_on(party.vhost)))
 
     async def named(self, name: str) -> Party | None:
-        """By its name in an address: `CLIENT@VHOST`, or `CLIENT` for the first of `of`."""
+        """Find a party by its name in a URL: `CLIENT@VHOST`, or `CLIENT` for the first that `of` returns."""
         client_id, _, vhost = name.partition("@")
         return next((party for party in await self.of(client_id) if vhost in ("", party.vhost)), None)

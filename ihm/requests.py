@@ -1,4 +1,4 @@
-"""Who asks, and for which client. Errors are JSON: `error` is a sentence in French and in English.
+"""Finds the guest and the client of a request. Errors are JSON, with a sentence in French and in English.
 
 Whoever is not invited for a client gets the same 404 as for one that does not exist.
 """
@@ -19,7 +19,7 @@ COOKIE: Final = "hubex"
 
 
 class Wrong(HTTPException):
-    """What was asked cannot be done: why, for people."""
+    """A request failed. It carries the reason in French and in English."""
 
     def __init__(self, status: int, french: str, english: str) -> None:
         super().__init__(status, orjson.dumps({"fr": french, "en": english}).decode())
@@ -40,7 +40,7 @@ def find_guest(request: Request) -> Guest | None:
 
 
 def guest_of(request: Request) -> Guest:
-    """Who asks. Raises Wrong (401)."""
+    """Return the guest who makes the request. Raises Wrong (401)."""
     guest = find_guest(request)
     if guest is None:
         raise Wrong(401, "Ouvrez le lien de votre invitation.", "Open the link of your invitation.")
@@ -48,7 +48,7 @@ def guest_of(request: Request) -> Guest:
 
 
 def number_of(request: Request, name: str, default: float) -> float:
-    """A number of the address. Raises Wrong (400)."""
+    """Parse a numeric query parameter. Raises Wrong (400)."""
     try:
         return float(request.query_params.get(name) or default)
     except ValueError:
@@ -56,7 +56,7 @@ def number_of(request: Request, name: str, default: float) -> float:
 
 
 async def party_of(request: Request) -> Party:
-    """The client in the address. Raises Wrong (401, 404)."""
+    """Return the client named in the URL, if the guest is invited for it. Raises Wrong (401, 404)."""
     guest = guest_of(request)
     name = request.path_params["client"]
     party = await hub_of(request).parties.named(name) if name.partition("@")[0] in guest.clients else None
@@ -66,7 +66,7 @@ async def party_of(request: Request) -> Party:
 
 
 async def playable_of(request: Request) -> Party:
-    """The same, of one that may be acted as. Raises Wrong (403)."""
+    """Return the client named in the URL, if the guest may act as it. Raises Wrong (401, 403, 404)."""
     party = await party_of(request)
     if not party.playable:
         raise Wrong(

@@ -1,5 +1,4 @@
-"""A client's sheet on its first day: what its editor has to fill in, and what it has shown to work, by what the broker
-sees and the hub told."""
+"""A client's connection sheet: the values that its editor must configure, and which first steps already work."""
 
 from contextlib import suppress
 from typing import Final
@@ -23,7 +22,7 @@ ARRIVED: Final = (State.DELIVERED, State.ACKNOWLEDGED, State.FAILED)
 
 
 def facts(config: Config, party: Party) -> list[tuple[str, str]]:
-    """What an editor copies into the software: the name of a text of the pages, and the value alone."""
+    """Return the values that an editor copies into the software, each with the key of its label."""
     client, broker = party.client, config.broker
     return [
         ("address", broker.public_address or host_and_port(broker.host, broker.port)),
@@ -39,7 +38,7 @@ def facts(config: Config, party: Party) -> list[tuple[str, str]]:
 
 
 class Step(Struct, frozen=True):
-    """`name` is a text of the pages; `what` says by what it was seen."""
+    """One step of the checklist. `name` is the key of its label, and `what` the evidence."""
 
     name: str
     done: bool
@@ -47,8 +46,10 @@ class Step(Struct, frozen=True):
 
 
 def connection_steps(config: Config, party: Party, read_here: bool) -> list[Step]:
-    """Whether the client's own software is connected, by which library, and reads its three inboxes. Blocks; without
-    the management API neither is known to be done. `read_here`: by this program, which proves nothing."""
+    """Check whether the client's own software is connected and reads its three inboxes. Blocks.
+
+    Without the management API, neither counts as done. `read_here` means that this program is the reader.
+    """
     api = monitor_api(config)
     by, readers = "", 0
     with suppress(ManagementError, KeyError, TypeError):
@@ -64,7 +65,7 @@ def connection_steps(config: Config, party: Party, read_here: bool) -> list[Step
 
 
 def message_steps(hub: Hub, party: Party) -> list[Step]:
-    """Whether a first message was accepted, received and acknowledged."""
+    """Check whether a first message was accepted, received and acknowledged."""
     messages = hub.history.messages(party.vhost, party.client.id)
     sent = [message for message in messages if message.sender == party.client.id]
     received = [message for message in messages if message.recipient == party.client.id]

@@ -1,1 +1,1 @@
-"""Clients put on the hub and taken off it: what changes, what their editor is told, what the broker sees."""
+"""Adds, moves and removes clients, tells their editors how to connect, and shows their connections."""

@@ -14,7 +14,7 @@ from router.core.version import Content, NotPossible
 
 
 class Wanted(Struct, frozen=True):
-    """The options of `hubex clients add`. An empty one leaves what the client has."""
+    """The options of `hubex clients add`. An empty option keeps the client's current value."""
 
     id: str
     vhosts: tuple[str, ...]
@@ -27,7 +27,7 @@ class Wanted(Struct, frozen=True):
 def with_client(content: Content, wanted: Wanted) -> Content:
     """Return the content with this client added, or changed when it exists: editor, format, test mark, further vhosts.
 
-    Raises NotPossible for another naming, with which its queues would go.
+    Raises NotPossible for a change of naming, which would replace its queues.
     """
     clients = content.clients
     known = next((client for client in clients if client.id == wanted.id), None)
@@ -63,7 +63,7 @@ def _with_vhosts(client: Client, vhosts: Iterable[str], content: Content) -> Cli
 
 
 def without_clients(clients: Sequence[Client], ids: Collection[str], gone: Collection[str]) -> tuple[Client, ...]:
-    """The clients without these. Raises NotPossible with every unknown id, unless it was removed before (`gone`)."""
+    """Return the clients without `ids`. Raises NotPossible for unknown ids, except those removed earlier (`gone`)."""
     if unknown := sorted({*ids} - {client.id for client in clients} - {*gone}):
         raise NotPossible(f"not in the directory: {', '.join(unknown)}")
     return tuple(client for client in clients if client.id not in ids)

@@ -30,7 +30,7 @@ class Sample(Struct, frozen=True):
 
 
 def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) -> str:
-    """Address, vhost, names, limits and a sample: what an editor needs for one vhost, a fact a line."""
+    """Format what an editor needs to connect to one vhost: address, names, limits and a sample."""
     broker, delivery, topology = config.broker, config.delivery, config.topology
     by_password = bool(config.directory.clients_password_file)
     login = "password" if by_password else "certificate whose CN it is (TLS 1.2 or newer, SASL EXTERNAL)"
@@ -65,8 +65,10 @@ def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) 
 def sheet_with_sample(
     config: Config, directory: Directory, client_id: str, pack: Pack, unique: str, now: datetime
 ) -> str:
-    """The sheet of a client of the directory. The sample is addressed to itself, or for a partner hub to a client
-    of the hub's own force, so that the hub forwards it."""
+    """Format a client's sheet with a sample that the hub will forward.
+
+    The sample is addressed to the client itself, or for a partner hub to a client of the hub's own force.
+    """
     client = directory.by_id[client_id]
     own = [other.id for other in directory.clients if other.id.startswith(directory.force)]
     recipient = client.id if client.id in own else next(iter(own), "")
@@ -76,8 +78,10 @@ def sheet_with_sample(
 
 
 def sample_for(client: Client, recipient: str, pack: Pack, unique: str, now: datetime) -> Sample | None:
-    """A case, or where the pack does not know that one an acknowledgement, in the client's format; None when the pack
-    takes neither. `now` with its offset; `unique` makes the id."""
+    """Build a sample case in the client's format, or an acknowledgement if the pack refuses the case, or None.
+
+    `now` must have an offset, and `unique` ends the id.
+    """
     case = readdressed(sample_case(), Fresh(new_id(client.id, unique), client.id, now), recipient)
     answered = readdressed(case, Fresh(new_id(recipient, unique), recipient, now), client.id)
     _, answer = acknowledgement(summary(answered), client.id, unique, now, step="")

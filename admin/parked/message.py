@@ -1,7 +1,7 @@
-"""What is known of a parked message, and what its replay publishes. Pure.
+"""Describes a parked message and builds its replay. Pure.
 
-A replay has the body and the client's ids and headers as they were parked, and of the hub headers those that
-say who published it, when it was first seen, its history, that it is a replay, and that it may be a duplicate.
+A replay keeps the body, the client's ids and headers, the publisher, the first-seen time and the history. It is marked
+as a replay and as a possible duplicate.
 """
 
 from hashlib import sha256
@@ -42,14 +42,13 @@ class Parked(Struct, frozen=True):
 
 
 def parked_id(body: bytes, parked_at_ms: int, client_id: str) -> str:
-    """A short id that follows from the message. Two messages share it only if they have the same body and client and
-    were parked in the same millisecond."""
+    """Derive a short id from a message's body, its client and the millisecond in which it was parked."""
     text = f"|{parked_at_ms}|{client_id}".encode("utf-8", "surrogateescape")
     return sha256(body + text).hexdigest()[:ID_CHARACTERS]
 
 
 def as_delivery(tag: int, redelivered: bool, raw_properties: bytes, body: bytes) -> Delivery:
-    """The answer to `basic.get` as the router's type for deliveries."""
+    """Wrap the answer to `basic.get` in a `Delivery`."""
     # The role has no effect here: it tells a worker how to decide.
     return Delivery(
         names.PARKED, Role.DEAD_PARKED, tag, redelivered, names.PARKED, names.PARKED, raw_properties, body, 0.0
@@ -57,7 +56,7 @@ def as_delivery(tag: int, redelivered: bool, raw_properties: bytes, body: bytes)
 
 
 def describe(delivery: Delivery, vhost: str) -> Parked:
-    """The facts of a parked message."""
+    """Extract the facts of a parked message from its headers."""
     properties = delivery.properties
     body = delivery.body
     if properties is None:
@@ -88,13 +87,13 @@ def describe(delivery: Delivery, vhost: str) -> Parked:
 
 
 def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output | str:
-    """What the replay publishes, or why it cannot be replayed."""
+    """Return the publish that replays a message, or the reason why it cannot be replayed."""
     properties = delivery.properties
     if properties is None:
         return "its properties cannot be read"
     client_id = delivery.publisher
     if delivery.died_in_inbox:
-        queue = names.DEAD_INBOX  # it was parked because its report found no room: that report is what is due
+        queue = names.DEAD_INBOX  # it was parked because its report found no room, so only the report is retried
     elif directory.owners.get(client_id) is None:
         return f"{client_id} is no client of the hub: `hubex clients add`, then replay"
     else:

@@ -42,7 +42,7 @@ async def replay(
     shards: int,
     wanted: Callable[[Parked], bool],
 ) -> AsyncGenerator[Replayed, None]:
-    """Replays the wanted messages one at a time, in the order of parking. One that cannot be replayed stays parked.
+    """Replay the wanted messages one at a time, oldest first. One that cannot be replayed stays parked.
 
     Ends early when the broker does not answer. Raises BrokerRefusal, SettingsError.
     """

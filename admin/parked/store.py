@@ -35,13 +35,13 @@ class Held:
 
 
 class ParkedQueue:
-    """Made by `opened`."""
+    """A channel on the queue of parked messages. Get one from `opened`."""
 
     def __init__(self, login: Login, channel: AbstractChannel) -> None:
         self._login, self._channel = login, channel
 
     async def look(self) -> AsyncGenerator[Held, None]:
-        """Each parked message once, oldest first. Raises BrokerRefusal."""
+        """Yield each parked message once, oldest first. Raises BrokerRefusal."""
         left = 1
         first = True
         while left > 0:
@@ -56,8 +56,7 @@ class ParkedQueue:
             yield Held(delivery, describe(delivery, self._login.vhost))
 
     async def settle(self, held: Held) -> None:
-        """Deletes the message from the queue, and waits until the broker has done so. Raises BrokerRefusal; then it may
-        still be there."""
+        """Delete a message and wait until the broker has done so. Raises BrokerRefusal, in which case it may remain."""
         async with refusals(self._login):
             await self._channel.basic_ack(held.delivery.tag)
             # An acknowledgement has no answer. A channel works in order, so the answer to a later call serves.
@@ -66,7 +65,7 @@ class ParkedQueue:
 
 @asynccontextmanager
 async def opened(config: Config, vhost: str) -> AsyncIterator[ParkedQueue]:
-    """The queue of a vhost, on a connection of its own as the router's user. Raises BrokerRefusal, SettingsError."""
+    """Open a vhost's parking queue as the router's user, on a new connection. Raises BrokerRefusal or SettingsError."""
     login = router_login(config, vhost, "hubex parked")
     async with connected(login) as connection:
         async with refusals(login):
@@ -78,7 +77,7 @@ async def opened(config: Config, vhost: str) -> AsyncIterator[ParkedQueue]:
 
 
 async def drop(config: Config, vhost: str, wanted: Callable[[Parked], bool]) -> AsyncGenerator[Parked, None]:
-    """Deletes the wanted messages one by one; yields each after it is gone. Raises BrokerRefusal, SettingsError."""
+    """Delete the wanted messages, yielding each after it is gone. Raises BrokerRefusal or SettingsError."""
     async with opened(config, vhost) as queue:
         async for held in queue.look():
             if wanted(held.parked):

@@ -11,7 +11,7 @@ from router.broker.objects import Binding, Policy, Rights, Shovel, TopicRights, 
 
 
 class ActualQueue(Struct, frozen=True):
-    """`messages` is up to 10 s old, and None when they were not counted yet."""
+    """A queue on the broker. `messages` is up to 10 s old, or None if it has not been counted yet."""
 
     name: str
     durable: bool = True
@@ -59,7 +59,7 @@ class Actual(Struct, frozen=True):
 
 
 def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
-    """The users, the free disk, and these vhosts. Raises ManagementError."""
+    """Read the broker's users, its free disk and these vhosts. Raises ManagementError."""
     ours = tuple(vhosts)
     there = {vhost["name"] for vhost in api.get("vhosts")}
     users = {user["name"]: _tags(user.get("tags", "")) for user in api.get("users")}
@@ -74,7 +74,7 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
 
 
 def read_vhost(api: Management, name: str) -> ActualVhost:
-    """One vhost that is there. Raises ManagementError."""
+    """Read the objects of an existing vhost. Raises ManagementError."""
     return ActualVhost(
         name=name,
         exchanges=msgspec.convert(api.get("exchanges", name), tuple[ActualExchange, ...]),
@@ -93,13 +93,15 @@ def read_vhost(api: Management, name: str) -> ActualVhost:
 
 
 def read_policies(api: Management, vhost: str, which: str = "policies") -> tuple[Policy, ...]:
-    """The policies of a vhost, or its `which` "operator-policies". Raises ManagementError."""
+    """Read a vhost's "policies" or "operator-policies". Raises ManagementError."""
     return policies_in(api.get(which, vhost))
 
 
 def read_depth(api: Management, vhost: str, queue: str) -> int | None:
-    """All messages in a queue: ready, unsettled and waiting to be dead-lettered. The figure is up to 10 s old, None
-    when they were not counted yet, and 0 when there is no such queue."""
+    """Count a queue's ready, unacknowledged and dead-lettered messages, as of up to 10 s ago.
+
+    Return None if they have not been counted yet, and 0 if the queue does not exist.
+    """
     try:
         answer = api.get("queues", vhost, queue)
     except NotFound:
@@ -121,7 +123,7 @@ def _user_limits(api: Management) -> dict[str, UserLimits] | None:
 
 
 def _tags(tags: object) -> tuple[str, ...]:
-    """A list since RabbitMQ 3.9, text with commas before."""
+    """Parse a user's tags: a list since RabbitMQ 3.9, comma-separated text before."""
     parts = tags.split(",") if isinstance(tags, str) else tags if isinstance(tags, list) else ()
     return tuple(tag for tag in parts if tag)
 

@@ -9,7 +9,7 @@ from router.settings.strict import SettingsFault
 
 
 class Refusal(NamedTuple):
-    """The versions from `first` up to, and without, `end`."""
+    """A refused range of versions, from `first` up to but excluding `end`."""
 
     first: tuple[int, ...]
     end: tuple[int, ...]

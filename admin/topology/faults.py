@@ -16,7 +16,7 @@ from router.settings.strict import SettingsFault
 
 
 def vhost_faults(desired: DesiredVhost, actual: ActualVhost, *, is_first: bool) -> Iterable[SettingsFault]:
-    """The faults of one vhost. `is_first`: the directory has no version yet."""
+    """Yield the faults of one vhost. `is_first` means that the directory has no version yet."""
     if is_first:
         yield from _unknown_entries(desired, actual)
     yield from _immutable_faults(desired, actual)
@@ -33,7 +33,7 @@ def client_faults(config: Config, clients: tuple[Client, ...], actual: Actual) -
 
 
 def monitor_faults(config: Config, actual: Actual) -> Iterable[SettingsFault]:
-    """`apply` does not change an existing monitoring user, so it must have exactly the tag that it needs."""
+    """Refuse an existing monitoring user with the wrong tags, which `apply` does not change."""
     tags = actual.users.get(config.monitor.user)
     if config.monitor.configured and tags is not None and tags != (MONITORING,):
         problem = f"its broker user has {'the tags ' + ','.join(tags) if tags else 'no tag'}"
@@ -102,7 +102,7 @@ def _shown(values: Mapping[str, object]) -> str:
 
 
 def own_max_bytes(config: Config, content: Content) -> int:
-    """The limits of the hub's own queues, added up over all vhosts."""
+    """Return the sum of the byte limits of the hub's own queues in all vhosts."""
     limits = config.topology
     one_vhost = (
         content.shards * limits.shard_max_bytes

@@ -16,14 +16,14 @@ from router.core.vhosts import PartnerLink
 from router.settings.sections import host_and_port
 
 PREFETCH: Final = 100
-"""Messages under way. What the far side refuses is given back to the queue, and others overtake it; with 1, none do."""
+"""Messages in flight. One that the remote side refuses is requeued and overtaken, unless the prefetch is 1."""
 RECONNECT_SECONDS: Final = 1
 
 
 def link_shovels(
     hub_id: str, links: Iterable[PartnerLink], vhost: str, clients: Mapping[str, Client]
 ) -> Iterable[Shovel]:
-    """Those of a vhost; none for a blocked client, which could not log in."""
+    """Yield the shovels of a vhost's links, except for blocked clients, which could not log in."""
     for link in links:
         client = clients.get(link.client)
         if link.vhost == vhost and client is not None and not client.blocked:
@@ -31,7 +31,7 @@ def link_shovels(
 
 
 def _shovels(link: PartnerLink, client: Client, there: Client) -> Iterable[Shovel]:
-    """`there` is this hub, as the partner's directory has it."""
+    """Yield the six shovels of a link. `there` is this hub as a client of its partner."""
     here_uri = f"amqp://{quote(client.id, safe='')}@/{quote(link.vhost, safe='')}"
     there_uri = _uri(link)
     prefetch = 1 if client.ordering is Ordering.STRICT else PREFETCH
@@ -48,7 +48,7 @@ def _shovels(link: PartnerLink, client: Client, there: Client) -> Iterable[Shove
                     "src-prefetch-count": prefetch,
                     "dest-protocol": "amqp091",
                     "dest-uri": destination,
-                    # Its alternate exchange keeps what has no binding: a shovel is not told that nobody took it.
+                    # A shovel ignores returns, but this exchange's alternate exchange keeps whatever has no binding.
                     "dest-exchange": names.ENTRANCE,
                     "dest-exchange-key": keys[names.KINDS.index(kind)] if len(keys) > 1 else keys[0],
                     "ack-mode": "on-confirm",

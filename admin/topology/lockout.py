@@ -14,7 +14,7 @@ CLOSED_WITHIN_SECONDS: Final = 10.0
 """Usually one second is enough; a node under an alarm answers later."""
 POLL_SECONDS: Final = 0.1
 QUIET_READINGS: Final = 3
-"""Done after so many readings in a row without a connection. The list by user has new ones at once (measured)."""
+"""Stop after this many readings in a row without a connection. The list by user shows new ones at once (measured)."""
 
 
 def lock_out(
@@ -51,7 +51,7 @@ def lock_out(
 
 
 def connections_of(api: Management, user: str, vhost: str = "") -> set[str]:
-    """The names of a user's connections, to this vhost or (`vhost` "") to any."""
+    """Return the names of a user's connections to `vhost`, or to any if it is ""."""
     found = api.get("connections", "username", user)
     return {str(connection["name"]) for connection in found if vhost in ("", connection["vhost"])}
 

@@ -14,7 +14,7 @@ class Operation(Struct, frozen=True):
     """One change. Its line begins with `+` (makes), `~` (changes) or `-` (takes away)."""
 
     plural: ClassVar[str] = ""
-    """For the one line that stands for many of them in a long plan; "": each has a line of its own."""
+    """The word for many of these in a long plan; "" if each always has its own line."""
 
     def perform(self, api: Management, config: Config) -> None:
         """Make the change; a second time changes nothing. Raises ManagementError, and ConfigError when a secret cannot
@@ -106,7 +106,7 @@ class DeletePolicy(_Delete, frozen=True):
 
 
 class DeleteQueue(_Delete, frozen=True):
-    """Only for a queue that is empty and has no consumer."""
+    """Deletes a queue. Use it only for one that is empty and has no consumer."""
 
     kind, paths = "queue", ("queues",)
 
@@ -143,8 +143,7 @@ class Unbind(Operation, frozen=True):
 
 
 class CreateUser(Operation, frozen=True):
-    """`password`: whether the user gets one (the hub's own users, or clients of a local broker). `tags` as the broker
-    writes them."""
+    """Creates a user. It gets a `password` only if it is the hub's own, or a client of a local broker."""
 
     plural = "users"
     user: str
@@ -210,7 +209,7 @@ class SetRights(Operation, frozen=True):
 
 
 class PutShovel(Operation, frozen=True):
-    """Its destination and source may be on another broker, whose files and rights are checked when it connects."""
+    """Creates or updates a shovel. The remote end's files and permissions are checked only when it connects."""
 
     plural = "shovels"
     vhost: str

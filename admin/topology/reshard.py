@@ -52,7 +52,7 @@ def reshard(config: Config, api: Management, say: Callable[[str], None]) -> Appl
 
 
 def _unrest(api: Management, vhosts: Iterable[str]) -> Iterable[str]:
-    """The reasons why the hub is not at rest. The API's figures are some seconds old."""
+    """Yield the reasons why the hub is not at rest, by the API's figures, which are a few seconds old."""
     for vhost in vhosts:
         queues = [queue for queue in read_vhost(api, vhost).queues if _matters(queue.name)]
         if readers := [queue.name for queue in queues if queue.consumers]:

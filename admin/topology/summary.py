@@ -12,7 +12,7 @@ _NEW_CLIENT: Final = "+ client "
 
 
 def listed(operations: Sequence[Operation]) -> list[str]:
-    """Their lines, in order. In a long plan one line stands for all operations of one kind in a vhost."""
+    """Return a line for each operation. In a long plan, one line counts all of a kind in a vhost."""
     if len(operations) <= SCREEN_LINES:
         return [str(operation) for operation in operations]
     groups = [_group(operation) for operation in operations]
@@ -25,7 +25,7 @@ def listed(operations: Sequence[Operation]) -> list[str]:
 
 
 def listed_clients(changes: Sequence[str]) -> list[str]:
-    """The changes of the clients directory; one line for many new clients."""
+    """Return the directory's changes, with many new clients counted in one line."""
     new = [change for change in changes if change.startswith(_NEW_CLIENT)]
     if len(new) <= SCREEN_LINES:
         return list(changes)
@@ -33,14 +33,14 @@ def listed_clients(changes: Sequence[str]) -> list[str]:
 
 
 def total(operations: Sequence[Operation]) -> str:
-    """The sum, in one line."""
+    """Count the operations in one line."""
     signs = Counter(str(operation)[0] for operation in operations)
     changes = "1 change" if len(operations) == 1 else f"{len(operations)} changes"
     return f"{changes} on the broker: {signs['+']} to make, {signs['~']} to change, {signs['-']} to take away"
 
 
 def _group(operation: Operation) -> tuple[str, str] | None:
-    """The text before and after the number; None for an operation that always has its own line."""
+    """Return the text around an operation's count, or None if it always has its own line."""
     if not operation.plural:
         return None
     sign, vhost = str(operation)[0], getattr(operation, "vhost", "")

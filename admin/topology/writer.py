@@ -45,8 +45,10 @@ class Writer:
     raise ManagementError; the command may then be run again."""
 
     def __init__(self, config: Config, say: Callable[[str], None], *, alone: bool = True) -> None:
-        """Raises ConfigError when the administrator has no certificate to log in with. `alone` False: only read,
-        without the lock."""
+        """Prepare to write, or with `alone` False only to read, without the lock.
+
+        Raises ConfigError if the administrator has no certificate to log in with.
+        """
         self._config, self._say = config, say
         self._tls, self._secret = management_context(config), config.management.secret()
         self._alone = alone
@@ -85,8 +87,10 @@ class Writer:
             self.depth(self._config.hub.vhost, DIRECTORY_LOCK)
 
     def depth(self, vhost: str, queue: str) -> Depth | None:
-        """The figures of this moment; None when there is no such queue. A queue without a majority answers 0, so ask
-        the management API too."""
+        """Return a queue's current figures, or None if it does not exist.
+
+        A queue without a majority answers 0, so ask the management API too.
+        """
         return self._do(self._depth(vhost, queue))
 
     def reject_all(self, vhost: str, queue: str) -> int:

@@ -1,7 +1,7 @@
-"""Messages to begin with: invented people, real towns. `index.json` has the cards, each group is one case in turn.
+"""Sample messages with invented people and real towns. `index.json` lists their cards; each group tells one case.
 
-A story's file is the body of its use case, valid as it stands (`hubex validate`). What is told in it at 15:00 on
-12 January 2026 happens when a message is made of it; `_MARKS` are the ids that each message gets anew.
+A story's file is the valid body of its use case. When it becomes a message, its times are shifted from 15:00 on 12
+January 2026 to now, and the ids in `_MARKS` are replaced.
 """
 
 import re
@@ -31,7 +31,7 @@ _MADE_NEW: Final = re.compile(rf"{'|'.join(map(re.escape, _MARKS))}|\d{{4}}-\d\d
 
 @cache
 def groups() -> list[dict[str, Any]]:
-    """The cards in groups, titles in both languages. `health_only`: no health actor may send it to another force."""
+    """Return the story cards in groups, with titles in both languages. `health_only` ones may not leave the force."""
     found: list[dict[str, Any]] = orjson.loads((_FOLDER / "index.json").read_bytes())
     for card in (card for group in found for card in group["stories"]):
         card["model"] = USE_CASES[next(iter(orjson.loads(_text(card["name"]))))]
@@ -40,7 +40,7 @@ def groups() -> list[dict[str, Any]]:
 
 
 def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
-    """A story as a new message, in a case of its own or in `case_id`. None where there is none of this name."""
+    """Build a new message from a story, in a new case or in `case_id`; return None for an unknown name."""
     card = next((card for group in groups() for card in group["stories"] if card["name"] == name), None)
     if card is None:
         return None
@@ -52,7 +52,7 @@ def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "
 
 
 def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
-    """A new message with nothing in the body of its use case yet."""
+    """Build a new message with an empty use case."""
     fresh = Fresh(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())
     return _around({root: {}}, pack, fresh, recipient, "Report")
 

@@ -82,7 +82,7 @@ class UnconfirmedOutputs:
         return len(self._open)
 
     def publish(self, output: Output, now: float, max_frame_bytes: int, frames: list[bytes]) -> None:
-        """Number a publish and append its frames. An exception leaves the numbering in step with the broker's."""
+        """Append the frames of a publish and number it. An exception leaves the numbering in step with the broker's."""
         method = self._methods.get((output.exchange, output.queue)) or self._new_method(output)
         output.published_at = now
         self.last_number = number = self.last_number + 1
