@@ -52,7 +52,8 @@ def test_packs_are_replaced_under_load_and_a_broken_one_is_refused_whole(cluster
             hub.signal(signal.SIGHUP)
             wait_until("both workers have it", lambda: len(hub.events("notice", name="pack_differs")) == 2)
             hub.apply()
-            wait_until("it is what was applied", lambda: len(hub.events("notice", name="directory_used")) == 6)
+            # Each worker: at its start, after the signal, for the new version, and after it has read that one's pack.
+            wait_until("it is what was applied", lambda: len(hub.events("notice", name="directory_used")) == 8)
             assert len(hub.events("notice", name="pack_differs")) == 2
             b.receives(a.send(with_new_field(a.message(b))))
 
