@@ -7,23 +7,43 @@ import sys
 from collections.abc import Callable
 from importlib import import_module
 from importlib.metadata import version as installed
-from pkgutil import iter_modules
-from typing import Annotated
+from io import TextIOWrapper
+from typing import Annotated, Any, Final
 
 import typer
+from typer.core import TyperGroup
 
-import cli
-from cli.parts.terminal import fold_output
+from cli.parts.terminal import say
+
+COMMANDS: Final = {
+    "To begin": ("demo", "local"),
+    "For editors of control-room software": ("validate", "convert", "send", "recv", "specs", "asyncapi"),
+    "For operators: run the hub": ("run", "watch", "ihm", "topology", "clients", "pki", "schemas"),
+    "For operators: find out what happens": ("health", "trace", "route", "parked"),
+    "For developers of hubex": ("test", "bench"),
+}
+"""The commands by who uses them, as `hubex --help` shows them."""
 
 
 def groups() -> list[str]:
-    """The commands: the files of this folder but this one. What they share is in `parts`."""
-    return [module.name for module in iter_modules(cli.__path__) if not module.ispkg and module.name != "app"]
+    """Return the names of all commands."""
+    return [name for names in COMMANDS.values() for name in names]
+
+
+class _InOrder(TyperGroup):
+    """Lists the commands in the order and under the headings of `COMMANDS`."""
+
+    def list_commands(self, ctx: Any) -> list[str]:
+        for heading, names in COMMANDS.items():
+            for name in self.commands.keys() & names:
+                self.commands[name].rich_help_panel = heading  # type: ignore[attr-defined]
+        return [name for name in groups() if name in self.commands]
 
 
 def assemble(arguments: list[str]) -> typer.Typer:
     """The command line with the command that the arguments name, or with all of them."""
     app = typer.Typer(
+        cls=_InOrder,
         no_args_is_help=True,
         add_completion=False,
         pretty_exceptions_enable=False,
@@ -34,7 +54,7 @@ def assemble(arguments: list[str]) -> typer.Typer:
     app.callback()(_options)
     names = groups()
     for name in [argument for argument in arguments[:1] if argument in names] or names:
-        import_module(f"{cli.__name__}.{name}").register(app)
+        import_module(f"cli.{name}").register(app)
     return app
 
 
@@ -48,7 +68,7 @@ def add_group(app: typer.Typer, name: str, help: str, *commands: Callable[..., N
 
 def _tell_version(asked: bool) -> None:
     if asked:
-        typer.echo(f"hubex {installed('hubex')}")
+        say(f"hubex {installed('hubex')}")
         raise typer.Exit
 
 
@@ -65,5 +85,6 @@ HELP = "hubex: a message hub for emergency services, on RabbitMQ."
 
 def main() -> None:
     """Entry point of the console script."""
-    fold_output()
+    if isinstance(sys.stdout, TextIOWrapper):  # a character that the terminal lacks must not end a command
+        sys.stdout.reconfigure(errors="replace")
     assemble(sys.argv[1:])()

@@ -2,7 +2,7 @@
 
 import subprocess
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from importlib.util import find_spec
 from pathlib import Path
@@ -37,6 +37,7 @@ from bench.sweep import sweep as sweep_points
 from bench.tables import round_tables, summary, table, write_page
 from cli.app import add_group
 from cli.parts.fail import fail, failing, when_terminated
+from cli.parts.terminal import progress_bar, say
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape
 from deploy.local.layout import NODES
 from deploy.local.network import check_namespaces
@@ -48,7 +49,6 @@ DEFAULT_RESULTS: Final = Path("bench/results")
 DEFAULT_MESSAGES, DRAIN_ROUNDS = 50_000, 5
 INCOMPLETE: Final = 3
 """Exit code of `bench chaos`; 2 is for a command that cannot be done."""
-BAR_WIDTH: Final = 24
 AGAINST: Final = {
     "shovel": (SHOVEL,),
     "shovel-tcp": (SHOVEL_TCP,),
@@ -232,7 +232,7 @@ def chaos(
 
         def struck(strike: Strike) -> None:
             console.clear()
-            typer.echo("  ".join(filter(None, timeline_row(strike))))
+            say("  ".join(filter(None, timeline_row(strike))))
 
         whole = False
         kinds = kinds_of(victims_of(cluster))
@@ -245,7 +245,7 @@ def chaos(
         finally:
             if not whole:
                 console.clear()
-                typer.echo(f"seed {seed}: logs and journals are in {chaos_run.keep_evidence(results)}", err=True)
+                say(f"seed {seed}: logs and journals are in {chaos_run.keep_evidence(results)}", err=True)
     timeline = table([timeline_row(each) for each in found.strikes], TIMELINE_HEADING)
     code = 1 if found.faults else INCOMPLETE if found.unshown else 0
     _end(("", timeline, *chaos_summary(found), f"written: {path}"), code)
@@ -269,28 +269,25 @@ def micro() -> None:
 class Console:
     """Progress on standard error: a bar on a terminal, else a line for each new step."""
 
-    def __init__(self) -> None:
-        self._has_bar = sys.stderr.isatty()
-        self._last = ""
+    def __init__(self, bar: Callable[[str, float], None] | None) -> None:
+        self._bar, self._last = bar, ""
 
     def __call__(self, text: str, share: float) -> None:
-        """`share` of the whole is done, 0 to 1."""
-        if self._has_bar:
-            share = min(share, 1.0)
-            bar = "#" * round(share * BAR_WIDTH)
-            typer.echo(f"\r\x1b[K[{bar:<{BAR_WIDTH}}] {share:4.0%} {text}", nl=False, err=True)
+        """Show that `share` of the whole is done, 0 to 1."""
+        if self._bar is not None:
+            self._bar(text, share)
         elif text != self._last:
-            typer.echo(text, err=True)
+            say(text, err=True)
         self._last = text
 
     def finished(self, each: Round) -> None:
         self.clear()
         kept = "; ".join(each.verdict.faults) or "all kept"
-        typer.echo(f"  {each.forwarder}: {each.rate:.0f} msg/s in {each.seconds:.2f} s, {kept}")
+        say(f"  {each.forwarder}: {each.rate:.0f} msg/s in {each.seconds:.2f} s, {kept}")
 
     def clear(self) -> None:
-        if self._has_bar:
-            typer.echo("\r\x1b[K", nl=False, err=True)
+        if self._bar is not None:
+            self._bar("", 1.0)
 
 
 @contextmanager
@@ -300,14 +297,9 @@ def _broker(
     """The local cluster of that name, or a new one of this shape; a folder for the bench's files; and the console."""
     # SIGTERM must end the router and the broker too.
     when_terminated(lambda number, _: sys.exit(128 + number))
-    console = Console()
     errors = (LocalClusterError, BrokerNotFound, LoadError, BrokerError, ManagementError, ValueError)
-    with failing(*errors, prefix=f"bench {command}: "):
-        try:
-            with open_cluster(cluster, shape) as (broker, folder):
-                yield broker, folder, console
-        finally:
-            console.clear()
+    with failing(*errors, prefix=f"bench {command}: "), progress_bar() as bar, open_cluster(cluster, shape) as opened:
+        yield *opened, Console(bar)
 
 
 def _measure(command: str, options: Options, nodes: int, results: Path, cluster: str = "") -> None:
@@ -326,7 +318,7 @@ def _measure(command: str, options: Options, nodes: int, results: Path, cluster:
 
 def _end(lines: Iterable[str], code: int) -> None:
     for line in lines:
-        typer.echo(line)
+        say(line)
     raise typer.Exit(code)
 
 
@@ -345,6 +337,6 @@ def _chaos_shape(nodes: int) -> Shape:
     try:
         check_namespaces()
     except LocalClusterError as missing:
-        typer.echo(f"incomplete: partitions between nodes are left out ({missing})", err=True)
+        say(f"incomplete: partitions between nodes are left out ({missing})", err=True)
         return Shape(nodes, lb=True)
     return Shape(nodes, lb=True, netns=True)

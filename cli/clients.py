@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.move import move as move_client
 from admin.clients.sheet import sheet_with_sample
-from admin.clients.state import read_states, table
+from admin.clients.state import HEADING, read_states
 from admin.topology.apply import Options, change
 from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
@@ -23,6 +23,7 @@ from cli.app import add_group
 from cli.parts.fail import fail, failing, tell
 from cli.parts.kit import write_kit
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import print_table, say
 from client.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.clients import Format, Naming
@@ -83,7 +84,7 @@ def add(
 
         options = {"vhosts": wanted.vhosts, "editor": editor, "format": format or "", "naming": naming or ""}
         facts: dict[str, AuditFact] = {"client": id, **options, "test": test}
-        done = change(settings, management_of(settings), changed, Options("clients add", facts), typer.echo)
+        done = change(settings, management_of(settings), changed, Options("clients add", facts), say)
         follow(settings, done, [id], tell)
         directories = [each for each in done.version.directories(settings.hub.id).values() if id in each.by_id]
         packs = {directory.vhost: pack_of(settings, directory) for directory in directories}
@@ -92,10 +93,10 @@ def add(
             return
         for directory in directories:
             pack = packs[directory.vhost]
-            typer.echo("\n" + sheet_with_sample(settings, directory, id, pack, str(uuid4()), _now()))
-        typer.echo("")
+            say("\n" + sheet_with_sample(settings, directory, id, pack, str(uuid4()), _now()))
+        say("")
         for name in (each.vhost for each in directories if not each.by_id[id].receives_on(each.vhost)):
-            typer.echo(f"{id} may send on {name}, and receives there after `hubex clients move {id} --to {name}`")
+            say(f"{id} may send on {name}, and receives there after `hubex clients move {id} --to {name}`")
 
 
 def move(
@@ -114,7 +115,7 @@ def move(
     """
     with _failing():
         settings = settings_of(config)
-        move_client(settings, management_of(settings), id, to, away_from, force, typer.echo)
+        move_client(settings, management_of(settings), id, to, away_from, force, say)
 
 
 def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
@@ -134,7 +135,7 @@ def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
 
         facts: dict[str, AuditFact] = {"client": ids}
         api = management_of(settings)
-        done = change(settings, api, changed, Options("clients remove", facts, force), typer.echo)
+        done = change(settings, api, changed, Options("clients remove", facts, force), say)
         follow(settings, done, ids, tell)
         if done.kept:
             fail(f"{'; '.join(map(str, done.kept))}; `--force` sends them back")
@@ -147,7 +148,7 @@ def block(id: Id, config: ConfigFile = None) -> None:
     """
     with _failing():
         settings = settings_of(config)
-        block_client(settings, management_of(settings), id, typer.echo)
+        block_client(settings, management_of(settings), id, say)
 
 
 def unblock(id: Id, config: ConfigFile = None) -> None:
@@ -157,7 +158,7 @@ def unblock(id: Id, config: ConfigFile = None) -> None:
     """
     with _failing():
         settings = settings_of(config)
-        unblock_client(settings, management_of(settings), id, typer.echo)
+        unblock_client(settings, management_of(settings), id, say)
 
 
 def list_(config: ConfigFile = None) -> None:
@@ -165,8 +166,7 @@ def list_(config: ConfigFile = None) -> None:
     with _failing():
         settings = settings_of(config)
         content = asyncio.run(directory_in_force(settings)).content
-        for line in table(read_states(management_of(settings), content, _now())):
-            typer.echo(line)
+        print_table([state.row() for state in read_states(management_of(settings), content, _now())], HEADING)
 
 
 def import_(file: Deployed, vhost: ImportVhosts = None, config: ConfigFile = None) -> None:
@@ -205,10 +205,10 @@ def import_(file: Deployed, vhost: ImportVhosts = None, config: ConfigFile = Non
             Audit.of(settings).note("clients import", file=str(file), vhosts=vhosts, changes=lines)
             write_directory(directory.file, after, settings.ids)
         for line in lines:
-            typer.echo(line)
+            say(line)
         added = sum(old is None for _, old in changes)
         same = len(imported) - len(changes)
-        typer.echo(f"{directory.file}: {added} added, {len(changes) - added} changed, {same} as they were")
+        say(f"{directory.file}: {added} added, {len(changes) - added} changed, {same} as they were")
 
 
 # ---- what they share -----------------------------------------------------------------------------

@@ -19,6 +19,7 @@ from cli.parts.files import (
     put,
 )
 from cli.parts.settings import ConfigFile
+from cli.parts.terminal import say
 from router.conversions.convert import HEALTH_PERIMETER, PERIMETERS, PIVOT, Conversion, Side
 from router.conversions.refusals import NotConvertible
 from router.conversions.rules import load_rules
@@ -180,7 +181,7 @@ def _refuse(file: str, faults: Sequence[Fault]) -> None:
 
 
 def _say(file: str, text: str) -> None:
-    typer.echo(f"{printed(file)}: {text}", err=True)
+    say(f"{printed(file)}: {text}", err=True)
 
 
 def _written(result: bytes, target: Path | None) -> bool:

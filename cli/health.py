@@ -8,6 +8,7 @@ import typer
 
 from cli.parts.fail import failing
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import print_table, say
 from client.messages import printable
 from router.settings.config import Config
 from router.settings.http_client import opener
@@ -36,9 +37,9 @@ def health(
     if json:
         typer.echo(msgspec.json.encode(found))
     else:
-        typer.echo(found.health)
-        for part in found.parts:
-            typer.echo(f"{part.health:<8}  {part.kind:<11}  {printable(part.name)}  {printable(part.why)}".rstrip())
+        say(found.health)
+        rows = [(each.health, each.kind, printable(f"{each.name}  {each.why}".rstrip())) for each in found.parts]
+        print_table(rows, wrap_last=True)
     raise typer.Exit(1 if found.health is Health.DOWN else 0)
 
 

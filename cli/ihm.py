@@ -10,6 +10,7 @@ import typer
 
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import say
 from client.messages import printable
 from router.settings.config import Config
 from router.settings.tls import PkiError
@@ -39,7 +40,7 @@ def run(context: typer.Context, config: ConfigFile = None) -> None:
 
     with failing():
         settings = settings_of(config)
-        typer.echo(f"hubex ihm: {settings.ihm.address}/", err=True)
+        say(f"hubex ihm: {settings.ihm.address}/", err=True)
         serve(settings)
 
 
@@ -57,7 +58,7 @@ def invite(
         fail("name at least one client, or say --operator")
     with _access(context, config) as (settings, access):
         _note(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator)
-        typer.echo(f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator)}")
+        say(f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator)}")
 
 
 def revoke(
@@ -73,13 +74,13 @@ def revoke(
         _note(settings, "ihm revoke", guest=guest)
         ended = access.revoke(guest)
         if ended:
-            typer.echo(f"{ended} invitation{'s' if ended > 1 else ''} ended")
+            say(f"{ended} invitation{'s' if ended > 1 else ''} ended")
         keys = downloaded_keys(Audit.of(settings), guest)
     if keys:
         with failing(PkiError):
-            typer.echo("\n".join(_key_advice(settings, keys)))
+            say("\n".join(_key_advice(settings, keys)))
     elif ended:
-        typer.echo("The audit log shows no key that this guest downloaded.")
+        say("The audit log shows no key that this guest downloaded.")
     else:
         fail(f"nobody is invited by this name: {printable(guest)}")
 
@@ -122,7 +123,7 @@ def guests(context: typer.Context, config: ConfigFile = None) -> None:
     for guest in invited:
         until = datetime.fromtimestamp(guest.ends_at, UTC).astimezone().strftime("%d.%m. %H:%M")
         who = ", ".join((*guest.clients, *["operator"] * guest.is_operator))
-        typer.echo(f"{printable(guest.name)}  until {until}  {who}")
+        say(f"{printable(guest.name)}  until {until}  {who}")
 
 
 @contextmanager

@@ -8,6 +8,7 @@ import typer
 from admin.demo.files import furnish
 from cli.app import add_group
 from cli.parts.fail import failing
+from cli.parts.terminal import say
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape, Status, state_root
 from router.settings.tls import PkiError
 
@@ -55,7 +56,7 @@ def down(
             cluster.destroy()
         else:
             cluster.down()
-    typer.echo(f"{name}: down" + (", and nothing is left of it" if wipe else ""))
+    say(f"{name}: down" + (", and nothing is left of it" if wipe else ""))
 
 
 def status(name: Name = "default") -> None:
@@ -71,7 +72,7 @@ def drain(node: WhichNode, name: Name = "default") -> None:
     with _failing():
         cluster = LocalCluster.open(state_root(), name)
         cluster.drain(cluster.node(node))
-    typer.echo(f"{node}: in maintenance; hubex local revive {node}")
+    say(f"{node}: in maintenance; hubex local revive {node}")
 
 
 def revive(node: WhichNode, name: Name = "default") -> None:
@@ -79,7 +80,7 @@ def revive(node: WhichNode, name: Name = "default") -> None:
     with _failing():
         cluster = LocalCluster.open(state_root(), name)
         cluster.revive(cluster.node(node))
-    typer.echo(f"{node}: in service")
+    say(f"{node}: in service")
 
 
 def _failing() -> AbstractContextManager[None]:
@@ -88,15 +89,15 @@ def _failing() -> AbstractContextManager[None]:
 
 def _show(found: Status) -> None:
     state = "serving" if found.serving else "not whole" if found.pids else "down"
-    typer.echo(f"{found.name}: {state}")
+    say(f"{found.name}: {state}")
     for program, pid in found.pids.items():
-        typer.echo(f"  {program:<19} pid {pid}")
+        say(f"  {program:<19} pid {pid}")
     for server, said in found.behind.items():
-        typer.echo(f"  {server:<19} {said}")
+        say(f"  {server:<19} {said}")
     if found.pids:
-        typer.echo(f"  AMQP                {found.address}:{found.amqp_port}")
-        typer.echo(f"  management          {found.management_url}")
-        typer.echo(f"  secrets             {found.folder / 'secrets'}")
+        say(f"  AMQP                {found.address}:{found.amqp_port}")
+        say(f"  management          {found.management_url}")
+        say(f"  secrets             {found.folder / 'secrets'}")
         if (found.folder / "pki").is_dir():
-            typer.echo(f"  certificates        hubex pki issue CLIENT --folder {found.folder / 'pki'}")
-        typer.echo(f"  configuration       --config {found.folder / 'hubex.toml'}")
+            say(f"  certificates        hubex pki issue CLIENT --folder {found.folder / 'pki'}")
+        say(f"  configuration       --config {found.folder / 'hubex.toml'}")

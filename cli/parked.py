@@ -14,6 +14,7 @@ from admin.parked.store import Held, drop, opened
 from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import print_table, say
 from client.connect import ClientError, directory_in_force
 from client.messages import printable, printable_body
 from router.core.message_ids import redacted
@@ -36,22 +37,22 @@ def register(app: typer.Typer) -> None:
 def list_(reason: Reason = "", body: Body = False, vhost: Vhost = "", config: ConfigFile = None) -> None:
     """List what is parked, oldest first. No payload without --body."""
 
-    async def work(settings: Config, audit: Audit) -> int:
-        count = 0
+    async def work(settings: Config, audit: Audit) -> list[tuple[str, ...]]:
+        rows = []
         async for held in _look(settings, vhost):
             if not reason or held.parked.reason == reason:
-                typer.echo(formatting.row(held.parked))
-                count += 1
+                rows.append(formatting.row(held.parked))
                 if body:
+                    print_table(rows[-1:], formatting.HEADING)
                     _show_body(audit, "parked list --body", held)
-        return count
+        return rows
 
     with failing(ClientError):
         settings = settings_of(config)
-        audit = Audit.of(settings)
-        typer.echo(formatting.HEADING)
-        count = asyncio.run(work(settings, audit))
-    typer.echo(f"{count} parked message{'' if count == 1 else 's'}")
+        rows = asyncio.run(work(settings, Audit.of(settings)))
+    if not body:
+        print_table(rows, formatting.HEADING)
+    say(f"{len(rows)} parked message{'' if len(rows) == 1 else 's'}")
 
 
 def show(
@@ -68,7 +69,7 @@ def show(
             reference = held.parked.reference
             if id in (held.parked.id, reference, redacted(reference)):
                 found = True
-                typer.echo(formatting.details(held.parked))
+                say(formatting.details(held.parked))
                 if body:
                     _show_body(Audit.of(settings), "parked show --body", held)
         return found
@@ -112,7 +113,7 @@ def replay_(
         settings = settings_of(config)
         audit = Audit.of(settings)
         done, failed = asyncio.run(_replay_all(settings, vhost, chosen))
-    typer.echo(f"{done} replayed" + (f", {failed} still parked" if failed else ""))
+    say(f"{done} replayed" + (f", {failed} still parked" if failed else ""))
     _missing(wanted - seen)
     if failed:
         raise typer.Exit(1)
@@ -129,10 +130,10 @@ async def _replay_all(settings: Config, vhost: str, chosen: Callable[[Parked], b
                 name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
                 if result.why:
                     failed += 1
-                    typer.echo(f"hubex: {name_of}: {result.why}", err=True)
+                    say(f"hubex: {name_of}: {result.why}", err=True)
                 else:
                     done += 1
-                    typer.echo(f"replayed {name_of}  to {result.queue}")
+                    say(f"replayed {name_of}  to {result.queue}")
     return done, failed
 
 
@@ -150,7 +151,7 @@ def drop_(ids: Ids, vhost: Vhost = "", config: ConfigFile = None) -> None:
         for name in _vhosts(await directory_in_force(settings), vhost):
             async with aclosing(drop(settings, name, chosen)) as dropped:
                 async for parked in dropped:
-                    typer.echo(f"dropped {parked.id}  {printable(parked.reference)}")
+                    say(f"dropped {parked.id}  {printable(parked.reference)}")
 
     with failing(ClientError):
         settings = settings_of(config)

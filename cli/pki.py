@@ -15,6 +15,7 @@ from cli.app import add_group
 from cli.parts.authority import authority_of
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import print_table, say
 from deploy.pki.books import Issued
 from deploy.pki.check import Checked, check
 from deploy.pki.making import Use
@@ -52,7 +53,7 @@ def init(folder: Folder = None, config: ConfigFile = None) -> None:
     with _failing():
         authority = authority_of(folder, settings_of(config))
         made = authority.init()
-    typer.echo(f"{authority.folder}: {'made' if made else 'is there already'}; to be trusted: {authority.bundle}")
+    say(f"{authority.folder}: {'made' if made else 'is there already'}; to be trusted: {authority.bundle}")
 
 
 def issue(
@@ -66,7 +67,7 @@ def issue(
     """Make a certificate and its key, in one file: a client's, or with --host a server's."""
     with _failing():
         file = authority_of(folder, settings_of(config)).issue(client, tuple(host or ()))
-    typer.echo(str(file))
+    say(str(file))
 
 
 def renew(
@@ -82,9 +83,9 @@ def renew(
     with _failing():
         authority = authority_of(folder, settings_of(config))
         if ca:
-            typer.echo(f"{authority.renew_authority()} signs from now on; give everybody {authority.bundle}")
+            say(f"{authority.renew_authority()} signs from now on; give everybody {authority.bundle}")
         else:
-            typer.echo(str(authority.renew(client)))
+            say(str(authority.renew(client)))
 
 
 def revoke(
@@ -104,13 +105,13 @@ def revoke(
         authority = authority_of(folder, loaded)
         if ca:
             gone = authority.retire_authorities()
-            typer.echo(f"trusted no more: {', '.join(gone) or 'none was left'}; give everybody {authority.bundle}")
+            say(f"trusted no more: {', '.join(gone) or 'none was left'}; give everybody {authority.bundle}")
             return
         # Blocking comes first: it works on a full disk. The certificates are revoked whatever the broker answers.
         refused: NotPossible | None = None
         blocked = True
         try:
-            block(loaded, management_of(loaded), client, typer.echo)
+            block(loaded, management_of(loaded), client, say)
         except NotPossible as error:
             refused = error
         except (SettingsError, ManagementError) as error:
@@ -118,10 +119,10 @@ def revoke(
             tell(f"{client} is not blocked: {error}")
         count = authority.revoke(client)
         done = f"{count} certificates revoked" if count else "no certificate was left to revoke"
-        typer.echo(f"{client}: {done}, {authority.crl_folder} is new")
+        say(f"{client}: {done}, {authority.crl_folder} is new")
         if isinstance(refused, NoClient):
             closed = len(lock_out(management_of(loaded), client))
-            typer.echo(f"{client}: no rights on the broker, {closed} connections closed")
+            say(f"{client}: no rights on the broker, {closed} connections closed")
     if not blocked:
         raise typer.Exit(2)
 
@@ -130,20 +131,19 @@ def list_(folder: Folder = None, config: ConfigFile = None) -> None:
     """Every certificate that was issued, with the days it has left."""
     with _failing():
         issued, now = authority_of(folder, settings_of(config)).issued(), datetime.now(UTC)
-    for each in issued:
-        typer.echo(_line(each, now))
+    print_table([_row(each, now) for each in issued])
 
 
-def _line(each: Issued, now: datetime) -> str:
+def _row(each: Issued, now: datetime) -> tuple[str, ...]:
     days = (each.expires - now).days
     state = (
         f"revoked {each.revoked:%Y-%m-%d}"
         if each.revoked
         else "expired"
         if now >= each.expires
-        else f"{days:>5} days left"
+        else f"{days} days left"
     )
-    return f"{each.name:<40} {each.use:<6} {each.expires:%Y-%m-%d}  {state:<18} {each.authority}  {each.serial}"
+    return each.name, each.use, f"{each.expires:%Y-%m-%d}", state, each.authority, str(each.serial)
 
 
 def check_(
@@ -166,18 +166,18 @@ def check_(
     if client_ids is not None:
         client_ids.update(loaded.own_users)
     else:
-        typer.echo(f"{loaded.directory.file} is not there: no CN is looked up", err=True)
+        say(f"{loaded.directory.file} is not there: no CN is looked up", err=True)
     lists = ca_file.parent / "crl"
     wrong = False
     for file in files:
         try:
             found = check(read_certificates(file), trusted, client_ids, now, lists if lists.is_dir() else None)
             faults = [*found.faults, *_file_faults(file, ca_file)]
-            typer.echo(_summary(file, found))
+            say(_summary(file, found))
         except PkiError as error:
             faults = [str(error)]
         for fault in faults:
-            typer.echo(f"{file}: {fault}")
+            say(f"{file}: {fault}")
         wrong = wrong or bool(faults)
     raise typer.Exit(1 if wrong else 0)
 

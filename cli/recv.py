@@ -7,6 +7,7 @@ import typer
 
 from cli.parts.fail import failing, tell
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import say
 from client.connect import ClientError
 from client.receive import receive
 
@@ -33,7 +34,7 @@ def run(
         work = receive(
             settings_of(config),
             client,
-            typer.echo,
+            say,
             ack=ack,
             body=body,
             count=count,

@@ -10,6 +10,7 @@ import typer
 from admin.route import describe_message, describe_route, publisher_of
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import print_table, say
 from client.connect import ClientError, directory_in_force
 from client.messages import printable
 from router.process.rules import rules_of
@@ -47,10 +48,9 @@ def route(
                 answer = describe_route(rules, client, sender, recipient)
             else:
                 answer = describe_message(rules, client, sender, recipient, body, datetime.now().astimezone())
-            typer.echo(f"sent on {rules.vhost} ({rules.directory.perimeter.name}, {rules.pack.name})")
+            say(f"sent on {rules.vhost} ({rules.directory.perimeter.name}, {rules.pack.name})")
             blocked = [("refused", f"{client.id} is blocked: it cannot connect")] * client.blocked
-            for label, text in blocked or answer.facts:
-                typer.echo(f"  {label:<11} {printable(text)}")
+            print_table([("", label, printable(text)) for label, text in blocked or answer.facts], wrap_last=True)
             passes.append(answer.passes and not blocked)
     if not passes:
         fail(f"{sender} cannot send on {vhost or 'any vhost'}: see `hubex clients list`")

@@ -14,6 +14,7 @@ from cli.parts.fail import fail, failing, unknown
 from cli.parts.files import PackName
 from cli.parts.models import models_of, named_folder
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import say
 from ihm.specs.compare import compare
 from ihm.specs.text import as_json, comparison, details, markdown, tree
 from router.conversions.convert import GENERATIONS
@@ -49,12 +50,12 @@ def list_(config: ConfigFile = None) -> None:
         try:
             manifest = load_pack(folder).manifest
         except PackError as error:
-            typer.echo(f"{name}  broken, {len(error.faults)} faults: see `hubex schemas check {name}`  {where}")
+            say(f"{name}  broken, {len(error.faults)} faults: see `hubex schemas check {name}`  {where}")
             broken = True
             continue
-        typer.echo(f"{name}  version {manifest.version}  {len(manifest.use_cases)} use cases  {where}")
+        say(f"{name}  version {manifest.version}  {len(manifest.use_cases)} use cases  {where}")
         for case in manifest.use_cases:
-            typer.echo(f"    {case.model}  {case.root}{'' if case.header else '  (no header)'}")
+            say(f"    {case.model}  {case.root}{'' if case.header else '  (no header)'}")
     raise typer.Exit(1 if broken else 0)
 
 
@@ -77,7 +78,7 @@ def show(
     found = models.by_name[name][field]
     lines = details(models, root, found, lang) if field else tree(models, root, lang, as_xml=xml)
     for line in lines:
-        typer.echo(line)
+        say(line)
 
 
 def diff(
@@ -97,7 +98,7 @@ def diff(
         typer.echo(orjson.dumps(as_json(changes)).decode())
     else:
         for line in (comparison if output == "text" else markdown)(old, new, changes, lang):
-            typer.echo(line)
+            say(line)
     raise typer.Exit(1 if any(change.breaks_senders for change in changes) else 0)
 
 
@@ -116,9 +117,9 @@ def check(packs: Packs = None, config: ConfigFile = None) -> None:
         except PackError as error:
             broken = True
             for fault in error.faults:
-                typer.echo(f"{name}: {fault}")
+                say(f"{name}: {fault}")
         else:
-            typer.echo(f"{name}: whole, {len(pack.manifest.use_cases)} use cases")
+            say(f"{name}: whole, {len(pack.manifest.use_cases)} use cases")
     raise typer.Exit(1 if broken else 0)
 
 
@@ -156,15 +157,15 @@ def import_(
         pack_version = _write(made, target, Audit.of(settings))
     except (ImportFaults, PackError) as error:
         for fault in error.faults:
-            typer.echo(f"{directory}: {fault}", err=True)
+            say(f"{directory}: {fault}", err=True)
         raise typer.Exit(1) from None
     except OSError as error:
         fail(str(error))
     left_out = sorted(files.keys() - made.keys() - {file_of(model) for model in ENVELOPES})
     use_cases = len(made[MANIFEST]["use_cases"])
-    typer.echo(f"{target}: version {pack_version}, {use_cases} use cases, converted like {pattern.generation}")
+    say(f"{target}: version {pack_version}, {use_cases} use cases, converted like {pattern.generation}")
     if left_out:
-        typer.echo(f"left out, since the envelope does not lead there: {', '.join(left_out)}")
+        say(f"left out, since the envelope does not lead there: {', '.join(left_out)}")
 
 
 def _load(config: Path | None) -> Config:

@@ -9,6 +9,7 @@ import typer
 
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import say
 from client.connect import ClientError
 from client.messages import printable
 from client.send import fresh_body, send, with_recipient
@@ -41,7 +42,7 @@ def run(
             body = with_recipient(body, to)
         sent = asyncio.run(send(settings_of(config), client, body, kind=kind, vhost=vhost, say=tell))
     name = printable(sent.distribution_id) or "a message without distributionID"
-    typer.echo(f"sent {name}  key {sent.key}  confirmed in {sent.latency_ms:.1f} ms")
+    say(f"sent {name}  key {sent.key}  confirmed in {sent.latency_ms:.1f} ms")
 
 
 def _read(file: str) -> bytes:

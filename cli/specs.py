@@ -8,6 +8,7 @@ import typer
 from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import say
 from ihm.specs.site import Site
 from router.settings.directory_file import listed_content
 from validators import PackError
@@ -31,4 +32,4 @@ def build(
             path = folder / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(site.read(name))
-    typer.echo(f"{folder}/index.html  {len(names)} files")
+    say(f"{folder}/index.html  {len(names)} files")

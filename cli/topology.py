@@ -14,6 +14,7 @@ from admin.topology.summary import listed, listed_clients, total
 from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import progress_bar, say
 from router.broker.management import ManagementError, management_of
 from router.settings.config import find_config
 
@@ -44,19 +45,19 @@ def plan(
         planned = topology.make_plan(settings, management_of(settings), edit)
     operations = planned.plan.operations
     for line in map(str, operations) if all_ else listed(operations):
-        typer.echo(line)
+        say(line)
     for change in planned.changes if all_ else listed_clients(planned.changes):
-        typer.echo(f"directory: {change}")
+        say(f"directory: {change}")
     for route in planned.routes:
-        typer.echo(f"route of {route}")
+        say(f"route of {route}")
     if not planned.plan.operations and not planned.is_new and not planned.plan.faults:
-        typer.echo(topology.NOTHING_TO_CHANGE)
+        say(topology.NOTHING_TO_CHANGE)
     for thing in planned.plan.left_alone:
-        typer.echo(f"  left alone: {thing}")
+        say(f"  left alone: {thing}")
     for kept in planned.kept:
-        typer.echo(f"  {kept}")
+        say(f"  {kept}")
     if operations:
-        typer.echo(total(operations))
+        say(total(operations))
     if planned.plan.faults:
         fail(str(topology.TopologyRefused(*planned.plan.faults)))
 
@@ -68,10 +69,10 @@ def apply(force: Force = False, take: Take = False, replace: Replace = False, co
     the file are removed (`hubex clients remove`); one whose inboxes hold messages is kept, and the command ends with
     exit code 2. `audit.log` beside the file has each change.
     """
-    with failing(ManagementError):
+    with failing(ManagementError), progress_bar() as bar:
         settings = settings_of(config)
         api = management_of(settings)
-        done = apply_file(settings, api, others=_others(take, replace), force=force, say=typer.echo)
+        done = apply_file(settings, api, others=_others(take, replace), force=force, say=say, progress=bar)
     if done.kept:
         fail(f"{'; '.join(map(str, done.kept))}; `--force` sends them back")
 
@@ -84,7 +85,7 @@ def reshard(config: ConfigFile = None) -> None:
     """
     with failing(ManagementError):
         settings = settings_of(config)
-        reshard_hub(settings, management_of(settings), typer.echo)
+        reshard_hub(settings, management_of(settings), say)
 
 
 def migrate(config: ConfigFile = None) -> None:
@@ -97,7 +98,7 @@ def migrate(config: ConfigFile = None) -> None:
         fail("there is no hubex.toml here: name it with --config")
     with failing():
         for line in migrate_files(path, os.environ):
-            typer.echo(line)
+            say(line)
 
 
 def _others(take: bool, replace: bool) -> Others:

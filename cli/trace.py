@@ -12,6 +12,7 @@ from admin.trace.search import by_id, by_parties, sources
 from admin.trace.story import Message, Stage, list_text, message_text, stage_text, told
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import say
 from client.messages import printable
 from router.observe.log_reader import LogLine, Logs, LogsError
 from router.settings.config import Config
@@ -67,7 +68,7 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
     seconds = int(time[1]) * _UNIT_SECONDS[time[2]]
     messages, cut = by_parties(settings, sender, recipient, seconds)
     for message in messages:
-        typer.echo(msgspec.json.encode(message) if json else list_text(message))
+        say(msgspec.json.encode(message).decode() if json else list_text(message))
     if cut:
         tell(cut)
     if not messages:
@@ -76,7 +77,7 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
 
 
 def _show(message: Message, json: bool) -> None:
-    typer.echo(msgspec.json.encode(message) if json else message_text(message) + "\n")
+    say(msgspec.json.encode(message).decode() if json else message_text(message) + "\n")
 
 
 def _follow(settings: Config, logs: Logs, identifier: str, json: bool) -> None:
@@ -94,7 +95,7 @@ def _follow(settings: Config, logs: Logs, identifier: str, json: bool) -> None:
             fields = msgspec.to_builtins(stage)
             typer.echo(msgspec.json.encode({"distribution_id": line.distribution_id, **fields}))
         else:
-            typer.echo(f"{printable(line.distribution_id)}  {stage_text(stage)}")
+            say(f"{printable(line.distribution_id)}  {stage_text(stage)}")
 
     settings.watch.secret()
     try:

@@ -8,7 +8,7 @@ import typer
 
 from cli.parts.files import Files, ModelName, PackName, chosen, contents, printed, put
 from cli.parts.settings import ConfigFile
-from cli.parts.terminal import fitted
+from cli.parts.terminal import fit
 from validators.documents import Document, judge, verdict
 from validators.sentences import Lang, sentence
 
@@ -64,5 +64,5 @@ def _text(file: str, document: Document | None, lang: Lang) -> bytes:
         warnings = [words["warning"] + sentence(warning, lang) for warning in document.warnings]
         lines = [*(sentence(fault, lang) for fault in document.faults), *warnings]
     colon = " : " if lang == "fr" else ": "
-    text = fitted("\n    ".join([f"{printed(file)}{colon}{verdict}", *lines])) + "\n"
+    text = fit("\n    ".join([f"{printed(file)}{colon}{verdict}", *lines])) + "\n"
     return text.encode(sys.stdout.encoding if sys.stdout else "utf-8", "replace")

@@ -90,13 +90,6 @@ def states_of(
     return found
 
 
-def table(states: Sequence[State]) -> list[str]:
-    """Aligned lines, the heading first."""
-    rows = [HEADING, *(state.row() for state in states)]
-    widths = [max(len(row[at]) for row in rows) for at in range(len(HEADING))]
-    return ["  ".join(f"{text:<{width}}" for text, width in zip(row, widths, strict=True)).rstrip() for row in rows]
-
-
 def _state(client_id: str, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime) -> State:
     since, end = told.get("connected_at"), _end(str(told.get("peer_cert_validity") or ""))
     announced = told.get("client_properties")

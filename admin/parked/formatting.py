@@ -5,22 +5,13 @@ from datetime import UTC, datetime
 from admin.parked.message import Parked
 from client.messages import printable
 
-_REASON_WIDTH = 16
-_CLIENT_WIDTH = 40
-_BYTES_WIDTH = 8
-HEADING = (
-    f"{'ID':<12}  {'PARKED (UTC)':<20}  {'REASON':<{_REASON_WIDTH}}  {'CLIENT':<{_CLIENT_WIDTH}}"
-    f"  {'BYTES':>{_BYTES_WIDTH}}  DISTRIBUTION ID"
-)
+HEADING = ("ID", "PARKED (UTC)", "REASON", "CLIENT", "BYTES", "DISTRIBUTION ID")
 
 
-def row(parked: Parked) -> str:
-    """One line of the list. Ids are whole: the last column may be long."""
-    return (
-        f"{parked.id:<12}  {moment(parked.parked_at_ms):<20}  {printable(parked.reason):<{_REASON_WIDTH}}"
-        f"  {printable(parked.client):<{_CLIENT_WIDTH}}  {parked.body_bytes:>{_BYTES_WIDTH}}"
-        f"  {printable(parked.reference)}"
-    )
+def row(parked: Parked) -> tuple[str, ...]:
+    """Return the cells under `HEADING`."""
+    cells = (parked.id, moment(parked.parked_at_ms), parked.reason, parked.client, parked.body_bytes, parked.reference)
+    return tuple(printable(str(cell)) for cell in cells)
 
 
 def details(parked: Parked) -> str:

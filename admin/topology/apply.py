@@ -7,7 +7,7 @@ order).
 
 import socket
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
@@ -19,6 +19,7 @@ from admin.topology.broker_version import version_faults
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.directory_faults import directory_faults
 from admin.topology.operations import DeleteQueue, Operation
+from admin.topology.summary import SCREEN_LINES, listed
 from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
@@ -122,6 +123,7 @@ class Options(Struct, frozen=True):
     - `read_packs`: check this machine's model packs, and record their digests. The first version always does.
     - `resharding`: the number of dispatch queues may change.
     - `before_write` is called under the lock, before the version is written. It may raise to refuse.
+    - `progress(text, share)` shows a long run of operations. These are then summed up, not listed.
     """
 
     action: str = "topology apply"
@@ -131,6 +133,7 @@ class Options(Struct, frozen=True):
     read_packs: bool = False
     resharding: bool = False
     before_write: Callable[[Writer], None] | None = None
+    progress: Callable[[str, float], None] | None = None
 
 
 def version_in_force(config: Config, api: Management) -> Version | None:
@@ -175,7 +178,7 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
         raise TopologyRefused(*todo.faults)
     if todo.operations or planned.is_new:
         _audit(config, planned, options, say)
-    _perform(config, api, writer, (*todo.lock_out, *todo.make), say)
+    _perform(config, api, writer, (*todo.lock_out, *todo.make), say, options.progress)
     if not writer.is_locked:
         writer.lock()
         if has_directory(read_vhost(api, config.hub.vhost)):
@@ -190,7 +193,7 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
     if options.resharding:
         time.sleep(SETTLE_SECONDS)  # a router that was started meanwhile reads this version and ends
     at_once = (each for each in todo.take_away if not _is_postponed(each))
-    _perform(config, api, writer, (*todo.let_in, *at_once), say)
+    _perform(config, api, writer, (*todo.let_in, *at_once), say, options.progress)
     for operation in todo.take_away:
         if isinstance(operation, DeleteQueue) and _is_idle(writer, operation):
             _perform(config, api, writer, [operation], say)
@@ -375,12 +378,25 @@ def _gone(before: Version | None, wanted: Content, actual: Actual, now: datetime
 # ---- doing it -------------------------------------------------------------------------------------
 
 
-def _perform(config: Config, api: Management, writer: Writer, operations: Iterable[Operation], say: Say) -> None:
-    """Each only while no other command may change the directory: a process that was suspended has lost the lock."""
-    for operation in operations:
+def _perform(
+    config: Config,
+    api: Management,
+    writer: Writer,
+    operations: Sequence[Operation],
+    say: Say,
+    progress: Callable[[str, float], None] | None = None,
+) -> None:
+    """Run the operations, checking the lock before each: a process that was suspended has lost it."""
+    show = progress if len(operations) > SCREEN_LINES else None
+    for line in listed(operations) if show else ():
+        say(line)
+    for done, operation in enumerate(operations, 1):
         writer.check()
-        say(str(operation))
+        if show is None:
+            say(str(operation))
         operation.perform(api, config)
+        if show is not None:
+            show(f"{done} of {len(operations)} changes", done / len(operations))
 
 
 def _is_postponed(operation: Operation) -> bool:
@@ -396,13 +412,13 @@ def _is_idle(writer: Writer, operation: DeleteQueue) -> bool:
 
 def _read(config: Config, api: Management, vhosts: Iterable[str]) -> Actual:
     """Read the broker's state, again while the free disk is needed and no node has measured it."""
-    listed = dict.fromkeys((config.hub.vhost, *vhosts))
-    actual = read_actual(api, listed)
+    vhost_names = dict.fromkeys((config.hub.vhost, *vhosts))
+    actual = read_actual(api, vhost_names)
     waited = 0.0
     while actual.disk_free_bytes is None and not config.topology.disk_budget_bytes and waited < DISK_FACTS_SECONDS:
         time.sleep(1.0)
         waited += 1.0
-        actual = read_actual(api, listed)
+        actual = read_actual(api, vhost_names)
     return actual
 
 
@@ -410,11 +426,11 @@ def _read_back(config: Config, api: Management, version: Version) -> tuple[Setti
     """Raise NotKept when something of the plan is missing on the broker after 10 s. Returns the foreign policies that
     overrule the hub's, because a broker may give a new vhost some of its own."""
     lost: tuple[Operation, ...] = ()
-    listed = (config.hub.vhost, *(vhost.name for vhost in version.content.vhosts))
+    vhost_names = (config.hub.vhost, *(vhost.name for vhost in version.content.vhosts))
     for attempt in range(READ_BACK_ATTEMPTS):
         if attempt:
             time.sleep(1.0)
-        left = plan(config, version, version, read_actual(api, listed))
+        left = plan(config, version, version, read_actual(api, vhost_names))
         lost = tuple(operation for operation in left.operations if not _is_postponed(operation))
         if not lost:
             return left.overruled

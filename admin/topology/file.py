@@ -75,10 +75,11 @@ def apply(
     others: Others = Others.REFUSE,
     force: bool = False,
     say: Callable[[str], None] = print,
+    progress: Callable[[str, float], None] | None = None,
 ) -> Applied:
     """Make the file's content the next version, change the broker to fit, and write the version's number
     into the file. Raises DirectoryFileError, Outdated, and what `change` does."""
-    options = Options(force=force, read_packs=True)
+    options = Options(force=force, read_packs=True, progress=progress)
     with locked(config.directory.file.parent):
         done = change(config, api, edit_of(config, read_file(config, others), others), options, say)
         # Read again, because somebody may have edited it meanwhile. Clients that were kept stay out of the file, so

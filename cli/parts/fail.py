@@ -8,6 +8,7 @@ from typing import NoReturn
 
 import typer
 
+from cli.parts.terminal import say
 from router.settings.strict import SettingsError
 
 INTERRUPTED = 130
@@ -15,7 +16,7 @@ INTERRUPTED = 130
 
 def tell(text: str) -> None:
     """Prints `hubex: <text>` on standard error."""
-    typer.echo(f"hubex: {text}", err=True)
+    say(f"hubex: {text}", err=True)
 
 
 def fail(text: str) -> NoReturn:

@@ -3,7 +3,6 @@
 import errno
 import os
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Annotated, Final
@@ -12,13 +11,13 @@ import typer
 
 from cli.parts.fail import fail, tell
 from cli.parts.settings import settings_of
+from cli.parts.terminal import is_terminal, progress_bar
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.strict import SettingsError
 from validators import Pack, PackError, load_pack
 from validators.manifest import UseCase
 
 STANDARD_INPUT: Final = "-"
-_PROGRESS_SECONDS: Final = 0.2
 
 Files = Annotated[
     list[str], typer.Argument(metavar="FILE...|-", help="JSON or XML, told by content; - is standard input.")
@@ -50,19 +49,18 @@ def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
     """Each file's name and bytes; None for one that cannot be read, after a line on standard error."""
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
-    progress = _Progress(len(files))
-    for done, file in enumerate(files):
-        progress.show(done)
-        try:
-            body = _standard_input() if file == STANDARD_INPUT else Path(file).read_bytes()
-        except OSError as error:
-            progress.clear()
-            tell(f"{printed(file)}: {error.strerror}")
-            yield file, None
-        else:
-            progress.clear_for_output()
-            yield file, body
-    progress.clear()
+    with progress_bar() as show:
+        for done, file in enumerate(files):
+            # A terminal that gets the results shows the progress by them.
+            if show is not None and done and not is_terminal():
+                show(f"{done} of {len(files)} files", done / len(files))
+            try:
+                body = _standard_input() if file == STANDARD_INPUT else Path(file).read_bytes()
+            except OSError as error:
+                tell(f"{printed(file)}: {error.strerror}")
+                yield file, None
+            else:
+                yield file, body
 
 
 def _standard_input() -> bytes:
@@ -90,34 +88,3 @@ def put(text: bytes) -> None:
         # Python would try the buffered bytes again at exit, complain, and change the exit code to 120.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         fail(f"standard output: {error.strerror}")
-
-
-class _Progress:
-    """How many files are done, on standard error, when that is a terminal."""
-
-    def __init__(self, total: int) -> None:
-        self._total = total
-        self._wanted = total > 1 and sys.stderr.isatty()
-        self._clear_each = self._wanted and sys.stdout.isatty()
-        self._shown_at = time.monotonic()
-        self._shown = False
-
-    def show(self, done: int) -> None:
-        """At most five times a second."""
-        if self._wanted and time.monotonic() - self._shown_at >= _PROGRESS_SECONDS:
-            self._shown_at = time.monotonic()
-            self._shown = True
-            sys.stderr.write(f"\r{done}/{self._total}")
-            sys.stderr.flush()
-
-    def clear(self) -> None:
-        """Leave an empty line."""
-        if self._shown:
-            self._shown = False
-            sys.stderr.write("\r\x1b[K")
-            sys.stderr.flush()
-
-    def clear_for_output(self) -> None:
-        """The same where output goes to the same terminal."""
-        if self._clear_each:
-            self.clear()

@@ -5,9 +5,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-import typer
-
 from cli.parts.authority import authority_of
+from cli.parts.terminal import say
 from ihm.specs.fields import Models
 from ihm.specs.kit import SECRET, kit
 from router.core.directory import Directory
@@ -33,7 +32,7 @@ def write_kit(
             file.parent.mkdir(parents=True, exist_ok=True)
             file.touch(_PRIVATE if name in SECRET else _PUBLIC)
             file.write_bytes(content)
-        typer.echo(f"{folder}: begin with LISEZMOI.md")
+        say(f"{folder}: begin with LISEZMOI.md")
 
 
 def _identity(config: Config, client_id: str) -> bytes:

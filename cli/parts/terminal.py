@@ -1,92 +1,111 @@
-"""Folds long lines at the terminal's width, between columns and words.
+"""Prints text, tables and progress so that they fit the terminal. Output to a pipe or a file is never wrapped.
 
-Output to a pipe or a file is not changed. Nor are message bodies at a terminal, which people copy, and lines that move
-the cursor or have colours.
+rich is imported where it is needed, so that a command in a pipe does not wait for it.
 """
 
 import re
-import shutil
 import sys
-from io import TextIOWrapper
-from textwrap import wrap
-from typing import Any, Final, TextIO, cast
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+import typer
+
+if TYPE_CHECKING:
+    from rich.console import Console
 
 INDENT: Final = 4
-GAP: Final = 2
-"""Blanks between two columns, at least."""
-_AS_IT_IS: Final = re.compile(r"\s*[{<\[]\S|.*[\x1b\r]")
-_COLUMN: Final = re.compile(r"(?<=\s\s)(?=\S)")
-_COMMAND: Final = re.compile(r"\s+(\S*/|'.*/)?hubex'? ")
-"""A line that people copy to a shell: it is broken before options, with a backslash."""
-_OPTION: Final = re.compile(r"(?<=\s)(?=--)")
-_JOINT: Final = re.compile(r"(?<=[|/,])(?=\S)")
-"""Where a word that is wider than the terminal may be broken."""
-_BREAK: Final = "\v"
+_UNWRAPPED_WIDTH: Final = 100_000
+_COPIED: Final = re.compile(r"\s*[{<]\S|\s+(\S*/|'.*/)?hubex'? ")
+"""Lines that people copy: message bodies and commands. The terminal wraps these without a line end."""
 
 
-def fold_output() -> None:
-    """Fold all later output of this process to a terminal. A character that its encoding lacks (`→` in Latin-1) becomes
-    a question mark and ends no command."""
-    if isinstance(sys.stdout, TextIOWrapper):
-        sys.stdout.reconfigure(errors="replace")
-    for name in ("stdout", "stderr"):
-        stream = getattr(sys, name)
-        if stream is not None and stream.isatty():
-            setattr(sys, name, cast(TextIO, _Folded(stream)))
+def is_terminal(err: bool = False) -> bool:
+    stream = sys.stderr if err else sys.stdout
+    return stream is not None and stream.isatty()
 
 
-def fitted(text: str) -> str:
-    """The text, folded if standard output is a terminal."""
-    return folded(text) if sys.stdout is not None and sys.stdout.isatty() else text
+def say(text: object = "", *, err: bool = False) -> None:
+    """Print text. At a terminal, wrap long lines between words."""
+    typer.echo(fit(str(text), err=err), err=err)
 
 
-def folded(text: str, width: int = 0) -> str:
-    """Lines of at most `width` characters (0: the terminal's). The rest of a longer one is indented."""
-    width = width or shutil.get_terminal_size().columns
-    return "\n".join(_fold(line, width) if len(line) > width else line for line in text.split("\n"))
+def fit(text: str, *, err: bool = False) -> str:
+    """Return the text wrapped for the terminal, if the stream is one. The rest of a long line is indented."""
+    if not is_terminal(err):
+        return text
+    console = _console(err=err)
+    return "\n".join(part for line in text.split("\n") for part in _wrap(line, console))
 
 
-def _fold(line: str, width: int) -> str:
-    if _AS_IT_IS.match(line):
-        return line
-    indent = " " * (len(line) - len(line.lstrip()) + INDENT)
-    is_command = _COMMAND.match(line)
-    end = " \\" if is_command else ""
-    width -= len(end)
-    room = width - len(indent)
-    lines = [""]
-    for column in (_OPTION if is_command else _COLUMN).split(line):
-        text = column.rstrip()
-        # Including its padding, so that all rows of a table are broken at the same column.
-        is_full = len(lines[-1]) + max(len(text), len(column) - GAP) > width
-        if lines[-1].strip() and is_full and (len(text) <= room or len(lines[-1]) > width // 2):
-            lines.append(indent)
-        if len(lines[-1]) + len(text) <= width or is_command:
-            lines[-1] += column
-            continue
-        words = [_JOINT.sub(_BREAK, word) if len(word) > room else word for word in text.split(" ")]
-        broken = wrap(
-            lines[-1] + " ".join(words),
-            width,
-            subsequent_indent=indent,
-            replace_whitespace=False,
-            break_long_words=False,
-            break_on_hyphens=False,
-        )
-        lines[-1:] = [part.replace(_BREAK, "") for part in broken]
-        lines[-1] += column[len(text) :]
-    return f"{end}\n".join(each.rstrip() for each in lines)
+def _wrap(line: str, console: "Console") -> list[str]:
+    from rich.text import Text
+
+    if len(line) <= console.width or _COPIED.match(line):
+        return [line]
+    words = line.lstrip()
+    indent = " " * (len(line) - len(words))
+    first, *rest = (
+        part.plain.rstrip() for part in Text(words).wrap(console, max(20, console.width - len(indent) - INDENT))
+    )
+    return [indent + first, *(indent + " " * INDENT + part for part in rest)]
 
 
-class _Folded:
-    """A text stream to a terminal, which folds what is written."""
+def print_table(rows: Sequence[Sequence[str]], heading: Sequence[str] = (), *, wrap_last: bool = False) -> None:
+    """Print rows in columns. `wrap_last`: the last column holds sentences, which may take several lines.
 
-    def __init__(self, stream: TextIO) -> None:
-        self._stream = stream
+    If the terminal is too narrow for the others, each row becomes a short list, so that no id is broken.
+    """
+    from rich.table import Table
+    from rich.text import Text
 
-    def write(self, text: str) -> int:
-        self._stream.write(folded(text) if isinstance(text, str) else text)
-        return len(text)
+    if not rows and not heading:
+        return
+    console = _console()
+    widths = [max(map(len, column)) for column in zip(*filter(None, (heading, *rows)), strict=True)]
+    if wrap_last:
+        widths[-1] = min(widths[-1], 24)
+    if sum(widths) + 2 * (len(widths) - 1) > console.width:
+        for first, *others in rows:
+            say(first)
+            labels = [f"{label.lower():<{max(map(len, heading[1:]))}}  " for label in heading[1:]] or [""] * len(others)
+            say("\n".join(f"  {label}{cell}" for label, cell in zip(labels, others, strict=True) if cell))
+        return
+    table = Table(box=None, show_header=bool(heading), pad_edge=False, header_style="")
+    for at in range(len(widths)):
+        table.add_column(heading[at] if heading else "", no_wrap=not wrap_last or at < len(widths) - 1, overflow="fold")
+    for row in rows:
+        table.add_row(*map(Text, row))
+    for line in console.render_lines(table, pad=False):
+        typer.echo("".join(segment.text for segment in line).rstrip())
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._stream, name)
+
+@contextmanager
+def progress_bar() -> Iterator[Callable[[str, float], None] | None]:
+    """Yield `show(text, share)`, which draws a bar on standard error, or None if that is no terminal.
+
+    `share` is what is done, from 0 to 1. The bar appears with the first call, and goes at 1 and at the end.
+    """
+    if not is_terminal(err=True):
+        yield None
+        return
+    from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn
+
+    columns = BarColumn(24), TaskProgressColumn(), TextColumn("{task.description}", markup=False)
+    bar = Progress(*columns, console=_console(err=True), transient=True, redirect_stdout=is_terminal())
+    task = bar.add_task("", total=1.0)
+
+    def show(text: str, share: float) -> None:
+        bar.update(task, description=text, completed=share)
+        (bar.stop if share >= 1.0 else bar.start)()
+
+    try:
+        yield show
+    finally:
+        bar.stop()
+
+
+def _console(*, err: bool = False) -> "Console":
+    from rich.console import Console
+
+    return Console(stderr=err, width=None if is_terminal(err) else _UNWRAPPED_WIDTH)

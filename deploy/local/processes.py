@@ -16,6 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar, Final
 
+import psutil
+
 from deploy.local.ports import taken
 
 TAG: Final = "HUBEX_LOCAL_CLUSTER"
@@ -34,7 +36,7 @@ class LocalClusterError(Exception):
 
 @dataclass(frozen=True, order=True)
 class Process:
-    """One process. `started` (clock ticks since the boot) tells it from a later one with the same pid."""
+    """One process. `started` (hundredths of a second since the boot) tells it from a later one with the same pid."""
 
     started: int
     pid: int
@@ -80,8 +82,7 @@ def find(tag: str) -> list[Process]:
         # Its environment is empty for a moment whenever it executes a program; a command prefix is one too.
         while child.poll() is None and not _environment(child.pid):
             time.sleep(EXECUTION_SECONDS)
-    numbers = (int(name) for name in os.listdir("/proc") if name.isdigit())
-    return sorted(process for pid in numbers if (process := _read(pid, tag)))
+    return sorted(process for pid in psutil.pids() if (process := _read(pid, tag)))
 
 
 def send(process: Process, tag: str, number: signal.Signals) -> None:
@@ -106,24 +107,25 @@ def wait_gone(processes: Iterable[Process], tag: str, seconds: float) -> bool:
 
 
 def _read(pid: int, tag: str) -> Process | None:
-    """Return the process if it is running and has the tag."""
-    environment = _environment(pid).split(b"\0")
-    if f"{TAG}={tag}".encode() not in environment:
+    """Return the process if it is alive and carries the tag."""
+    environment = _environment(pid)
+    if environment.get(TAG) != tag:
         return None
     try:
-        program, _, rest = Path(f"/proc/{pid}/stat").read_text().partition("(")[2].rpartition(")")
-    except (OSError, UnicodeDecodeError):
+        found = psutil.Process(pid)
+        # Since the boot, because the clock may be set between two readings.
+        started = round((found.create_time() - psutil.boot_time()) * 100)
+        return Process(started, pid, found.name(), environment.get(ROLE, ""))
+    except psutil.Error:
         return None
-    role = next((item.partition(b"=")[2].decode() for item in environment if item.startswith(f"{ROLE}=".encode())), "")
-    return Process(started=int(rest.split()[19]), pid=pid, program=program, role=role)
 
 
-def _environment(pid: int) -> bytes:
-    """Return a process's environment; empty if it is gone, a zombie, another user's, or in the middle of an exec."""
+def _environment(pid: int) -> dict[str, str]:
+    """Return a process's environment: empty when it is gone, a zombie, not ours, or just executing a program."""
     try:
-        return Path(f"/proc/{pid}/environ").read_bytes()
-    except OSError:
-        return b""
+        return psutil.Process(pid).environ()
+    except (psutil.Error, OSError):
+        return {}
 
 
 class Service(ABC):

@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+import psutil
+
 from router.settings.config import Config
 from router.settings.sections import MIB
 
 PROC: Final = Path("/proc")
-_PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
-_TICKS_PER_SECOND: Final = os.sysconf("SC_CLK_TCK")
 WORKER_BYTES: Final = 90 * MIB
 """An idle worker with all packs needs less (`hubex_resident_bytes`)."""
 SUPERVISOR_BYTES: Final = 90 * MIB
@@ -120,20 +120,18 @@ def _path(controller: str, proc: Path) -> PurePosixPath:
 def resident_bytes(pid: int) -> int | None:
     """Resident memory, None when there is no such process."""
     try:
-        with open(f"/proc/{pid}/statm", "rb") as file:
-            return int(file.read().split()[1]) * _PAGE_BYTES
-    except (OSError, IndexError):
+        return int(psutil.Process(pid).memory_info().rss)
+    except psutil.Error:
         return None
 
 
 def cpu_seconds(pid: int) -> float | None:
     """User and system time of the process itself, None when there is no such process."""
     try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            fields = file.read().rpartition(b")")[2].split()  # the name before may hold blanks and brackets
-        return (int(fields[11]) + int(fields[12])) / _TICKS_PER_SECOND
-    except (OSError, IndexError):
+        times = psutil.Process(pid).cpu_times()
+    except psutil.Error:
         return None
+    return times.user + times.system
 
 
 # ---- Python's garbage collector ---------------------------------------------------------------------

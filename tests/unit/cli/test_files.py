@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 
 from cli import app as command_line
-from cli.parts.files import _Progress
 from tests.unit.router.conversions.making import use_case_in
 from tests.unit.validators.support import OWN, REFERENCE, own_bodies, own_message, pack, wrapped
 from validators.documents import judge
@@ -187,24 +186,6 @@ def test_thousands_of_files_in_one_call(shell: Shell, tmp_path: Path) -> None:
     assert (code, err) == (1, "")
     assert [each["file"] for each in shown] == files
     assert [each["valid"] for each in shown] == [True] * 2_000 + [False]
-
-
-class Terminal(io.StringIO):
-    def isatty(self) -> bool:
-        return True
-
-
-def test_progress_is_shown_to_a_terminal_only_and_leaves_an_empty_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    seen = []
-    for stream in (Terminal(), io.StringIO()):
-        monkeypatch.setattr(sys, "stderr", stream)
-        progress = _Progress(3)
-        progress._shown_at -= 1
-        progress.show(1)
-        progress.show(2)  # too soon
-        progress.clear()
-        seen.append(stream.getvalue())
-    assert seen == ["\r1/3\r\x1b[K", ""]
 
 
 # ---- convert -------------------------------------------------------------------------------------

@@ -1,67 +1,75 @@
-"""What a person reads at a terminal is broken between words and columns; all else gets each line as it is."""
+"""What a person reads at a terminal fits its width; a pipe gets each line as it is."""
 
 import os
 import pty
-import shlex
 import subprocess
+import sys
+from contextlib import suppress
 from importlib.metadata import version
 from pathlib import Path
 
 import pytest
 
-from admin.clients.state import State, table
-from cli.parts.terminal import folded
-from router.core.clients import Client
+import cli
+from cli.app import COMMANDS, groups
 from tests.support.hub import HUBEX
 
 A = "fr.health.hub.samu050"
-STEP = f"4   the dispatcher forwards it  {A}.in.message  1234.5 ms  {A}_10f14895-f708-401b-a83f-50d95059e0a4"
-RIGHTS = f"+ [15-15] rights of {A}: configure ^$ write ^hubsante$ read ^({'|'.join(Client(A).inboxes)})$"
 
 
-@pytest.mark.parametrize("width", [80, 100, 120])
-@pytest.mark.parametrize("line", [STEP, RIGHTS, f"hubex: {'word ' * 60}", "  indented  " + "a/path" * 40])
-def test_no_word_is_broken(line: str, width: int) -> None:
-    first, *more = folded(line, width).split("\n")
-    assert more and len(first) <= width and all(each.startswith("    ") and len(each) <= width for each in more)
-    assert "".join("".join([first, *more]).split()) == "".join(line.split())
-    # A word that is wider than the terminal ends at a joint.
-    assert all(each.endswith(("|", "/")) or each.split()[-1] in line.split() for each in (first, *more[:-1]))
-
-
-@pytest.mark.parametrize("hubex", ["./hubex", "hubex", "'/a b/hubex'"])
-def test_a_command_can_be_copied_to_a_shell(hubex: str) -> None:
-    line = f"    {hubex} send '/a folder/message.json' --as {A} --to {A} --fresh --config '/a folder/demo/hubex.toml'"
-    shown = folded(line, 80)
-    assert "\n" in shown and max(map(len, shown.split("\n"))) <= 80
-    assert shlex.split(shown.replace("\\\n", "")) == shlex.split(line)
-
-
-def test_the_rows_of_a_table_are_broken_at_the_same_column() -> None:
-    states = [
-        State(A, "15-nexsis_v1.9"),
-        State(A, "15-15", address="127.0.0.1:52366", library="aiormq 7.2.4", waiting=0),
-    ]
-    assert [folded(row, 80).split("\n")[1].split()[0] for row in table(states)] == ["LIBRARY", "-", "aiormq"]
-
-
-@pytest.mark.parametrize("line", ['{"a": "b c"} ', "  <a> b </a>", "[1, 2] ", "\x1b[1mbold\x1b[0m ", "\r[###] "])
-def test_bodies_and_what_moves_the_cursor_stay_as_they_are(line: str) -> None:
-    assert folded(line * 20, 40) == line * 20
-
-
-@pytest.mark.parametrize("columns", [80, 120])
-def test_a_command_knows_its_terminal(columns: int, tmp_path: Path) -> None:
-    """A sentence on standard error; a pipe gets it in one line."""
-    environment = os.environ | {"COLUMNS": str(columns)}
-    command = [*HUBEX, "health", "--config", str(tmp_path / "there is no such file" / "hubex.toml")]
+def at_a_terminal(*command: str) -> list[str]:
+    """Return the lines that a command shows at a terminal of 80 columns."""
     ours, theirs = pty.openpty()
-    subprocess.run(command, env=environment, stdout=theirs, stderr=theirs, timeout=60)
-    os.close(theirs)
-    shown = os.read(ours, 65_536).decode().replace("\r\n", "\n")
+    shown = b""
+    with subprocess.Popen(command, env=os.environ | {"COLUMNS": "80", "TERM": "xterm"}, stdout=theirs, stderr=theirs):
+        os.close(theirs)
+        with suppress(OSError):  # the end of a pseudo-terminal
+            while data := os.read(ours, 65_536):
+                shown += data
     os.close(ours)
-    piped = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60).stderr
-    assert shown == folded(piped, columns) and len(piped.splitlines()) == 1
+    return shown.decode().split("\r\n")
+
+
+def python(code: str) -> tuple[str, ...]:
+    return sys.executable, "-c", f"from cli.parts.terminal import *\n{code}"
+
+
+def test_a_sentence_is_wrapped_between_words_and_a_pipe_gets_one_line(tmp_path: Path) -> None:
+    command = [*HUBEX, "health", "--config", str(Path("there is no such file " * 4) / "hubex.toml")]
+    shown, piped = at_a_terminal(*command), subprocess.run(command, capture_output=True, text=True, timeout=60).stderr
+    assert max(map(len, shown)) <= 80 < len(piped) and len(piped.splitlines()) == 1
+    assert " ".join(shown).split() == piped.split()
+
+
+@pytest.mark.parametrize("line", ['{"a": "b c"} ' * 20, f"    ./hubex send --as {A}" * 4], ids=["body", "command"])
+def test_what_people_copy_stays_one_line(line: str) -> None:
+    assert at_a_terminal(*python(f"say({line!r})")) == [line, ""]
+
+
+def test_a_table_that_is_too_wide_becomes_a_list_and_no_id_is_broken() -> None:
+    identifier = f"{A}_10f14895-f708-401b-a83f-50d95059e0a4"
+    command = python(f"print_table([({A!r}, '[red]3', {identifier!r})], ('CLIENT', 'BYTES', 'ID'))")
+    assert at_a_terminal(*command) == [A, "  bytes  [red]3", f"  id     {identifier}", ""]
+    piped = subprocess.run(command, capture_output=True, text=True, timeout=60).stdout
+    assert piped.splitlines() == [f"{'CLIENT':<21}  BYTES   ID", f"{A}  [red]3  {identifier}"]
+
+
+def test_sentences_wrap_in_their_column() -> None:
+    shown = at_a_terminal(*python("print_table([('DEGRADED', 'word ' * 30), ('UP', 'fine')], wrap_last=True)"))
+    assert max(map(len, shown)) <= 80 and shown[1].startswith(" " * 10 + "word") and shown[-2] == "UP        fine"
+
+
+def test_only_a_terminal_gets_a_progress_bar() -> None:
+    command = python("with progress_bar() as show: show and show('half of it', 0.5)")
+    assert "half of it" in "".join(at_a_terminal(*command))
+    assert subprocess.run(command, capture_output=True, timeout=60).stderr == b""
+
+
+def test_the_help_has_every_command_under_its_heading() -> None:
+    assert set(groups()) == {file.stem for file in Path(cli.__path__[0]).glob("*.py")} - {"__init__", "app"}
+    shown = subprocess.run([*HUBEX, "--help"], capture_output=True, text=True, timeout=60).stdout
+    places = [shown.index(f"{heading} ") for heading in COMMANDS]
+    assert places == sorted(places) and places[0] < shown.index(" demo ") < places[1]
 
 
 def test_the_version() -> None:

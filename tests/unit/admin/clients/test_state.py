@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from admin.clients.state import HEADING, State, states_of, table
+from admin.clients.state import HEADING, State, states_of
 from router.core.clients import Client, Naming
 from tests.support.connections import NOW, OVER_TLS
 
@@ -73,13 +73,6 @@ def test_several_connections_are_several_lines_the_oldest_first() -> None:
     ],
 )
 def test_whatever_a_client_announces_is_one_plain_line(more: dict[str, Any]) -> None:
-    lines = table(states_of("v", [A], [OVER_TLS | more], QUEUES, NOW))
-    assert len(lines) == 2 and len(lines[1]) < 200 and "\x1b" not in lines[1]
-
-
-def test_the_table_has_its_columns_one_below_the_other() -> None:
-    heading, first, second = table(states_of("v", [A, B], [OVER_TLS], QUEUES, NOW))
-    assert heading.split("  ")[0] == HEADING[0]
-    for at in (heading.index(name) for name in HEADING):
-        assert first[at - 1] == " " or at == 0
-        assert second[at - 1 : at] in (" ", "")
+    (state,) = states_of("v", [A], [OVER_TLS | more], QUEUES, NOW)
+    line = "  ".join(state.row())
+    assert len(state.row()) == len(HEADING) and len(line) < 200 and line.isprintable()

@@ -10,17 +10,14 @@ PARKED = Parked(
 
 
 def test_a_row_stands_under_its_heading() -> None:
-    line = row(PARKED)
-    under = {"ID": "0123456789ab", "REASON": "inbox_full", "CLIENT": "fr.health.a  ", "DISTR": "fr.health.a_1"}
-    for name, value in under.items():
-        assert line[HEADING.index(name) :].startswith(value)
-    assert "2023-11-14 22:13:20Z" in line and " 3312 " in line
+    cells = dict(zip(HEADING, row(PARKED), strict=True))
+    assert (cells["ID"], cells["BYTES"], cells["PARKED (UTC)"]) == ("0123456789ab", "3312", "2023-11-14 22:13:20Z")
 
 
 def test_others_cannot_forge_a_row() -> None:
     values = (getattr(PARKED, name) for name in PARKED.__struct_fields__[1:])  # the id is ours
     forged = Parked(PARKED.id, *("a\nb\x1b[2J" if isinstance(value, str) else value for value in values))
-    assert "\n" not in row(forged) and "\x1b" not in row(forged)
+    assert "".join(row(forged)).isprintable()
     assert len(details(forged).splitlines()) == len(details(PARKED).splitlines())
 
 
