@@ -37,7 +37,7 @@ def with_client(content: Content, wanted: Wanted) -> Content:
         return replace(content, clients=(*clients, _with_vhosts(new, wanted.vhosts, content)))
     if wanted.naming not in (None, known.naming):
         raise NotPossible(
-            f"client {wanted.id} is there with naming {known.naming}, and its queues with it: remove it first, or"
+            f"client {wanted.id} already exists with naming {known.naming}: remove it first, or"
             " change the directory by hand"
         )
     form = known.format if wanted.format in (None, known.wire_format) else wanted.format

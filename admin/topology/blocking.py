@@ -68,4 +68,4 @@ def _check_client(config: Config, api: Management, user: str) -> None:
         return  # no user, no rights to take; `_mark` checks the directory
     is_client = any(each["exchange"] == ENTRANCE for each in keys)
     if user in config.own_users or tags or (rights and not is_client):
-        raise NoClient(f"{user} is a user of the broker, and no client")
+        raise NoClient(f"{user} is a broker user but not a client: see `hubex clients list`")

@@ -120,7 +120,7 @@ def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[
     budget = config.topology.disk_budget_bytes
     if not budget:
         if actual.disk_free_bytes is None:
-            yield SettingsFault("topology", "no broker node tells its free disk", "set topology.disk_budget_bytes")
+            yield SettingsFault("topology", "no broker node reports its free disk", "set topology.disk_budget_bytes")
             return
         budget = (actual.disk_free_bytes + _own_bytes_now(actual)) // 2
     wanted = own_max_bytes(config, content)

@@ -63,7 +63,7 @@ def read_file(config: Config, others: Others) -> DirectoryFile:
         if others is Others.TAKE:
             return DirectoryFile()
         raise DirectoryFileError(
-            SettingsFault(str(path), "is not there", "--take writes it, as the hub's directory is")
+            SettingsFault(str(path), "does not exist", "--take writes it from the hub's directory")
         )
     return read_directory_file(path, None)  # the plan names its faults, together with those that only it can see
 

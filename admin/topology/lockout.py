@@ -45,7 +45,7 @@ def lock_out(
         closed |= close(api, left)
         quiet = 0 if left else quiet + 1
         if clock() > deadline:
-            raise ManagementError(f"{len(left)} connections of {user} are still open")
+            raise ManagementError(f"{len(left)} connections of {user} are still open: run the command again")
         sleep(POLL_SECONDS)
     return closed
 

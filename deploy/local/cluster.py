@@ -281,7 +281,7 @@ class LocalCluster(Access):
                 return self.node(found.get("leader") or found["node"])  # for a stream, the API names the leader "node"
             except (urllib.error.URLError, OSError, ValueError, KeyError):
                 continue
-        raise LocalClusterError(f"no node of {self.name} tells who leads {queue}")
+        raise LocalClusterError(f"no node of {self.name} names the leader of {queue}: run `hubex local status`")
 
     def drain(self, node: Node) -> None:
         """Put a node into maintenance (see `maintenance`)."""

@@ -72,6 +72,6 @@ def _check_spare(node: Node, away: Sequence[Node]) -> None:
     except LocalClusterError as error:
         names = ", ".join(each.name for each in away)
         raise LocalClusterError(
-            f"{node.name} serves on, or queues would lose their majority: {names} must be back first (hubex local up). "
+            f"{node.name} was not drained, as queues would lose their majority: start {names} first (hubex local up). "
             f"{error}"
         ) from None

@@ -54,7 +54,7 @@ class Authority:
     def file(self, name: str, use: Use = Use.CLIENT) -> Path:
         """Return the path of a certificate and its key. Raises PkiError for an invalid name."""
         if not name or name.startswith(".") or "/" in name or "\0" in name:
-            raise PkiError(f"{name!r} cannot be a certificate's name")
+            raise PkiError(f"{name!r} is not a valid certificate name: use no slash and no leading dot")
         return self.folder / f"{use}s" / f"{name}.pem"
 
     def exists(self) -> bool:
@@ -120,7 +120,7 @@ class Authority:
             names = sorted({each.name for each in books.issued})
             left = [name for name in names if _needs(books.latest(name), newest)]
             if left:
-                raise PkiError(f"not renewed yet by {newest}: {', '.join(left)}")
+                raise PkiError(f"not renewed yet by {newest}: {', '.join(left)}; run `hubex pki renew` for each")
             gone = list(books.authorities[:-1])
             self._note("pki revoke", authorities=gone)
             self._publish(structs.replace(books, authorities=(newest,)))

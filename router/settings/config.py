@@ -95,7 +95,7 @@ def _override(table: dict[str, Any], environ: Mapping[str, str], faults: list[Se
                 continue
             _lay(table, value, *((section, field.name) if section else (field.name,)))
         elif "__" in variable:
-            faults.append(SettingsFault(variable, "is no configuration key", ", ".join(_nearest(variable))))
+            faults.append(SettingsFault(variable, "is not a configuration key", ", ".join(_nearest(variable))))
 
 
 def _value(field: FieldInfo, text: str) -> Any:

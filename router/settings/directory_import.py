@@ -85,7 +85,7 @@ def _header(number: int, cells: list[str], faults: list[SettingsFault]) -> Seque
     known = {column.lower(): column for column in CSV_COLUMNS}
     columns = [known.get(cell.lower(), cell) for cell in cells]
     if sorted(columns) != sorted(CSV_COLUMNS):
-        faults.append(SettingsFault(f"line {number}", "is another header", ";".join(CSV_COLUMNS)))
+        faults.append(SettingsFault(f"line {number}", "is not the expected header", ";".join(CSV_COLUMNS)))
         return CSV_COLUMNS
     return columns
 

@@ -224,7 +224,10 @@ def test_who_is_no_client_is_not_blocked(site: Site) -> None:
     site.done("topology", "apply")
     before = site.api.get("permissions")
     for user in ("hubex-router", "hubex-admin"):
-        assert site.refused("clients", "block", user) == f"{user} is a user of the broker, and no client"
+        assert (
+            site.refused("clients", "block", user)
+            == f"{user} is a broker user but not a client: see `hubex clients list`"
+        )
     assert "not in the directory" in site.refused("clients", "unblock", "hubex-router")
     assert site.api.get("permissions") == before
 

@@ -231,7 +231,7 @@ def test_a_drained_node_has_no_clients_and_no_leaders_until_it_is_revived(
     flows(hub)
     assert not node.takes_amqp()
     wait_until("it leads nothing", lambda: not {node, None}.intersection(leaders(three).values()))
-    with pytest.raises(LocalClusterError, match=f"lose their majority: {node.name} must be back first"):
+    with pytest.raises(LocalClusterError, match=f"lose their majority: start {node.name} first"):
         three.drain(three.node("3"))
     assert three.node("3").takes_amqp()
     three.revive(node)

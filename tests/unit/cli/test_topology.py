@@ -34,7 +34,7 @@ def test_a_file_that_is_not_there_is_one_line_that_says_how_to_get_one(shell: Sh
     shell.directory.unlink()
     for command in COMMANDS[:2]:
         code, _, err = shell("topology", command)
-        assert code == 2 and "clients.toml: is not there; allowed: --take writes it" in err and err.count("\n") == 1
+        assert code == 2 and "clients.toml: does not exist; allowed: --take writes it" in err and err.count("\n") == 1
 
 
 def test_a_broker_that_is_not_there_is_one_line(shell: Shell) -> None:

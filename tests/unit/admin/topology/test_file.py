@@ -106,7 +106,7 @@ def test_only_reshard_changes_the_number_of_shards(config: Config) -> None:
 
 
 def test_a_file_that_is_not_there_can_take_what_is_in_force(config: Config) -> None:
-    with pytest.raises(DirectoryFileError, match=r"clients\.toml: is not there; allowed: --take"):
+    with pytest.raises(DirectoryFileError, match=r"clients\.toml: does not exist; allowed: --take"):
         read_file(config, Others.REFUSE)
     assert applied(config, read_file(config, Others.TAKE), SECOND, Others.TAKE) == SECOND.content.clients
 

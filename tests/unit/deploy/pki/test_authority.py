@@ -130,7 +130,7 @@ def test_the_list_has_the_name_that_openssl_looks_for(authority: Authority) -> N
 
 @pytest.mark.parametrize("name", ("", ".", "../x", "a/b", "a\0b"))
 def test_a_name_that_is_no_files_is_refused(authority: Authority, name: str) -> None:
-    with pytest.raises(PkiError, match="cannot be a certificate's name"):
+    with pytest.raises(PkiError, match="is not a valid certificate name"):
         authority.issue(name)
     assert authority.issued() == ()
 

@@ -51,7 +51,7 @@ def test_wrong_ids_are_listed_with_their_lines() -> None:
 
 
 def test_another_header_is_refused() -> None:
-    with pytest.raises(DirectoryFileError, match="line 1: is another header"):
+    with pytest.raises(DirectoryFileError, match="line 1: is not the expected header"):
         import_deployed_csv("client_id;xml\na;true\n", ("v",))
 
 
