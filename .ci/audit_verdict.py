@@ -1,4 +1,4 @@
-"""What pip-audit found, in lines for people; exit code 1 for a known vulnerability, and when the tool itself fails."""
+"""Summarizes pip-audit's findings. Exits with 1 for a known vulnerability, or if the tool itself fails."""
 
 import json
 import sys
@@ -10,12 +10,12 @@ SERVICE_FAILED = (
     "your network may be blocking this service",
     "no answer within",
 )
-"""What is said when the service is out of reach, broken, or none: by the pip-audit that audit.lock names, and by
-.ci/audit of one that had to be ended."""
+"""Phrases that mean that the advisory service is unreachable or broken: from the pinned pip-audit, or from .ci/audit
+after a timeout."""
 
 
 def verdict(found: str, said: str) -> tuple[int, list[str]]:
-    """`found`: pip-audit's JSON, or what is there of it; `said`: its standard error."""
+    """Return the exit code and the lines to print, from pip-audit's JSON (`found`) and standard error (`said`)."""
     try:
         packages = json.loads(found)["dependencies"]
     except (ValueError, KeyError, TypeError):

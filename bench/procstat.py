@@ -69,7 +69,7 @@ class Machine(Struct, frozen=True):
 
 
 def describe_machine(broker: dict[str, str]) -> Machine:
-    """`broker`: its versions."""
+    """Describe this machine and its packages. `broker` has the broker's versions."""
     return Machine(
         _line(PROC / "cpuinfo", "model name") or platform.machine(),
         len(os.sched_getaffinity(0)),
@@ -98,8 +98,10 @@ def _versions() -> Iterable[tuple[str, str]]:
 
 
 def yardstick_us(body: bytes, seconds: float = 0.1) -> float:
-    """CPU microseconds to parse one body as JSON, now. Other load on the same cores can double any CPU time: compare
-    figures of different days as ratios to this one."""
+    """Measure the CPU microseconds of one JSON parse of the body.
+
+    Other load on the same cores can double any CPU time, so compare figures of different days as ratios to this one.
+    """
     begun, count = time.process_time(), 0
     while (used := time.process_time() - begun) < seconds:
         for _ in range(100):

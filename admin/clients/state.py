@@ -22,7 +22,7 @@ from router.status.links import LinkState, link_states
 UNKNOWN: Final = "-"
 HEADING: Final = ("CLIENT", "VHOST", "SINCE (UTC)", "FROM", "LIBRARY", "TLS", "WAITING", "CERTIFICATE")
 _MOST_CHARACTERS: Final = 40
-"""Of the library's name, which the client chooses."""
+"""The library's name is truncated, because the client chooses it."""
 
 
 class State(Struct, frozen=True):
@@ -40,7 +40,7 @@ class State(Struct, frozen=True):
     blocked: bool = False
 
     def row(self) -> tuple[str, ...]:
-        """The cells under `HEADING`."""
+        """Return the cells of a row under `HEADING`."""
         away = "blocked" if self.blocked else "not connected"
         since = f"{self.connected_at:%Y-%m-%d %H:%M:%S}" if self.connected_at else "connected" if self.address else away
         days = UNKNOWN if self.days_left is None else f"{self.days_left} days"
@@ -50,7 +50,7 @@ class State(Struct, frozen=True):
 
 
 def read_states(api: Management, content: Content, now: datetime) -> list[State]:
-    """The state of every client on every vhost that it is on, in their order. Raises ManagementError."""
+    """Read the state of every client on each of its vhosts. Raises ManagementError."""
     links = tuple(link_states(content.links, Monitor(api)))
     # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
     connections = api.get("connections")
@@ -69,8 +69,10 @@ def states_of(
     now: datetime,
     links: Iterable[LinkState] = (),
 ) -> list[State]:
-    """The states on one vhost, from the management API's lists. Oldest connection first; one line for a link, which
-    has six."""
+    """Build the states of one vhost from the management API's lists: a row for each connection, oldest first.
+
+    A link's six connections make one row.
+    """
     depths = {queue["name"]: queue.get("messages") for queue in queues}
     linked = {state.link.client: state for state in links if state.link.vhost == vhost}
     found = []
@@ -109,7 +111,7 @@ def _state(client_id: str, vhost: str, told: Mapping[str, Any], waiting: int | N
 
 
 def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None) -> State:
-    """A partner hub that this one connects to."""
+    """Return the state of a partner hub that this hub links to."""
     link = state.link
     if state.why:
         return State(client.id, link.vhost, waiting=waiting, blocked=client.blocked, library="broken link")
@@ -119,7 +121,7 @@ def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], 
 
 
 def _end(validity: str) -> datetime | None:
-    """The end of a certificate, from the broker's `<from> - <until>`; None for other text."""
+    """Parse a certificate's expiry from the broker's `<from> - <until>`; return None for other text."""
     try:
         return datetime.fromisoformat(validity.partition(" - ")[2])
     except ValueError:

@@ -17,8 +17,8 @@ MESSAGE: Final = "message.json"
 DIRECTORY: Final = "clients.toml"
 """The default of `directory.file`."""
 VHOSTS: Final = (Vhost("15-nexsis_v1.9", "v3", FIRE), Vhost("15-15", "v2", HEALTH))
-"""SAMU with fire services, which the demo plays, and SAMU among themselves; each with the models that it is deployed
-with."""
+"""The vhost of SAMUs with fire services, which the demo plays, and that of SAMUs among themselves, each with the models
+that it uses in production."""
 _KEPT_FREE: Final = 256 * MIB
 """The local broker's `disk_free_limit`."""
 _SMALL: Final = {

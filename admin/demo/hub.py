@@ -39,8 +39,7 @@ STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class Site(Struct, frozen=True):
-    """Which hub it is: the name of its folder and broker, its own id, and the clients that it needs. `workers` 0: as
-    many as cores."""
+    """A demo hub: the name of its folder and broker, its id, and its clients. `workers` 0 means one for each core."""
 
     name: str = "demo"
     hub_id: str = DEFAULT_HUB_ID
@@ -65,7 +64,7 @@ class DemoHub:
         site: Site = ALONE,
         partner: "DemoHub | None" = None,
     ) -> None:
-        """Without `tls` clients and hub log in by password. `partner`: another one that is set up, to link with."""
+        """Describe the hub. Without `tls`, logins use passwords. `partner` is a running demo hub to link with."""
         self.folder = root.resolve() / site.name
         self.config_path = self.folder / "hubex.toml"
         self.log_path = self.folder / "hub.log"

@@ -28,7 +28,7 @@ FIRE_HUB, HEALTH_HUB = "fr.fire.hub", "fr.health.hub"
 
 
 def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> Site:
-    """Describe a small hub: two of them start on the machine of one."""
+    """Describe a small hub with one worker, since two share the machine."""
     clients = (
         Client(client_id, format=Format.JSON, test=True),
         Client(partner, format=Format.JSON, speaks_for=(behind,)),

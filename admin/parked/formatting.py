@@ -15,7 +15,7 @@ def row(parked: Parked) -> tuple[str, ...]:
 
 
 def details(parked: Parked) -> str:
-    """All facts but the payload, each in a line."""
+    """Format everything but the payload, one fact a line."""
     facts = (
         ("id", parked.id),
         ("vhost", parked.vhost),
@@ -34,7 +34,7 @@ def details(parked: Parked) -> str:
 
 
 def history(text: str) -> str:
-    """`<ms> <what>;<ms> <what>;` with readable times. Other text stays as it is."""
+    """Make the times in a history (`<ms> <what>;…`) readable, leaving other text as it is."""
     steps = []
     for step in text.split(";"):
         at, blank, what = step.strip().partition(" ")
@@ -44,7 +44,7 @@ def history(text: str) -> str:
 
 
 def moment(ms: int) -> str:
-    """`2026-01-31 12:00:00Z`, or "?" for what is no date."""
+    """Format epoch milliseconds as `2026-01-31 12:00:00Z`, or "?" if they are no valid date."""
     try:
         return f"{datetime.fromtimestamp(ms / 1000, UTC):%Y-%m-%d %H:%M:%S}Z" if ms > 0 else "?"
     except (ValueError, OverflowError, OSError):

@@ -1,8 +1,8 @@
 """The one way to change the directory, and the broker's objects with it.
 
-Nothing is changed while there is a fault. A second time changes nothing. What the broker accepted and did not keep is
-an error. A command may die after any step: the hub goes on working, and the next command finishes (`diff` has the
-order).
+It changes nothing if it finds a fault, and running it twice is harmless. It reads every change back, and fails if the
+broker did not keep one. A command may die after any step: the hub goes on working, and the next command finishes
+(`diff` has the order).
 """
 
 import socket
@@ -33,13 +33,13 @@ from router.settings.packs import Packs, PacksError
 from router.settings.strict import SettingsError, SettingsFault
 
 DISK_FACTS_SECONDS: Final = 15.0
-"""A node that has just started needs so long to measure its disk."""
+"""A node that has just started needs this long to measure its disk."""
 READ_BACK_ATTEMPTS: Final = 10
-"""A second apart: the management API may cache its lists for a few seconds."""
+"""Attempts are a second apart, because the management API may cache its lists for a few seconds."""
 SETTLE_SECONDS: Final = 2.0
-"""After this time messages and directory versions on their way have arrived."""
+"""The time for messages and directory versions in transit to arrive."""
 DEPTH_READINGS: Final = 8
-"""A second apart: the API counts messages for some seconds after a client has acknowledged them."""
+"""Readings are a second apart: the API still counts messages for a few seconds after they are acknowledged."""
 NOTHING_TO_CHANGE: Final = "nothing to change"
 
 Say = Callable[[str], None]
@@ -48,7 +48,7 @@ Edit = Callable[[Version | None], Content]
 
 
 class TopologyRefused(SettingsError):
-    """The broker cannot be as configured; `faults` has every reason. Nothing was changed."""
+    """The configuration cannot be applied to the broker; `faults` has every reason. Nothing was changed."""
 
 
 class NotKept(ManagementError):
@@ -162,7 +162,7 @@ def change(config: Config, api: Management, edit: Edit, options: Options, say: S
         _carry_out(config, api, writer, first, options, say)
         operations = first.plan.operations
         if first.leaving:
-            # Only now that no route leads to their old inboxes can these be found empty for good.
+            # Check their old inboxes only now: with no route left to them, an empty one stays empty.
             time.sleep(SETTLE_SECONDS)
             last = _planned(config, api, writer, lambda _: first.wanted, options, routes_first=False)
             _carry_out(config, api, writer, last, options, say)
@@ -225,7 +225,7 @@ def _check_broker_version(api: Management) -> None:
 def _planned(
     config: Config, api: Management, writer: Writer, edit: Edit, options: Options, *, routes_first: bool
 ) -> Planned:
-    """Plan the next version. `routes_first`: a client that leaves a vhost on which it receives keeps its rights."""
+    """Plan the next version. With `routes_first`, a client that leaves a receiving vhost keeps its rights for now."""
     before = _lock_and_read(config, api, writer)
     now, wanted = content_of(before), completed(edit(before), before)
     digests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
@@ -246,7 +246,7 @@ def _planned(
         by=f"{account()}@{socket.gethostname()}",
         at=at,
         gone=_gone(before, content, actual, at),
-        # So a file of another hub, or of a directory that was lost, has the number of no version of this one.
+        # Start from the clock, so that a file of another hub or of a lost directory matches no version of this one.
         first_number=int(at.timestamp()),
     )
     version = replace(version, pack_digests=digests)
@@ -330,8 +330,10 @@ def _kept(api: Management, writer: Writer, going: Iterable[Membership]) -> Itera
 
 
 def _held(api: Management, writer: Writer, vhost: str, queue: str) -> int:
-    """How many messages a queue holds, unacknowledged ones included. Only the API counts those, some seconds late, so
-    it is asked until it says 0."""
+    """Count a queue's messages, including unacknowledged ones.
+
+    Only the management API counts those, a few seconds late, so it is asked repeatedly until it says 0.
+    """
     counted: int | None = 0
     for _ in range(DEPTH_READINGS):
         now = writer.depth(vhost, queue)
@@ -355,7 +357,7 @@ def _send_back(writer: Writer, member: Membership, say: Say) -> None:
 
 
 def _gone(before: Version | None, wanted: Content, actual: Actual, now: datetime) -> tuple[Former, ...]:
-    """Former clients that are due to be forgotten, and whose queues are empty and have no consumer."""
+    """Return the former clients that can be forgotten: they are due, and their queues are empty and unread."""
     idle = {
         (vhost.name, queue.name)
         for vhost in actual.vhosts.values()
@@ -400,12 +402,12 @@ def _perform(
 
 
 def _is_postponed(operation: Operation) -> bool:
-    """Queues are deleted last, each after a fresh count of its messages."""
+    """Return whether an operation waits until the end. Queues are deleted last, each after a fresh count."""
     return isinstance(operation, DeleteQueue)
 
 
 def _is_idle(writer: Writer, operation: DeleteQueue) -> bool:
-    """Checked again, because the plan's figures are some seconds old."""
+    """Return whether a queue is empty and has no consumer right now; the plan's figures are seconds old."""
     depth = writer.depth(operation.vhost, operation.name)
     return depth is None or not (depth.ready or depth.consumers)
 

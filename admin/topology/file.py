@@ -57,7 +57,7 @@ def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
 
 
 def read_file(config: Config, others: Others) -> DirectoryFile:
-    """The file, to be applied. It may be missing with TAKE only. Raises DirectoryFileError."""
+    """Read the file to apply, which may be missing only with TAKE. Raises DirectoryFileError."""
     path = config.directory.file
     if not path.exists():
         if others is Others.TAKE:

@@ -21,14 +21,13 @@ WORKER_BYTES: Final = 90 * MIB
 SUPERVISOR_BYTES: Final = 90 * MIB
 
 UNSETTLED_MAX_BYTES: Final = 64 * MIB
-"""Of decided bodies and reports that wait for confirms, in each vhost of a worker (docs/delivery.md#memory)."""
+"""The limit on bodies and reports that wait for confirms, in each vhost of a worker (docs/delivery.md#memory)."""
 
 
 def worker_count(config: Config, proc: Path = PROC) -> int:
-    """`workers.count`, or one worker for each core that this process may use.
+    """Return `workers.count`, or else one worker for each core that this process may use.
 
-    With a CPU quota no more than the quota, rounded down: a control group that has used it up is stopped for the rest
-    of each tenth of a second.
+    A CPU quota is rounded down, because a control group that exhausts it is stopped for the rest of each period.
     """
     return config.workers.count or max(1, int(min((len(os.sched_getaffinity(0)), *cpu_limits(proc)))))
 
@@ -47,13 +46,12 @@ def memory_faults(config: Config, vhosts: int) -> list[str]:
 
 
 def needed_bytes(workers: int, vhosts: int, in_hand_max_bytes: int) -> int:
-    """The most memory that the hub may need: `in_hand_max_bytes` is the limit of all bodies in one vhost of a
-    worker."""
+    """Return the most memory that the hub may need. `in_hand_max_bytes` limits the bodies in one vhost of a worker."""
     return SUPERVISOR_BYTES + workers * (WORKER_BYTES + vhosts * in_hand_max_bytes)
 
 
 def given_bytes(proc: Path = PROC) -> int | None:
-    """The machine's memory, or the lowest limit of this process's control groups. None when neither is known."""
+    """Return the lowest of the machine's memory and the control groups' limits, or None if none is known."""
     machine = (int(line.split()[1]) * 1024 for line in lines(proc / "meminfo") if line.startswith("MemTotal:"))
     return min((*machine, *memory_limits(proc)), default=None)
 
@@ -62,14 +60,14 @@ def given_bytes(proc: Path = PROC) -> int | None:
 
 
 def memory_limits(proc: Path = PROC) -> Iterator[int]:
-    """In bytes, of each group that has a limit."""
+    """Yield the memory limit in bytes of each control group that has one."""
     for group in _groups("memory", proc):
         for name in ("memory.max", "memory.limit_in_bytes"):
             yield from (int(text) for text in lines(group / name) if text.isdigit())
 
 
 def cpu_limits(proc: Path = PROC) -> Iterator[float]:
-    """In CPUs, of each group that has a quota."""
+    """Yield the quota in CPUs of each control group that has one."""
     for group in _groups("cpu", proc):
         # Quota and period in microseconds: "150000 100000" in version 2, two files in version 1; "max" or -1 for none.
         files = (group / name for name in ("cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"))
@@ -79,7 +77,7 @@ def cpu_limits(proc: Path = PROC) -> Iterator[float]:
 
 
 def lines(file: Path) -> list[str]:
-    """The lines of a kernel file; none when it cannot be read."""
+    """Return the lines of a kernel file, or none if it is unreadable."""
     try:
         return file.read_text(encoding="utf-8", errors="surrogateescape").splitlines()
     except OSError:
@@ -87,7 +85,7 @@ def lines(file: Path) -> list[str]:
 
 
 def _groups(controller: str, proc: Path) -> Iterator[Path]:
-    """The folders of the process's group and of those above it, wherever they are mounted."""
+    """Yield the folders of the process's control group and its ancestors, wherever they are mounted."""
     for line in lines(proc / "self" / "mountinfo"):
         # `34 32 0:31 /docker/x /sys/fs/cgroup/cpu rw,relatime shared:9 - cgroup cgroup rw,cpu,cpuacct`
         mount, _, file_system = line.partition(" - ")
@@ -106,7 +104,7 @@ def _groups(controller: str, proc: Path) -> Iterator[Path]:
 
 
 def _path(controller: str, proc: Path) -> PurePosixPath:
-    """The process's group: `3:cpu,cpuacct:/path`, or `0::/path` in version 2, which has one for all controllers."""
+    """Return the process's control group, from a line like `3:cpu,cpuacct:/path`, or `0::/path` in version 2."""
     for line in lines(proc / "self" / "cgroup"):
         _, controllers, path = line.split(":", 2)
         if controller in controllers.split(","):
@@ -118,7 +116,7 @@ def _path(controller: str, proc: Path) -> PurePosixPath:
 
 
 def resident_bytes(pid: int) -> int | None:
-    """Resident memory, None when there is no such process."""
+    """Return a process's resident memory, or None if it does not exist."""
     try:
         return int(psutil.Process(pid).memory_info().rss)
     except psutil.Error:
@@ -126,7 +124,7 @@ def resident_bytes(pid: int) -> int | None:
 
 
 def cpu_seconds(pid: int) -> float | None:
-    """User and system time of the process itself, None when there is no such process."""
+    """Return a process's own user and system time, or None if it does not exist."""
     try:
         times = psutil.Process(pid).cpu_times()
     except psutil.Error:
@@ -137,8 +135,8 @@ def cpu_seconds(pid: int) -> float | None:
 # ---- Python's garbage collector ---------------------------------------------------------------------
 
 YOUNG_OBJECTS: Final = 50_000
-"""Between two garbage collections; Python's default is 700. Messages make no cycles, and a hostile one makes 300 000
-objects, whose collections would double its time."""
+"""Allocations between two garbage collections; Python's default is 700. Messages create no cycles, and a hostile one
+creates 300 000 objects, whose collections would double its cost."""
 
 
 def exclude_from_collections() -> None:
