@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated, Literal
 
+import orjson
 import typer
 from msgspec import Struct
 
@@ -20,9 +21,11 @@ from cli.parts.files import (
 )
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import say
+from router.conversions.context import find_messages
 from router.conversions.convert import HEALTH_PERIMETER, PERIMETERS, PIVOT, Conversion, Side
 from router.conversions.refusals import NotConvertible
 from router.conversions.rules import load_rules
+from router.conversions.to_xml import write_xml
 from router.conversions.vehicles import Fleet
 from router.core.relay import hash_case
 from router.settings.pack_folders import shipped_packs
@@ -40,6 +43,8 @@ To = Annotated[
 ]
 Out = Annotated[Path | None, typer.Option(help="A folder for the results; due for more than one file.")]
 Format = Literal["json", "xml"]
+EXAMPLE_SAMU, EXAMPLE_SDIS = "fr.health.exemple.samu", "fr.fire.exemple.sdis"
+EXAMPLE_TIME = "2000-01-01T00:00:00+00:00"
 
 
 def register(app: typer.Typer) -> None:
@@ -56,11 +61,12 @@ def convert(
 ) -> None:
     """Convert messages to another format, model version or perimeter: one file to standard output, or all to a folder.
 
-    A change of format also takes bodies of use cases alone; one that is in the wanted format already keeps its bytes.
-    `--pack v1 --to v3` and `--to 15-18` convert as the hub does; fields that the result does not have are named on
-    standard error. The other perimeter is written in v3, unless `--to` names a pack. Of vehicles, files count in their
-    order, since a status alone does not tell which vehicle it is. One message may become several (`-2`, `-3` … behind
-    the file's name).
+    A file holds a whole message or a bare use case; one that is in the wanted format already keeps its bytes.
+    `--pack v1 --to v3` and `--to 15-18` convert as the hub does, and name the lost and the filled fields on standard
+    error. A bare use case has no sender and no recipient: where the result needs one, it gets an example.
+
+    The other perimeter is written in v3, unless `--to` names a pack. Give files about vehicles in their order: a status
+    needs the list before it. When one message becomes several, `-2`, `-3` … follow the file's name.
 
     What is not valid, or has no form there, is not converted, and said on standard error. Exit code 0: all are
     converted; 1: one is not; 2: misuse, or a file that cannot be read or written (the others are converted).
@@ -85,7 +91,7 @@ def convert(
 
 
 class _Wanted(Struct):
-    """What `--to` asks for. `fleets`: what the files so far told of vehicles, by sender, recipient and case."""
+    """The target that `--to` names. `fleets` has the vehicles of the earlier files, by sender, recipient and case."""
 
     format: Format | None
     rootless: UseCase | None
@@ -110,8 +116,8 @@ def _wanted(to: list[str], source: Pack, rootless: UseCase | None, config: Path 
         (after,) = perimeters
         before = next(name for name in PERIMETERS if name != after)
     sides = Side(source.manifest.generation, before), Side(target.manifest.generation, after)
-    conversion = Conversion(load_rules(shipped_packs()), *sides, target)
-    return _Wanted(forms[0] if forms else None, None, target, conversion, {})
+    conversion = Conversion(load_rules(shipped_packs()), *sides, target, source)
+    return _Wanted(forms[0] if forms else None, rootless, target, conversion, {})
 
 
 def _stem(file: str) -> str:
@@ -126,53 +132,83 @@ def _check_folder(files: list[str], out: Path) -> None:
 
 
 def _results(file: str, body: bytes, pack: Pack, wanted: _Wanted) -> list[tuple[Format, bytes]] | None:
-    """What a file becomes, each with its format; None, and the reasons on standard error, when it cannot."""
+    """Convert one file; return each result with its format. Print the reasons and return None if that fails."""
     document = judge(pack, body, wanted.rootless)
+    form = wanted.format or document.format
     if document.faults:
         _refuse(file, document.faults)
         return None
-    if wanted.conversion is None:
-        made = [(document, body)]
-    else:
-        texts = _spoken(file, document, wanted.conversion, wanted.fleets)
-        if texts is None:
-            return None
-        made = [(judge(wanted.pack, text), text) for text in texts]
+    if wanted.conversion is None and form == document.format:
+        return [(form, body)]
+    texts = _convert_models(file, document, wanted.conversion, wanted.fleets) if wanted.conversion else None
+    made = [document] if wanted.conversion is None else [judge(wanted.pack, text) for text in texts or ()]
     results: list[tuple[Format, bytes]] = []
-    for result, text in made:
-        form = wanted.format or document.format
+    for result in made:
         if result.faults:
             _refuse(file, result.faults)
             return None
         try:
-            changed = text if result.format == form else converted(wanted.pack, result, form, wanted.rootless)
+            results.append((form, _write_format(file, result, form, wanted)))
         except Unwritable as error:
             _refuse(file, error.faults)
             return None
-        results.append((form, changed))
-    return results
+    return results or None
 
 
-def _spoken(file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]) -> Sequence[bytes] | None:
-    """The JSON of the messages in the version and perimeter wanted."""
-    if not document.whole or document.json is None:
-        _say(file, "only a whole message has a sender and a time, which the result needs")
-        return None
-    key = hash_case(document.json)
+def _write_format(file: str, document: Document, form: Format, wanted: _Wanted) -> bytes:
+    if form == "json":
+        return converted(wanted.pack, document, form, wanted.rootless)
+    xml, lost = write_xml(document.json or b"", wanted.pack, document.whole)
+    _say_fields(file, "lost", lost)
+    return xml
+
+
+def _convert_models(file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]) -> Sequence[bytes]:
+    """Return the JSON of what a document becomes in the other version or perimeter; none if it is refused."""
+    assert document.json is not None  # it is valid
+    text = document.json if document.whole else _add_envelope(document.json, conversion)
+    key = hash_case(text)
     try:
-        made = conversion.convert(document.json, fleets.get(key))
+        made = conversion.convert(text, fleets.get(key))
     except NotConvertible as refused:
         _say(file, refused.cause)
-        return None
+        return ()
     if made.fleet is not None:
         fleets[key] = made.fleet
-    if made.lost:
-        _say(file, f"lost: {', '.join(made.lost)}")
-    if made.filled:
-        _say(file, f"filled: {', '.join(made.filled)}")
+    _say_fields(file, "lost", made.lost)
+    _say_fields(file, "filled", made.filled)
     if made.left_out:
         _say(file, made.left_out)
-    return made.messages or None
+    if document.whole:
+        return made.messages
+    return [orjson.dumps(find_messages(orjson.loads(message))[0]) for message in made.messages]
+
+
+def _add_envelope(use_case: bytes, conversion: Conversion) -> bytes:
+    """Put a bare use case into an envelope between example parties."""
+    sender, recipient = (
+        EXAMPLE_SDIS if side.is_fire else EXAMPLE_SAMU for side in (conversion.source, conversion.target)
+    )
+    return orjson.dumps(
+        {
+            "distributionID": f"{sender}_1",
+            "senderID": sender,
+            "dateTimeSent": EXAMPLE_TIME,
+            "dateTimeExpires": EXAMPLE_TIME,
+            "distributionStatus": "Actual",
+            "distributionKind": "Report",
+            "descriptor": {
+                "language": "fr-FR",
+                "explicitAddress": {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient},
+            },
+            "content": [{"jsonContent": {"embeddedJsonContent": {"message": orjson.Fragment(use_case)}}}],
+        }
+    )
+
+
+def _say_fields(file: str, word: str, fields: Sequence[str]) -> None:
+    if fields:
+        _say(file, f"{word}: {', '.join(fields)}")
 
 
 def _refuse(file: str, faults: Sequence[Fault]) -> None:

@@ -23,6 +23,7 @@ from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
 from validators import Lang, PackError, load_pack
+from validators.code_maps import CODE_MAPS, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
 
@@ -39,7 +40,7 @@ Generation = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    add_group(app, "schemas", "Model packs.", list_, show, diff, check, import_)
+    add_group(app, "schemas", "Model packs.", list_, show, diff, check, import_, codes)
 
 
 def list_(config: ConfigFile = None) -> None:
@@ -139,8 +140,6 @@ def import_(
     if not directory.is_dir():
         fail(f"{directory}: is no folder")
     called = name or directory.resolve().name.lower()
-    if not re.fullmatch(PACK_NAME, called):
-        fail(f"{called!r} is no name for a pack (small letters, digits and . _ -): give one with --name")
     base = namespace or _shipped_manifests()[-1].base_namespace
     pattern = _pattern(base)
     if generation is not None:
@@ -148,9 +147,7 @@ def import_(
             fail(f"--generation: {generation!r} is none of {', '.join(GENERATIONS)}")
         pattern = msgspec.structs.replace(pattern, generation=generation)
     settings = _load(config)
-    target = pack_folder(called, settings.packs.folder)
-    if target.exists():
-        fail(f"there is a pack {called!r} already, in {target}: take it away, or give another --name")
+    target = _new_folder(called, settings)
     try:
         files = {path.name: path.read_bytes() for path in sorted(directory.glob(f"*{SUFFIX}"))}
         made = import_models(files, called, pattern, base)
@@ -166,6 +163,56 @@ def import_(
     say(f"{target}: version {pack_version}, {use_cases} use cases, converted like {pattern.generation}")
     if left_out:
         say(f"left out, since the envelope does not lead there: {', '.join(left_out)}")
+
+
+def codes(
+    directory: Annotated[Path, typer.Argument(metavar="DIR", help="A folder of CSV files: from,to,to_label.")],
+    name: Annotated[str, typer.Option(help="The new pack's name.")],
+    pack: Annotated[str, typer.Option(help="The pack to copy.")] = "v3",
+    config: ConfigFile = None,
+) -> None:
+    """Make a pack with a site's code maps, for a vhost of perimeter 15-18.
+
+    The hub then translates the codes of each case between that vhost and the health force. The files are named
+    from_cisu_to_rs_FIELD.csv and from_rs_to_cisu_FIELD.csv; FIELD is whats_happen, health_motive, risk_threat or
+    location_kind. Exit code 1: faults, and nothing is written.
+    """
+    settings = _load(config)
+    source, target = pack_folder(pack, settings.packs.folder), _new_folder(name, settings)
+    tables = sorted(directory.glob("*.csv"))
+    if not tables:
+        fail(f"{directory}: has no CSV file")
+    if not (source / MANIFEST).is_file():
+        fail(f"no model pack {pack!r}: see `hubex schemas list`")
+    maps: dict[str, object] = {}
+    faults: list[str] = []
+    try:
+        for path in tables:
+            own: list[str] = []
+            maps[path.stem] = read_csv(path.read_bytes(), own)
+            faults += [f"{path.name}: {fault}" for fault in own]
+        if faults:
+            raise PackError(directory, faults)
+        files = {str(path.relative_to(source)): orjson.loads(path.read_bytes()) for path in source.rglob("*.json")}
+        files |= {MANIFEST: files[MANIFEST] | {"pack": name}, CODE_MAPS: maps}
+        _write(files, target, Audit.of(settings))
+    except PackError as error:
+        for fault in error.faults:
+            say(f"{directory}: {fault}", err=True)
+        raise typer.Exit(1) from None
+    except (OSError, orjson.JSONDecodeError) as error:
+        fail(str(error))
+    say(f"{target}: {pack} with {len(maps)} code maps")
+
+
+def _new_folder(name: str, settings: Config) -> Path:
+    """Return the folder for a new pack. End the command if the name is not allowed or taken."""
+    if not re.fullmatch(PACK_NAME, name):
+        fail(f"{name!r} is no name for a pack (small letters, digits and . _ -): give one with --name")
+    target = pack_folder(name, settings.packs.folder)
+    if target.exists():
+        fail(f"pack {name!r} already exists in {target}: remove it or use another --name")
+    return target
 
 
 def _load(config: Path | None) -> Config:

@@ -6,6 +6,7 @@ from typing import Final
 import msgspec
 import orjson
 
+from validators.code_maps import CODE_MAPS, CodeMaps, find_faults
 from validators.manifest import MANIFEST, Manifest, ManifestError, ModelEntry, UseCase, read_manifest
 from validators.model import Array, Node, Object, Text
 from validators.nomenclatures import Nomenclature
@@ -54,9 +55,21 @@ class _Loader:
         content = self._model(manifest.envelope, _content_only(shell), OPAQUE)
         header = self._model(manifest.header, self._schema(manifest.header.file))
         use_cases = {case.root: self._model(case, self._schema(case.file)) for case in manifest.use_cases}
+        maps = self._code_maps({root: model.node for root, model in use_cases.items()})
         if self._faults:
             raise PackError(self._folder, list(dict.fromkeys(self._faults)))
-        return Pack(manifest, envelope, content, header, use_cases)
+        return Pack(manifest, envelope, content, header, use_cases, maps)
+
+    def _code_maps(self, use_cases: dict[str, Object]) -> CodeMaps:
+        try:
+            maps = msgspec.json.decode((self._folder / CODE_MAPS).read_bytes(), type=CodeMaps)
+        except FileNotFoundError:
+            return {}
+        except (OSError, msgspec.DecodeError) as error:
+            self._faults.append(f"{CODE_MAPS}: {error}")
+            return {}
+        self._faults += [f"{CODE_MAPS}: {fault}" for fault in find_faults(maps, use_cases)]
+        return maps
 
     def _files(self, folder: str) -> list[Path]:
         return sorted((self._folder / folder).glob("*.json"))

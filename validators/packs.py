@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from validators.accept import Acceptor
+from validators.code_maps import CodeMaps
 from validators.explain import collect
 from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, field_path
 from validators.manifest import Manifest
@@ -37,13 +38,20 @@ class Pack:
     """Validates messages against one model pack. Raises only `ContentFaults`, whatever the input."""
 
     def __init__(
-        self, manifest: Manifest, envelope: Model, content: Model, header: Model, use_cases: Mapping[str, Model]
+        self,
+        manifest: Manifest,
+        envelope: Model,
+        content: Model,
+        header: Model,
+        use_cases: Mapping[str, Model],
+        code_maps: CodeMaps,
     ) -> None:
         """Build the pack. `use_cases` maps root elements to models.
 
         `envelope` validates whole messages and `content` only that field; neither looks inside `message`.
         """
         self.manifest = manifest
+        self.code_maps = code_maps
         self.name = manifest.pack
         self.version = manifest.version
         self._envelope, self._content, self._header, self._use_cases = envelope, content, header, use_cases

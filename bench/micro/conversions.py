@@ -17,10 +17,11 @@ def conversion(source: Side, target: Side, count: int) -> Callable[[], object]:
     rules, pack = load_rules(shipped_packs()), load_pack(shipped_packs() / target.generation)
     bodies = Bodies(seed=1, started=1.8e9, mix={"rs-eda": 1.0}, count=count)
     texts = [bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body for n in range(count)]
+    source_pack = load_pack(shipped_packs() / source.generation)
     if source != V3:
-        older = Conversion(rules, V3, source, load_pack(shipped_packs() / source.generation))
+        older = Conversion(rules, V3, source, source_pack, load_pack(shipped_packs() / V3.generation))
         texts = [older.convert(text).messages[0] for text in texts]
-    convert = Conversion(rules, source, target, pack).convert
+    convert = Conversion(rules, source, target, pack, source_pack).convert
 
     def work() -> list[object]:
         return [read_json(convert(text).messages[0], pack) for text in texts]

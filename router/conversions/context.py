@@ -1,4 +1,4 @@
-"""The message around an element that rules change, and the ways into it."""
+"""The message that rules change, the fields that they lose or fill, and helpers to reach a field."""
 
 import re
 from collections.abc import Callable
@@ -7,105 +7,116 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from router.conversions.notes import block, words
-from validators.dates import to_the_second
-
 Element = dict[str, Any]
 Way = tuple[str, ...]
-_ALERT_NOTES: Final = "initialAlert.notes"
+"""The path to a field, as its names."""
+ALERT_NOTES: Final = "initialAlert.notes"
 _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for byte in range(256))
-"""For each byte a letter or a digit."""
+"""Maps each byte to a letter or a digit."""
 MARK: Final = ":hub-"
-"""Between the id of a message and the number of one that the hub made of it, from 2 on."""
+"""When one message becomes several, the second and later ones have this mark and their number behind its id."""
 _MADE: Final = re.compile(rf"{MARK}\d+\Z").search
 
 
 def own_id(identifier: str) -> str:
-    """The id that the sender gave, of a message or of one that was made of it."""
+    """Return the id that the sender gave its message, without the hub's mark."""
     found = _MADE(identifier)
     return identifier[: found.start()] if found else identifier
 
 
 class Context(Struct):
-    """The message around an element. `root` is the body of its use case, `lost` the fields that the target will not
-    have as they were, `names` what templates may name, once one was filled."""
+    """The state of one conversion. `lost` and `filled` are ordered sets of field names, and never hold a value."""
 
     root: Element
+    """The body of the use case."""
     identifier: str
     sender: str
     recipient: str
     sent: str
-    lost: dict[str, None]
+    lost: dict[str, None] = {}
+    """The fields that the target does not have as they were."""
+    filled: dict[str, None] = {}
+    """The fields whose values the hub made up."""
+    outer: Element = {}
+    """The element whose list the current rule walks."""
     names: dict[str, str] = {}
+    """The values of a template's placeholders, made at first use."""
 
-    def made_up(self, place: str, length: int) -> str:
-        """Letters and digits that follow from the message's id and a place in it alone."""
+    def derive_id(self, place: str, length: int) -> str:
+        """Return letters and digits that depend only on the message's id and on `place`."""
         digest = blake2b(f"{self.identifier}|{place}".encode("utf-8", "surrogatepass"), digest_size=length).digest()
         return digest.translate(_LETTERS).decode("ascii")
 
-    def filled(self, template: str) -> str:
-        """A text with the names of the message in its braces."""
+    def expand(self, template: str) -> str:
+        """Replace the placeholders `{sender}`, `{recipient}`, `{name}` and `{stamp}` in a rule's text."""
+        if "{" not in template:
+            return template
         if not self.names:
-            stamp = f"{''.join(filter(str.isdecimal, self.sent[:19]))}-{self.made_up('stamp', 4)}"
+            time = self.sent[:19].replace("-", "").replace(":", "")
+            stamp = f"{time[:8]}{time[9:]}-{self.derive_id('stamp', 4)}"
             name = self.sender.removeprefix("fr.health.")
             self.names = {"sender": self.sender, "recipient": self.recipient, "name": name, "stamp": stamp}
         return template.format_map(self.names)
 
-    def note(self, element: Element, into: str, label: str, value: Any) -> None:
-        """Writes a value as text: into a medical note, about the patient that the element names, or where `into`
-        says. Without an alert there are no notes of it: then it is a medical note, too."""
-        text = f"{label}{words(value) if into else block(value)}"
-        if into.endswith("[]"):
-            element.setdefault(into[:-2], []).append(text)
-        elif into == _ALERT_NOTES and isinstance(self.root.get("initialAlert"), dict):
-            notes = self.root["initialAlert"].setdefault("notes", [])
-            notes.append({"freetext": text, "creation": to_the_second(self.sent)})
-        elif into and into != _ALERT_NOTES:
-            way = tuple(into.split("."))
-            before = (reached(self.root, way[:-1]) or {}).get(way[-1]) or ""
-            put(self.root, way, f"{before}{text}".lstrip("\n"))
+    def write_note(self, element: Element, into: str, text: str) -> None:
+        """Add a text to the field `into` of the element: `x[]` is a list of texts, `../x[]` one of the outer
+        element, `/x[]` one of the use case. Without `into`, or for the notes of an absent alert, add a medical note.
+        """
+        if into == ALERT_NOTES and type(alert := self.root.get("initialAlert")) is dict:
+            alert.setdefault("notes", []).append({"freetext": text})
+        elif not into or into == ALERT_NOTES:
+            self._write_medical_note(element, text)
+        elif into.endswith("[]"):
+            start, slash, name = into[:-2].rpartition("/")
+            holder = self.outer if start else self.root if slash else element
+            holder.setdefault(name, []).append(text)
         else:
-            self._medical_note(element, text)
+            way = tuple(into.split("."))
+            before = get(element, way)
+            put(element, way, f"{before}\n{text}" if before else text)
 
-    def _medical_note(self, element: Element, text: str) -> None:
+    def _write_medical_note(self, element: Element, text: str) -> None:
         notes = self.root.setdefault("medicalNote", [])
         patient = element.get("patientId") or element.get("idPat") or ""
         about = {"patientId": patient} if ".patient." in patient else {}
         owner = ".".join(patient.split(".")[:3]) if about else self.root.get("owner") or self.sender
-        identifier = f"{owner}.medicalNote.{self.made_up(f'medicalNote[{len(notes)}]', 7)}"
+        identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"
         notes.append({**about, "medicalNoteId": identifier, "freetext": text, "operator": {"role": "AUTRE"}})
+        self.filled["medicalNote.medicalNoteId"] = self.filled["medicalNote.operator.role"] = None
 
 
 Rule = Callable[[Element, Context], None]
 
 
-# ---- ways into an element ------------------------------------------------------------------------
+def find_messages(envelope: Element) -> list[Element]:
+    """Return the header and use case of each content of a whole message."""
+    return [content["jsonContent"]["embeddedJsonContent"]["message"] for content in envelope["content"]]
 
 
-def reached(element: Element, way: Way) -> Element | None:
-    """The object at the end of a way; None where there is none."""
+def get(element: Element, way: Way) -> Any:
+    """Return the value at a path, or None."""
+    value: Any = element
     for name in way:
-        element = element.get(name)  # type: ignore[assignment]
-        if type(element) is not dict:
+        if type(value) is not dict:
             return None
-    return element
+        value = value.get(name)
+    return value
 
 
 def put(element: Element, way: Way, value: Any) -> None:
-    """Writes a value, with the objects on the way to it."""
+    """Write a value, and create the objects on its path."""
     for name in way[:-1]:
         element = element.setdefault(name, {})
     element[way[-1]] = value
 
 
-def taken(element: Element, way: Way) -> Any:
-    """Removes and returns a value, None where there is none; with it goes what is left empty on the way."""
-    if len(way) == 1:
-        return element.pop(way[0], None)
-    inner = element.get(way[0])
-    if type(inner) is not dict:
-        return None
-    found = taken(inner, way[1:])
-    if not inner and found is not None:
-        del element[way[0]]
+def take(element: Element, way: Way) -> Any:
+    """Remove and return the value at a path, or None. Remove the objects that this leaves empty."""
+    holder: Any = element
+    for name in way[:-1]:
+        if type(holder := holder.get(name)) is not dict:
+            return None
+    found = holder.pop(way[-1], None)
+    if not holder and found is not None and len(way) > 1:
+        take(element, way[:-1])
     return found

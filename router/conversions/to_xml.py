@@ -5,8 +5,10 @@ from typing import Any, Final
 
 import orjson
 
+from router.conversions.context import find_messages
 from router.conversions.whitelist import safe_name
 from validators import Pack, Unwritable
+from validators.documents import judge
 
 _LINE_BREAK: Final = re.compile("[\x0b\x0c]")
 _FORBIDDEN: Final = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
@@ -15,33 +17,32 @@ _FREE_CONTENT: Final = ("customContent", "sourceMessage")
 """A client chooses the field names in these, so the names may hold its data and are not told."""
 
 
-def write_xml(text: bytes, pack: Pack) -> tuple[bytes, tuple[str, ...]]:
-    """Write a message as XML; return it with the fields that had to change. Raises Unwritable.
+def write_xml(text: bytes, pack: Pack, is_whole: bool = True) -> tuple[bytes, tuple[str, ...]]:
+    """Write a message, or a bare use case, as XML; return it with the fields that had to change. Raises Unwritable.
 
     A vertical tab or a form feed becomes a line break, any other forbidden character U+FFFD. An empty list is left out.
     The envelope never changes: it holds the ids by which the sender knows the message.
     """
+    write = pack.xml.write_message if is_whole else pack.xml.write_case
     try:
-        return pack.xml.write_message(text), ()
+        return write(text), ()
     except Unwritable as error:
         if error.faults[0].rule not in _REPAIRABLE:
             raise
         unwritable = error
-    envelope = orjson.loads(text)
-    roots = {case.root for case in pack.manifest.use_cases}
+    document = orjson.loads(text)
+    roots = {case.root for case in pack.manifest.use_cases}.difference(_FREE_CONTENT)
     lost: dict[str, None] = {}
     try:
-        for content in envelope["content"]:
-            message = content["jsonContent"]["embeddedJsonContent"]["message"]
+        for message in find_messages(document) if is_whole else (document,):
             for name, value in message.items():
-                path = "" if name in roots and name not in _FREE_CONTENT else safe_name(name)
-                message[name] = _repair(value, path, lost)
-        repaired = orjson.dumps(envelope)
+                message[name] = _repair(value, "" if name in roots else safe_name(name), lost)
+        repaired = orjson.dumps(document)
     except (RecursionError, orjson.JSONEncodeError):
         raise unwritable from None
-    if pack.check_message(repaired):  # for example, the empty list was required
+    if judge(pack, repaired).faults:  # for example, the empty list was required
         raise unwritable
-    return pack.xml.write_message(repaired), tuple(lost)
+    return write(repaired), tuple(lost)
 
 
 def _repair(value: Any, path: str, lost: dict[str, None]) -> Any:

@@ -1,4 +1,4 @@
-"""The white-list of a conversion: all that its shape does not name is taken away, and told."""
+"""The white-list: remove each field that a shape does not name, and tell it as lost."""
 
 import re
 from collections.abc import Mapping
@@ -6,9 +6,12 @@ from typing import Final
 
 from router.conversions.context import Context, Element, Rule
 
-_PLAIN_NAME: Final = re.compile(r"[A-Za-z]\w{0,63}", re.ASCII).fullmatch
 Shape = Mapping[str, "Shape | None"]
-"""The fields of a class that pass; None: a value without fields of its own."""
+"""The fields of a class that pass. None: a plain value, or a list of plain values."""
+_PLAIN_NAME: Final = re.compile(r"[A-Za-z]\w{0,63}", re.ASCII).fullmatch
+_PLAIN: Final = frozenset((str, int, float, bool))
+_OBJECTS: Final = frozenset((dict,))
+_NOTHING: Final[Shape] = {}
 
 
 def safe_name(field: str) -> str:
@@ -16,39 +19,34 @@ def safe_name(field: str) -> str:
     return field if _PLAIN_NAME(field) else "?"
 
 
-def keep(shape_: Shape) -> Rule:
-    """Takes away all that the shape does not name."""
+def keep(shape: Shape) -> Rule:
+    """Build the rule that removes each field that the shape does not name."""
 
     def rule(element: Element, context: Context) -> None:
-        _project(element, shape_, "", context.lost)
+        _project(element, shape, "", context)
 
     return rule
 
 
-def _project(element: Element, shape_: Shape, before: str, lost: dict[str, None]) -> None:
+def _project(element: Element, shape: Shape, before: str, context: Context) -> None:
     gone = []
     for field, value in element.items():
-        inner, kind = shape_.get(field, _NOTHING), type(value)
+        inner = shape.get(field, _NOTHING)
         if inner is None:
-            if kind in _PLAIN or (kind is list and _PLAIN.issuperset(map(type, value))):
+            if type(value) in _PLAIN or (type(value) is list and _PLAIN.issuperset(map(type, value))):
                 continue
-        elif kind is dict and inner:
-            _project(value, inner, f"{before}{field}.", lost)
+        elif type(value) is dict and inner:
+            _project(value, inner, f"{before}{field}.", context)
             if not value:
                 gone.append(field)
             continue
-        elif kind is list and inner and _OBJECTS.issuperset(map(type, value)):
+        elif type(value) is list and inner and _OBJECTS.issuperset(map(type, value)):
             for item in value:
-                _project(item, inner, f"{before}{field}.", lost)
+                _project(item, inner, f"{before}{field}.", context)
             if not any(value):
                 gone.append(field)
             continue
         gone.append(field)
-        lost[f"{before}{safe_name(field)}"] = None
+        context.lost[f"{before}{safe_name(field)}"] = None
     for field in gone:
         del element[field]
-
-
-_PLAIN: Final = frozenset((str, int, float, bool))
-_OBJECTS: Final = frozenset((dict,))
-_NOTHING: Final[Shape] = {}

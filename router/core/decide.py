@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
+from router.conversions.crossing import reduce_reports
 from router.conversions.refusals import NotConvertible
 from router.core.clients import Client, Format, KeyOwner, Ordering, owner_by_key
 from router.core.decisions import (
@@ -54,7 +55,7 @@ from router.core.message_ids import (
     redacted,
     referenced,
 )
-from router.core.perimeter import kept_inside
+from router.core.perimeter import is_leaving_report, kept_inside
 from router.core.routes import Route
 from router.core.sharing import EXERCISE, Sharing
 from router.core.vhosts import IN_ALL_PERIMETERS
@@ -211,20 +212,29 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
             return Retry(names.REASON_PACK_MISSING, client.id, facts)
         return Convert(other, route.reader, found, queue, expiration_ms, client, client.id, facts)
     converted_to, warnings = route.format if route.format is not form else None, found.warnings
+    text = found.text
     lost: tuple[str, ...] = ()
+    filled: tuple[str, ...] = ()
+    if ERROR_REPORT in found.use_cases and is_leaving_report(found, client, route.reader.id, rules.directory.force):
+        text, lost, filled = reduce_reports(text)
+        if lost or form is _XML:  # XML may have comments
+            converted_to = route.format
     if converted_to is None:
         body = readable(delivery.body) if form is _XML else delivery.body
         if warnings:  # a reader of XML gets what JSON has no place for
             warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
     else:
         try:
-            body, lost = converted(found.text, converted_to, rules.pack, rules.max_message_bytes)
+            body, changed = converted(text, converted_to, rules.pack, rules.max_message_bytes)
+            lost += changed
         except NotConvertible as error:
             return _refuse(message, Refusal(rules.conversion_code(client), error.cause), facts)
     if route.reader.max_message_bytes and (refusal := refused_size(body, route.reader)) is not None:
         return _refuse(message, refusal, facts)
     content_type = CONTENT_TYPE[route.format]
-    return Forward(queue, expiration_ms, body, content_type, converted_to, warnings, client, client.id, facts, lost)
+    return Forward(
+        queue, expiration_ms, body, content_type, converted_to, warnings, client, client.id, facts, lost, filled
+    )
 
 
 def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:
@@ -309,7 +319,12 @@ def _check_force(message: _Message, rules: Rules) -> Refusal | None:
         return None
     if route is not None and route.vhost != rules.vhost:
         return None
-    kept = kept_inside(message.reading, message.delivery.body, rules.pack)
+    reading, reader_id = message.reading, message.recipient if route is None else route.reader.id
+    if reading.use_cases == (ERROR_REPORT,) and is_leaving_report(
+        reading, message.owner.client, reader_id, rules.directory.force
+    ):
+        return None  # `_send` removes its texts
+    kept = kept_inside(reading, message.delivery.body, rules.pack)
     return None if kept is None else Refusal(Code.UNROUTABLE_MESSAGE, kept)
 
 

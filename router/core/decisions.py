@@ -98,7 +98,8 @@ class Forward(Struct, frozen=True):
     client_id: str
     facts: Facts
     lost: tuple[str, ...] = ()
-    """The fields that XML cannot carry as they were."""
+    """The fields that XML cannot carry as they were, or that may not leave the health force."""
+    filled: tuple[str, ...] = ()
 
 
 class Convert(Struct, frozen=True):

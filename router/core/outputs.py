@@ -70,7 +70,7 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
     if properties.headers.texts:
         headers += properties.client_headers(rules.forwarded_headers)
     if decision.converted_to is not None:
-        headers += _conversion_header(decision.converted_to.value, decision.lost, ())
+        headers += _conversion_header(decision.converted_to.value, decision.lost, decision.filled)
     if properties.content_type != decision.content_type:
         properties = retyped(properties, decision.content_type)
     first, last = numbered(properties, headers, decision.expiration_ms)

@@ -1,8 +1,7 @@
-"""Which models may leave the health force, and what a health actor sends to another force instead of the others.
+"""Check a message that goes to another force, and tell a health actor what to send instead.
 
-Law: a model that `MAY_LEAVE` does not list goes from health actor to health actor alone, whatever the directory, the
-sharing policy or the model pack say: they can forbid more, and allow nothing of it. What models leave open (free
-content, a quoted message) leaves the force only when it names nothing of a patient.
+Law: only a model of `CROSSING` leaves the health force. What a model leaves open (free content, a quoted message)
+leaves only when it names no field of a patient.
 """
 
 import re
@@ -11,31 +10,14 @@ from typing import Final
 
 import orjson
 
+from router.conversions.crossing import CROSSING
+from router.core.clients import Client
 from router.core.envelope import Reading
 from router.core.error_codes import cause
+from router.names import HEALTH_PREFIX
 from validators import KnownWhole, Pack
 
-MAY_LEAVE: Final = frozenset(
-    (
-        "RC-DE",
-        "RC-EDA",
-        "RC-REF",
-        "RC-RI",
-        "RS-DR",
-        "RS-RR",
-        "EMSI",
-        "GEO-POS",
-        "GEO-REQ",
-        "GEO-RES",
-        "TECHNICAL",
-        "TECHNICAL_NOREQ",
-        "RS-ERROR",
-        "RS-INFO",
-        "customContent",
-    )
-)
-"""The models shared between forces, and those that hold nothing of a case."""
-
+MAY_LEAVE: Final = frozenset(CROSSING)
 CASE: Final = ("RC-EDA",)
 RESOURCES: Final = ("RC-RI", "EMSI")
 INSTEAD: Final[Mapping[str, tuple[str, ...]]] = {
@@ -43,7 +25,7 @@ INSTEAD: Final[Mapping[str, tuple[str, ...]]] = {
     "RS-SR": RESOURCES,
     "RS-ER": RESOURCES,
 }
-"""What tells another force the same, as far as it may know: the first that the pack has. `CASE` for all others."""
+"""The models to send to another force instead: the first that the pack has. For all others it is `CASE`."""
 
 HEALTH_ROOTS: Final = (
     "createCaseHealth",
@@ -94,8 +76,18 @@ _NAMED: Final = re.compile(
 _ERROR_REPORT: Final = "RS-ERROR"  # its cause is a text that may quote the message
 
 
+def is_leaving_report(found: Reading, client: Client, reader_id: str, force: str) -> bool:
+    """Return whether a health client's error report leaves the health force here. On another force's hub, what comes
+    from the health force's hub has left already."""
+    envelope = found.envelope
+    if _ERROR_REPORT not in found.use_cases or not envelope.senderID.startswith(HEALTH_PREFIX):
+        return False
+    stays = envelope.recipient.startswith(HEALTH_PREFIX) and reader_id.startswith(HEALTH_PREFIX)
+    return not stays and (force == HEALTH_PREFIX or not client.speaks_for)
+
+
 def kept_inside(found: Reading, body: bytes, pack: Pack) -> str | None:
-    """Why a valid message may not leave the health force, for its sender; None when it may."""
+    """Return why a valid message may not leave the health force, or None if it may."""
     use_cases = found.use_cases
     if not MAY_LEAVE.issuperset(use_cases):
         use_case = next(case for case in use_cases if case not in MAY_LEAVE)
@@ -110,13 +102,13 @@ def kept_inside(found: Reading, body: bytes, pack: Pack) -> str | None:
 
 
 def _unescaped(text: bytes) -> bytes:
-    """`text` is JSON, in which a name may be written with escapes."""
+    """Resolve the escapes in JSON text: a name may be written with them."""
     return orjson.dumps(orjson.loads(text)) if rb"\u00" in text else text
 
 
 def names_a_patient(text: bytes) -> bool:
-    """Whether JSON text names a field of a patient or a health model: in any case (.NET writes `Patient`), and where it
-    was escaped to stand in XML."""
+    """Return whether JSON text names a patient's field or a health model, in any case (.NET writes `Patient`), even
+    escaped for XML."""
     text = text.lower()
     if b"&" in text:
         text = text.replace(b"&quot;", b'"').replace(b"&lt;", b"<").replace(b"&gt;", b">")

@@ -9,6 +9,7 @@ from typing import Final
 
 import orjson
 
+from router.conversions.crossing import reduce_reports
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing, refused_size, refused_use_case
@@ -17,7 +18,7 @@ from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted, conversion_code
 from router.core.fleets import fits
 from router.core.formats import converted
-from router.core.perimeter import kept_inside
+from router.core.perimeter import is_leaving_report, kept_inside
 from router.names import HEALTH_PREFIX, NO_REFERENCE
 
 _FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
@@ -56,12 +57,18 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
     refused = None
     wanted = convert.reader.wire_format
     bodies = []
+    # A conversion to the fire service's models reduces a report itself. Another force may also read the health models.
+    is_leaving = is_leaving_report(convert.reading, convert.client, convert.reader.id, rules.directory.force)
+    must_reduce = is_leaving and not (other.conversion.changes_perimeter and other.conversion.target.is_fire)
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
         if made.fleet is not None and not fits(made.fleet, rules.max_message_bytes):
             raise refusal("vehicles_too_large")
-        lost = list(made.lost)
+        lost, filled = list(made.lost), made.filled
         for text in made.messages:
+            if must_reduce:
+                text, removed, filled = reduce_reports(text)
+                lost += removed
             found = read_json(text, other.pack, cause_of_converted)
             if isinstance(found, Unread):
                 raise NotConvertible(found.cause)
@@ -90,7 +97,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
         made.fleet,
         other.conversion.changes_perimeter,
         convert.reading.warnings,
-        made.filled,
+        filled,
         _refuse(convert, conversion_code(rules.pack), made.left_out) if made.left_out else None,
     )
 

@@ -114,9 +114,9 @@ class Recorder:
             self._marked.n += 1
         if isinstance(decision, Forward):
             converted = decision.converted_to.value if decision.converted_to is not None else ""
-            filled = inbox_vhost = ""
+            inbox_vhost = ""
         else:
-            converted, filled, inbox_vhost = decision.conversion, ", ".join(decision.filled), decision.vhost
+            converted, inbox_vhost = decision.conversion, decision.vhost
         if converted:
             self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
@@ -152,7 +152,7 @@ class Recorder:
             delivery.transient,
             converted,
             ", ".join(decision.lost),
-            filled,
+            ", ".join(decision.filled),
             len(decision.warnings),
             facts.ack_refused,
             facts.ack_step,

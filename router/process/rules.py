@@ -25,7 +25,9 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
 
     def other_vhosts(source: str) -> dict[str, OtherVhost]:
         return {
-            name: OtherVhost(name, directories[name], pack, _conversion(sides[source], sides[name], pack))
+            name: OtherVhost(
+                name, directories[name], pack, _conversion(sides[source], sides[name], pack, usable[source])
+            )
             for name, pack in usable.items()
             if name != source
         }
@@ -50,5 +52,5 @@ _conversion_rules = cache(load_rules)
 
 
 @lru_cache(maxsize=256)
-def _conversion(source: Side, target: Side, pack: Pack) -> Conversion:
-    return Conversion(_conversion_rules(shipped_packs()), source, target, pack)
+def _conversion(source: Side, target: Side, pack: Pack, source_pack: Pack) -> Conversion:
+    return Conversion(_conversion_rules(shipped_packs()), source, target, pack, source_pack)

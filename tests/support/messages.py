@@ -7,6 +7,8 @@ import uuid
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from router.conversions.crossing import NO_CAUSE
+
 Body = dict[str, Any]
 
 ODD_TIMES = {
@@ -98,7 +100,7 @@ def _inner(sender: str, recipient: str, kind: str, identifier: str, about: str |
 def _error(about: str) -> Body:
     return {
         "errorCode": {"statusCode": 703, "statusString": "UNKNOWN_SENDER"},
-        "errorCause": "expéditeur inconnu du logiciel destinataire",
+        "errorCause": NO_CAUSE,  # so that it reaches another force unchanged too
         "referencedDistributionID": about,
     }
 

@@ -144,7 +144,7 @@ def test_an_import_with_faults_names_all_and_writes_nothing(shell: Shell, models
     ("arguments", "told"),
     [
         (["import", "nowhere"], "nowhere: is no folder"),
-        (["import", "Models-26.1", "--name", "v3"], "there is a pack 'v3' already"),
+        (["import", "Models-26.1", "--name", "v3"], "pack 'v3' already exists"),
         (["import", "Models-26.1", "--name", "../x"], "'../x' is no name for a pack"),
         (["check", "v9"], "v9: is neither a folder nor a pack"),
         (["list", "--config", "nowhere.toml"], "nowhere.toml"),

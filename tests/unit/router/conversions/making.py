@@ -32,7 +32,7 @@ def rules() -> Rules:
 @cache
 def conversion(source: Side, target: Side) -> Conversion:
     known = target.generation in GENERATIONS
-    return Conversion(rules(), source, target, pack(target.generation if known else "v3"))
+    return Conversion(rules(), source, target, pack(target.generation if known else "v3"), pack(source.generation))
 
 
 def whole(use_case: dict[str, Any], sender: str = SAMU_A, recipient: str = SAMU_B, identifier: str = "") -> bytes:

@@ -8,11 +8,14 @@ from typing import Any
 import pytest
 
 from router.conversions.convert import PERIMETERS, Side
+from router.conversions.ids import WRAPPED
 from router.conversions.refusals import NotConvertible
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, SENT, after, conversion, use_case_in, whole
 
 HERE = Path(__file__).parent
 CASES: list[dict[str, Any]] = json.loads((HERE / "cases.json").read_text())
+OURS = HERE / "differences.json"
+"""The hub's own answers where it differs. Run this module to write them, then review the change."""
 PAGE = (HERE.parents[3] / "docs" / "conversions.md").read_text()
 DIFFERENT = {
     int(number)
@@ -29,6 +32,11 @@ MASKS = {
 FROM_FIRE = ("createCase", "resourcesInfoCisu")
 
 
+def _unwrap_ids(text: bytes) -> bytes:
+    """Undo the folding of ids such as "c": the national cases use them, though no model allows them."""
+    return re.sub(rb"%b(\w+\.)?x" % re.escape(WRAPPED.encode()), b"", text)
+
+
 def _result(case: dict[str, Any]) -> list[dict[str, Any]] | None:
     """What the hub makes of it: the use cases, and their ids where the case tells them; None when it is refused."""
     source, target, sender, recipient = Side(case["from"]), Side(case["to"]), SAMU_A, SAMU_B
@@ -40,7 +48,7 @@ def _result(case: dict[str, Any]) -> list[dict[str, Any]] | None:
     history = [whole(stored["message"], sender, recipient, stored["id"]) for stored in case.get("stored", ())]
     body = whole(case["in"], sender, recipient, case.get("id", ""))
     try:
-        made = after(conversion(source, target), history, body).messages
+        made = [_unwrap_ids(text) for text in after(conversion(source, target), history, body).messages]
     except NotConvertible:
         return None
     with_ids = any("id" in out for out in case.get("out", ()))
@@ -68,3 +76,16 @@ def _is_as_written(case: dict[str, Any]) -> bool:
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case['case']}-{case['title']}")
 def test_a_case_gives_what_is_written_unless_the_page_lists_it(case: dict[str, Any]) -> None:
     assert _is_as_written(case) == (case["case"] not in DIFFERENT)
+
+
+def _own_answers() -> dict[str, Any]:
+    return {str(case["case"]): _result(case) for case in CASES if case["case"] in DIFFERENT}
+
+
+def test_a_case_that_differs_gives_the_reviewed_answer() -> None:
+    assert _own_answers() == json.loads(OURS.read_text("utf-8"))
+
+
+if __name__ == "__main__":
+    lines = (f'"{number}": {json.dumps(answer, ensure_ascii=False)}' for number, answer in _own_answers().items())
+    OURS.write_text("{\n" + ",\n".join(lines) + "\n}\n", "utf-8")

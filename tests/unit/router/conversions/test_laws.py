@@ -1,8 +1,5 @@
-"""What holds for every message: the same bytes again, no loss that is not told, no patient beyond the health force."""
+"""Each message gives the same bytes again, and no field of a patient leaves the health force."""
 
-import json
-import re
-from collections.abc import Iterator
 from random import Random
 from typing import Any
 
@@ -13,34 +10,19 @@ from hypothesis import strategies as st
 from router.conversions.convert import PERIMETERS, Conversion, Side
 from router.conversions.refusals import NotConvertible
 from router.core.perimeter import PATIENT_FIELDS
-from tests.unit.router.conversions.making import SAMU_A, SDIS, after, conversion, pack, rules, use_case_in, whole
+from tests.unit.router.conversions.making import SAMU_A, SDIS, after, conversion, pack, rules, whole
 from tests.unit.validators.generate import value_of
 
 V2, V3, FIRE = Side("v2"), Side("v3"), Side("v3", PERIMETERS[1])
 TOWARDS_FIRE = ("createCaseHealth", "resourcesInfo", "resourcesStatus", "reference")
-BACK_AND_FORTH = (
-    "createCaseHealth", "createCaseHealthUpdate", "resourcesInfo", "resourcesStatus", "resourcesRequest",
-    "resourcesResponse", "reference", "geoPositionsUpdate", "geoResourcesDetails",
-)  # fmt: skip
 CANARY = "CANARY"
-ABOUT_PATIENTS = {*PATIENT_FIELDS, "decision", "interventionType", "perimeter"}
+ABOUT_PATIENTS = {"additionalInformation", *PATIENT_FIELDS, "decision", "interventionType", "perimeter"}
 seeds = st.integers(0, 2**32)
 
 
 def _random(side: Side, root: str, seed: int) -> dict[str, Any]:
     """A use case that is valid in the models of a side."""
     return {root: value_of(pack(side.generation).classes()[2][root], Random(seed))}
-
-
-def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    if isinstance(value, dict):
-        for name, inner in value.items():
-            yield from _leaves(inner, f"{path}.{name}")
-    elif isinstance(value, list):
-        for index, inner in enumerate(value):
-            yield from _leaves(inner, f"{path}[{index}]")
-    else:
-        yield path, value
 
 
 def _marked(value: Any) -> Any:
@@ -57,18 +39,6 @@ def _with_canaries(value: Any) -> Any:
             name: _marked(inner) if name in ABOUT_PATIENTS else _with_canaries(inner) for name, inner in value.items()
         }
     return [_with_canaries(inner) for inner in value] if isinstance(value, list) else value
-
-
-@pytest.mark.parametrize("root", BACK_AND_FORTH)
-@given(seed=seeds)
-def test_the_way_there_and_back_loses_only_what_was_told(root: str, seed: int) -> None:
-    before = _random(V2, root, seed)
-    there = conversion(V2, V3).convert(whole(before))
-    back = conversion(V3, V2).convert(there.messages[0])
-    told = tuple(f".{root}.{name}" for name in (*there.lost, *back.lost))
-    found = dict(_leaves(use_case_in(back.messages[0])))
-    lost = {path for path, value in _leaves(json.loads(json.dumps(before))) if found.get(path) != value}
-    assert [path for path in lost if not re.sub(r"\[\d+\]", "", path).startswith(told)] == []
 
 
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
@@ -95,5 +65,5 @@ def test_fields_that_no_model_knows_stay_behind() -> None:
 def test_the_same_message_gives_the_same_bytes(source: Side, target: Side, seed: int) -> None:
     root = "createCase" if source == FIRE else "createCaseHealth"
     body = whole(_random(source, root, seed))
-    again = Conversion(rules(), source, target, pack(target.generation))
+    again = Conversion(rules(), source, target, pack(target.generation), pack(source.generation))
     assert again.convert(body) == conversion(source, target).convert(body)

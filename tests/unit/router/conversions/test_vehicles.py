@@ -10,7 +10,7 @@ from router.conversions.context import Context
 from router.conversions.convert import PERIMETERS, Converted, Side
 from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import FLEET_MAX_BYTES
-from router.conversions.verbs import family
+from router.conversions.verbs import Field, Note, map_family
 from tests.unit.router.conversions.making import SAMU_A, SDIS, SENT, after, conversion, message_in, use_case_in, whole
 
 HERE, THERE = Side("v3"), Side("v3", PERIMETERS[1])
@@ -27,8 +27,9 @@ def test_a_vehicle_gets_a_type_that_the_recipients_models_know(known: Sequence[s
     """Models of one generation differ in it."""
     families = {"SMUR": ("SMUR", "VECTEUR_SANTE"), "": ("VECTEUR_SANTE",)}
     element, context = {"vehicleType": "SMUR.VLM"}, Context({}, "", "", "", "", {})
-    family(("vehicleType",), "vehicleType", families, None if known is None else frozenset(known))(element, context)
-    assert element == {"vehicleType": becomes} and list(context.lost) == ["vehicleType"]
+    field, note = Field(("vehicleType",), "vehicleType"), Note("Type", "name")
+    map_family(field, families, None if known is None else frozenset(known), note)(element, context)
+    assert element == {"vehicleType": becomes, "name": "Type : SMUR.VLM"} and list(context.lost) == ["vehicleType"]
 
 
 def vehicle(name: str, /, *states: dict[str, Any], kind: str = "SMUR.VLM", **more: Any) -> dict[str, Any]:

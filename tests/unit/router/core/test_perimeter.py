@@ -109,6 +109,20 @@ def test_a_health_model_goes_to_nobody_behind_another_forces_hub(name: str, mode
         assert there == may, (recipient, decision)
 
 
+def reduced(decision: Decision) -> None:
+    """Assert that a report is delivered with its code and id alone."""
+    assert isinstance(decision, Forward) and CANARY.encode() not in decision.body
+    assert b"sourceMessage" not in decision.body and "errorCause" in decision.lost and "errorCause" in decision.filled
+
+
+def test_no_text_of_an_error_report_leaves_on_the_same_vhost_either() -> None:
+    report = error(errorCause=f"Patient(nom={CANARY})", errorCode={"statusCode": 300, "statusString": CANARY})
+    report["jsonContent"]["embeddedJsonContent"]["beside"] = CANARY
+    reduced(decided([report], SDIS, kind="Error"))
+    from_fire = decided([report], SAMU, kind="Error", sender=SDIS)
+    assert isinstance(from_fire, Forward) and CANARY.encode() in from_fire.body
+
+
 def quotes() -> dict[str, Any]:
     """Ways in which an error report quotes a health message."""
     case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
@@ -132,12 +146,13 @@ def quotes() -> dict[str, Any]:
 def test_an_error_report_quotes_no_patient_to_another_force(way: str) -> None:
     quoted = [error(sourceMessage=quotes()[way])]
     for recipient in (SDIS, XML_SDIS, FIRE):
-        refused(decided(quoted, recipient, kind="Error"))
-    assert isinstance(decided(quoted, SAMU2, kind="Error"), Forward)
+        reduced(decided(quoted, recipient, kind="Error"))
+    inside = decided(quoted, SAMU2, kind="Error")
+    assert isinstance(inside, Forward) and inside.lost == () and CANARY.encode() in inside.body
     free = content({"customContent": quotes()[way]})
     refused(decided(free, SDIS))
     assert isinstance(decided(free, SAMU2), Forward)
-    refused(decided([error(errorCause=f"refusé : {json.dumps(quotes()[way])}")], SDIS, kind="Error"))
+    reduced(decided([error(errorCause=f"refusé : {json.dumps(quotes()[way])}")], SDIS, kind="Error"))
 
 
 def test_an_acknowledgement_has_no_patient_beside_it() -> None:

@@ -1,0 +1,172 @@
+"""The table of what may cross from the health force to another force, with its fields (docs/data-protection.md).
+
+Law: a model that `CROSSING` does not list stays among health actors, and a conversion lets no field out that it does
+not name. The directory, the sharing policy and a model pack can forbid more; they cannot allow more.
+"""
+
+from collections.abc import Mapping
+from typing import Final
+
+import orjson
+from msgspec import Struct
+
+from router.conversions.context import Context, Element, Rule, find_messages
+from router.conversions.whitelist import Shape, keep
+
+
+class Crossing(Struct, frozen=True):
+    """A model's root element, and the fields that cross. None: the whole model, which has no field for a patient."""
+
+    root: str
+    fields: Shape | None = None
+
+
+def _fields(plain: str = "", **classes: Shape) -> Shape:
+    return {**dict.fromkeys(plain.split()), **classes}
+
+
+_PARTY: Final = _fields("name URI")
+HEADER: Final = _fields("messageId sentAt kind status", sender=_PARTY, recipient=_PARTY)
+"""The fields beside a use case. The models leave others open, and those could hold anything."""
+
+_CODE: Final = _fields("code label")
+_CONTACT: Final = _fields("channel type detail")
+_QUALIFICATION: Final = _fields(
+    riskThreat=_CODE,
+    whatsHappen=_CODE,
+    locationKind=_CODE,
+    healthMotive=_CODE,
+    victims=_fields("count mainVictim freetext"),
+)
+_LOCATION: Final = _fields(
+    "locID locLabel name country freetext",
+    externalLocationId=_fields("source value"),
+    detailedAddress=_fields("complete number", wayName=_fields("complete type name")),
+    city=_fields("name inseeCode detail"),
+    access=_fields("floor roomNumber interphone accessCode elevator buildingName entrance entity phoneNumber"),
+    geometry=_fields("datetime sketch", point=_fields(coord=_fields("lat lon height heading speed precision"))),
+    externalInfo=_fields("freetext type uri"),
+)
+_ALERT: Final = _fields(
+    "id reception reporting",
+    notes=_fields("creation freetext"),
+    caller=_fields(
+        "language type communication freetext",
+        callerContact=_CONTACT,
+        callbackContact=_CONTACT,
+        detailedName=_fields("complete lastName firstName"),
+    ),
+    location=_LOCATION,
+    qualification=_QUALIFICATION,
+    callTaker=_fields("organization controlRoom role calltakerId", calltakerContact=_CONTACT),
+    attachment=_fields("description mimeType size URI derefURI digest"),
+)
+_CASE: Final = _fields(
+    "caseId senderCaseId creation referenceVersion freetext",
+    qualification=_QUALIFICATION,
+    location=_LOCATION,
+    initialAlert=_ALERT,
+    newAlert=_ALERT,
+)
+_POINT: Final = _fields("lat lon height")
+STATE: Final = _fields("datetime status availability")
+_VEHICLE: Final = _fields(
+    "datetime resourceId requestId missionId operationId orgId centerName vehicleType name centerCity freetext",
+    team=_fields("medicalLevel name"),
+    state=STATE,
+    position=_fields("datetime speed", coord=_POINT),
+    contact=_fields("type details"),
+)
+_REQUEST: Final = _fields("requestId datetime convention purpose deadline freetext")
+_RESPONSE: Final = _fields("datetime answer deadline freetext")
+_POSITION: Final = _fields(
+    "resourceId datetime speed cap move engineOn groundStatus status engagedStatus", coord=_POINT
+)
+_RESOURCE: Final = _fields(
+    "resourceId orgId name resourceType nature mobility capacity", contacts=_fields("type details")
+)
+
+CROSSING: Final[Mapping[str, Crossing]] = {
+    "RC-EDA": Crossing("createCase", _CASE),
+    "RC-RI": Crossing("resourcesInfoCisu", _fields("caseId", resource=_VEHICLE)),
+    "RS-DR": Crossing("resourcesRequest", _fields("caseId status", request=_REQUEST)),
+    "RS-RR": Crossing("resourcesResponse", _fields("caseId requestId", response=_RESPONSE)),
+    "RC-REF": Crossing("reference", _fields("distributionID refused errorDistributionID step")),
+    "RS-ERROR": Crossing("error", _fields("referencedDistributionID", errorCode=_fields("statusCode"))),
+    "GEO-POS": Crossing("geoPositionsUpdate", _fields(position=_POSITION)),
+    "GEO-REQ": Crossing("geoResourcesRequest", _fields("resourceId")),
+    "GEO-RES": Crossing("geoResourcesDetails", _fields(resource=_RESOURCE)),
+    "EMSI": Crossing("emsi"),
+    "RC-DE": Crossing("distributionElement"),
+    "RS-INFO": Crossing("info"),
+    "TECHNICAL": Crossing("technical"),
+    "TECHNICAL_NOREQ": Crossing("technicalNoreq"),
+    "customContent": Crossing("customContent"),
+}
+"""By model."""
+BY_ROOT: Final = {crossing.root: crossing for crossing in CROSSING.values()}
+
+NO_CAUSE: Final = (
+    "Le motif ne quitte pas la force santé : appelez l'émetteur de ce rapport. / "
+    "The cause does not leave the health force: call the sender of this report."
+)
+STATUS_NAMES: Final[Mapping[int, str]] = {
+    100: "DELIVERY_MODE_INCONSISTENCY",
+    101: "NOT_ALLOWED_CONTENT_TYPE",
+    102: "UNRECOGNIZED_MESSAGE_FORMAT",
+    200: "SENDER_INCONSISTENCY",
+    300: "INVALID_MESSAGE",
+    301: "SCHEMA_NOT_FOUND",
+    400: "EXPIRED_MESSAGE_BEFORE_ROUTING",
+    500: "DEAD_LETTER_QUEUED",
+    501: "UNROUTABLE_MESSAGE",
+    600: "MESSAGE_CONVERSION_ERROR",
+    700: "INTERNAL_CLIENT_ERROR",
+    701: "CASE_ALREADY_EXISTS",
+    702: "WRONG_MESSAGE_SEQUENCE",
+    703: "UNKNOWN_SENDER",
+    704: "INSUFFICIENT_DATA",
+}
+"""The `statusString` of each code. A client's own one is free text."""
+KEEP_HEADER: Final = keep(HEADER)
+_KEEP_ERROR: Final = keep(BY_ROOT["error"].fields or {})
+
+
+def limit_fields(root: str) -> tuple[Rule, ...]:
+    """Return the rules that reduce a use case to the fields that may leave. Raises KeyError if it may not leave."""
+    if root == "error":
+        return (reduce_report,)
+    fields = BY_ROOT[root].fields
+    return () if fields is None else (keep(fields),)
+
+
+def reduce_reports(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
+    """Reduce each error report in a valid message; return the message with the lost and the filled fields."""
+    envelope, context = orjson.loads(text), Context({}, "", "", "", "")
+    messages = find_messages(envelope)
+    for message in messages:
+        if (error := message.pop("error", None)) is not None:
+            KEEP_HEADER(message, context)
+            reduce_report(error, context)
+            message["error"] = error
+    contents = [{"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages]
+    if contents != envelope["content"]:  # the models allow fields beside `message`
+        envelope["content"], context.lost["content"] = contents, None
+    return orjson.dumps(envelope), tuple(context.lost), tuple(context.filled)
+
+
+def reduce_report(error: Element, context: Context) -> None:
+    """Reduce a client's error report to its code and id, and fill the two texts that the model requires."""
+    code = error.get("errorCode") or {}
+    name = STATUS_NAMES.get(code.get("statusCode", 0), "ERROR")
+    if code.get("statusString") == name:
+        del code["statusString"]
+    else:
+        context.filled["errorCode.statusString"] = None
+    if error.get("errorCause") == NO_CAUSE:
+        del error["errorCause"]
+    else:
+        context.filled["errorCause"] = None
+    _KEEP_ERROR(error, context)
+    error.setdefault("errorCode", {})["statusString"] = name
+    error["errorCause"] = NO_CAUSE

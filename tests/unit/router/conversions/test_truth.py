@@ -1,0 +1,208 @@
+"""A doctor or a firefighter who reads a converted message learns nothing false, and misses nothing that they need."""
+
+from typing import Any
+
+import orjson
+import pytest
+
+from ihm.specs.protocol import ERROR_CODES
+from router.conversions.convert import FIRE_PERIMETER, Converted, Side
+from router.conversions.crossing import NO_CAUSE, STATUS_NAMES
+from router.conversions.refusals import NotConvertible
+from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, use_case_in, whole
+
+V1, V2, V3, FIRE = Side("v1"), Side("v2"), Side("v3"), Side("v3", FIRE_PERIMETER)
+CASE, VEHICLE, REQUEST = f"{SAMU_A}.D1", f"{SAMU_A}.resource.V1", f"{SDIS}.request.R1"
+CALLED, CREATED = "2026-03-02T10:01:00+01:00", "2026-03-02T10:05:00+01:00"
+CALLER = {"callerContact": {"channel": "PERSONNE", "type": "TEL", "detail": "+33199001122"}}
+ARREST = {
+    "whatsHappen": {"code": "C02.00.00", "label": "Atteinte aux personnes"},
+    "healthMotive": {"code": "M01.01", "label": "Arrêt cardiaque"},
+}
+Body = dict[str, Any]
+
+
+def health_case(**more: Any) -> Body:
+    fields = {"caseId": CASE, "creation": CREATED, "owner": SAMU_A, "qualification": ARREST, "location": {"name": "A"}}
+    return {"createCaseHealth": fields | more}
+
+
+def alert(**more: Any) -> Body:
+    place, taker = {"locID": "L1", "country": "FR"}, {"organization": SDIS, "controlRoom": "CTA"}
+    fields = {"id": "A1", "reception": CALLED, "reporting": "STANDARD", "caller": CALLER, "callTaker": taker}
+    return fields | {"location": place, "qualification": ARREST} | more
+
+
+def fire_case(**more: Any) -> Body:
+    fields = {"caseId": CASE, "creation": CREATED, "referenceVersion": "2.0", "qualification": ARREST}
+    return {"createCase": fields | {"location": alert()["location"], "initialAlert": alert()} | more}
+
+
+def convert(source: Side, target: Side, use_case: Body) -> tuple[Body, Converted]:
+    """Return the body of the first result, and all that was told. Both messages must be valid."""
+    text = whole(use_case, SDIS if source.is_fire else SAMU_A, SDIS if target.is_fire else SAMU_B)
+    assert pack(source.generation).check_message(text) == ()
+    made = conversion(source, target).convert(text)
+    assert pack(target.generation).check_message(made.messages[0]) == ()
+    (body,) = use_case_in(made.messages[0]).values()
+    return body, made
+
+
+def notes_of(case: Body) -> str:
+    (note,) = case["initialAlert"]["notes"]
+    return str(note["freetext"])
+
+
+# ---- nothing is invented -------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("flag", ("STANDARD", "ATTENTION"))
+@pytest.mark.parametrize("target", (V1, V2, V3), ids=str)
+def test_the_fire_services_flag_is_text_and_no_priority(flag: str, target: Side) -> None:
+    case, made = convert(FIRE, target, fire_case(initialAlert=alert(reporting=flag)))
+    assert "details" not in case["qualification"] and "initialAlert.reporting" in made.lost
+    assert notes_of(case).startswith(f"Signalement des pompiers : {flag}\n")
+
+
+@pytest.mark.parametrize(("records", "count"), ((0, "INCONNU"), (1, "1"), (2, "PLUSIEURS")))
+def test_a_case_without_a_record_has_an_unknown_number_of_victims(records: int, count: str) -> None:
+    patients = [{"patientId": f"{SAMU_A}.patient.P{number}"} for number in range(records)]
+    case, made = convert(V3, FIRE, health_case(**({"patient": patients} if patients else {})))
+    assert case["qualification"]["victims"] == {"count": count} and "qualification.victims.count" in made.filled
+
+
+def test_a_vehicle_that_knows_its_destination_has_not_left() -> None:
+    state = {"datetime": CREATED, "status": "ORIENTAT"}
+    status, made = convert(V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}})
+    assert (status["state"]["status"], made.lost) == ("BILAN", ("state.status",))
+    vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "vehicleType": "SMUR", "state": [state]}
+    listed, _ = convert(V3, V1, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle]}})
+    (older,) = listed["mobilizedResource"]
+    assert (older["state"][0]["status"], older["resourceType"]) == ("BILAN", "SMUR")
+    assert older["freetext"] == ["Statut : Transmission de la destination (ORIENTAT)"]
+
+
+def test_the_time_of_the_call_stays() -> None:
+    case, _ = convert(V3, FIRE, health_case(initialAlert={"reception": CALLED, "caller": CALLER}))
+    assert (case["initialAlert"]["reception"], case["creation"]) == (CALLED, CREATED)
+
+
+def test_a_code_does_not_become_a_more_exact_one() -> None:
+    case, _ = convert(V2, V3, health_case(interventionType="SECONDAIRE", qualification={"origin": "18"}))
+    assert "interventionType" not in case and case["qualification"] == {}
+    texts = [note["freetext"] for note in case["medicalNote"]]
+    assert texts == ["Type d'intervention : SECONDAIRE", "Origine de l'appel : 18"]
+
+
+# ---- nothing that rescuers need is dropped -------------------------------------------------------
+
+
+def test_the_motorway_reaches_the_fire_service() -> None:
+    address = {"complete": "Autoroute", "highway": {"name": "A40", "pk": "142.7", "direction": "vers Mâcon"}}
+    case, _ = convert(V3, FIRE, health_case(location={"detailedAddress": address, "freetext": "BAU"}))
+    assert case["location"]["freetext"] == "BAU\nAutoroute : nom A40, point kilométrique 142.7, sens vers Mâcon"
+
+
+def test_a_places_label_and_a_foreign_country_reach_the_samu() -> None:
+    place = {"locID": "L1", "locLabel": "Chalet du col", "country": "CH"}
+    case, _ = convert(FIRE, V3, fire_case(location=place, initialAlert=alert(location=place)))
+    assert case["location"] == {"freetext": "Libellé du lieu : Chalet du col\nPays : CH"}
+
+
+def test_other_calls_keep_their_coordinates_and_numbers() -> None:
+    point = {"coord": {"lat": 46.2051, "lon": 5.2255, "precision": "EXACTE"}}
+    place = {"locID": "L2", "country": "FR", "geometry": {"datetime": CREATED, "point": point}}
+    first = alert(location={"locID": "L0", "country": "FR", "name": "Mairie"})
+    notes = notes_of(convert(FIRE, V3, fire_case(initialAlert=first, newAlert=[alert(location=place)]))[0])
+    assert "\nLieu donné au premier appel : nom Mairie\nNouvel appel :\n" in notes
+    assert "latitude 46.2051, longitude 5.2255" in notes and "+33199001122" in notes
+
+
+@pytest.mark.parametrize("target", (V1, V2), ids=str)
+def test_a_code_that_the_target_lacks_keeps_its_label(target: Side) -> None:
+    motive = {"code": "M08.02.00", "label": "Personne en arrêt cardio-respiratoire"}
+    risk = {"code": "R60", "label": "Fuite de gaz"}
+    case, made = convert(V3, target, health_case(qualification={"healthMotive": motive, "riskThreat": [risk]}))
+    assert case["qualification"] == {
+        "healthMotive": motive | {"code": "M06.04"},
+        "riskThreat": [risk | {"code": "R37"}],
+    }
+    assert case["medicalNote"][1]["freetext"] == "Motif de recours : Personne en arrêt cardio-respiratoire (M08.02.00)"
+    assert "qualification.healthMotive.code" in made.filled
+
+
+def test_an_engagement_without_a_type_is_delivered() -> None:
+    engaged, made = convert(V2, V3, {"resourcesEngagement": {"caseId": CASE, "resource": [{"name": "VL 2"}]}})
+    assert (engaged["resource"][0]["vehicleType"], made.filled) == ("AUTREVEC", ("resource.vehicleType",))
+
+
+def test_a_smur_of_v1_without_a_type_reaches_the_fire_service() -> None:
+    state = {"datetime": CREATED, "status": "DEPART"}
+    vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "resourceType": "SMUR", "state": [state]}
+    listed, _ = convert(V1, FIRE, {"resourcesInfo": {"caseId": CASE, "mobilizedResource": [vehicle]}})
+    assert listed["resource"][0]["vehicleType"] == "SMUR"
+
+
+@pytest.mark.parametrize("samu", (V1, V2), ids=str)
+@pytest.mark.parametrize("case_id", ("fr.fire.nexsis.sdis01.cta1.A17", "AF-2026-17", "fr.fire.a.b.c-_-d"))
+def test_the_answer_to_a_long_id_finds_its_way_back(samu: Side, case_id: str) -> None:
+    request_id = "fr.fire.nexsis.sdis01.cta1.request.R1"
+    request = {"requestId": request_id, "datetime": CALLED, "purpose": "SMUR"}
+    case, _ = convert(FIRE, samu, fire_case(caseId=case_id))
+    asked, _ = convert(FIRE, samu, {"resourcesRequest": {"caseId": case_id, "request": request}})
+    assert asked["caseId"] == case["caseId"]
+    response = {"datetime": CREATED, "answer": "ACCEPTEE"}
+    answer = {"caseId": case["caseId"], "requestId": asked["request"]["requestId"], "response": response}
+    back, _ = convert(samu, FIRE, {"resourcesResponse": answer})
+    assert back == {"caseId": case_id, "requestId": request_id, "response": response}
+
+
+# ---- what crosses between the forces -------------------------------------------------------------
+
+
+@pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
+def test_a_request_for_assistance_emsi_and_positions_cross_both_ways(samu: Side) -> None:
+    request = {"requestId": REQUEST, "datetime": CALLED, "purpose": "SMUR", "deadline": "30M", "freetext": "enfant"}
+    position = {"resourceId": VEHICLE, "datetime": CALLED, "coord": {"lat": 46.2, "lon": 5.2}}
+    for use_case in (
+        {"resourcesRequest": {"caseId": CASE, "request": request}},
+        {"emsi": {"CONTEXT": {"ID": "C1", "MODE": "ACTUAL", "MSGTYPE": "ALERT"}, "EVENT": {"ID": "E1"}}},
+        {"geoPositionsUpdate": {"position": [position]}},
+        {"geoResourcesRequest": {"resourceId": [VEHICLE]}},
+        {"geoResourcesDetails": {"resource": [{"resourceId": VEHICLE, "orgId": SDIS, "resourceType": "SDIS"}]}},
+    ):
+        ((root, body),) = use_case.items()
+        there, _ = convert(FIRE, samu, use_case)
+        back, made = convert(samu, FIRE, {root: there})
+        assert (back, made.lost, made.filled) == (body, (), ())
+
+
+@pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
+def test_the_refusal_of_a_partial_update_says_what_to_send(samu: Side) -> None:
+    with pytest.raises(NotConvertible) as refused:
+        conversion(samu, FIRE).convert(whole({"createCaseHealthUpdate": {"caseId": CASE}}))
+    assert "send the whole RS-EDA, with distributionKind Update" in refused.value.cause
+
+
+def test_only_the_code_and_the_id_of_an_error_report_leave() -> None:
+    report = {
+        "errorCode": {"statusCode": 300, "statusString": "VERDUREL"},
+        "errorCause": "doublon: Patient(birthName=Verdurel)",
+        "sourceMessage": {"nom": "Verdurel"},
+        "referencedDistributionID": f"{SDIS}_7:hub-2",
+    }
+    made = conversion(V3, FIRE).convert(whole({"error": report}, SAMU_A, SDIS))
+    assert use_case_in(made.messages[0])["error"] == {
+        "errorCode": {"statusCode": 300, "statusString": "INVALID_MESSAGE"},
+        "errorCause": NO_CAUSE,
+        "referencedDistributionID": f"{SDIS}_7",
+    }
+    assert set(made.lost) == {"errorCode.statusString", "errorCause", "sourceMessage"}
+    assert {each.code: each.name for each in ERROR_CODES} == STATUS_NAMES
+
+
+def test_a_senders_custom_map_stays_in_the_health_force() -> None:
+    custom = {"additionalInformation": {"customMap": [{"key": "nom", "value": "Verdurel"}]}}
+    for use_case in (health_case(**custom), fire_case(**custom)):
+        case, made = convert(V3, FIRE, use_case)
+        assert b"Verdurel" not in orjson.dumps(case) and "additionalInformation" in made.lost
