@@ -40,7 +40,7 @@ class Sample(Struct, frozen=True):
 
 
 class Soak(Found, frozen=True, kw_only=True):
-    """One round for each segment, and what `growing` says of the samples."""
+    """One round for each segment, and what `find_growth` found in the samples."""
 
     result: Result
     samples: tuple[Sample, ...]
@@ -73,7 +73,11 @@ def soak(cluster: LocalCluster, folder: Path, options: Options, seconds: float, 
 
     result = bench.measured("soak", rounds)
     return Soak(
-        command="soak", started=result.started, result=result, samples=tuple(samples), growing=tuple(growing(samples))
+        command="soak",
+        started=result.started,
+        result=result,
+        samples=tuple(samples),
+        growing=tuple(find_growth(samples)),
     )
 
 
@@ -109,7 +113,7 @@ def descriptors(pid: int, proc: Path = PROC) -> int:
         return 0
 
 
-def growing(samples: Iterable[Sample]) -> Iterable[str]:
+def find_growth(samples: Iterable[Sample]) -> Iterable[str]:
     """Yield a line for each process that grew, by linear regression, or that did not run the whole time."""
     found = list(samples)
     last = max((sample.seconds for sample in found), default=0.0)

@@ -10,7 +10,7 @@ from admin.topology.file import Others, edit_of, read_file
 from admin.topology.file import apply as apply_file
 from admin.topology.migrate import migrate as migrate_files
 from admin.topology.reshard import reshard as reshard_hub
-from admin.topology.summary import listed, listed_clients, total
+from admin.topology.summary import format_operations, listed_clients, total
 from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
@@ -44,7 +44,7 @@ def plan(
         edit = edit_of(settings, read_file(settings, others), others)
         planned = topology.make_plan(settings, management_of(settings), edit)
     operations = planned.plan.operations
-    for line in map(str, operations) if all_ else listed(operations):
+    for line in map(str, operations) if all_ else format_operations(operations):
         say(line)
     for change in planned.changes if all_ else listed_clients(planned.changes):
         say(f"directory: {change}")

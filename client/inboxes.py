@@ -52,7 +52,7 @@ class Received(Struct, frozen=True):
     publisher: str = ""
 
 
-class SomebodyElseReads(ClientError):
+class InboxInUse(ClientError):
     """An inbox has another consumer. Soon after a lost connection it may be our own old one."""
 
 
@@ -150,7 +150,7 @@ class Inboxes:
             async with refusals(self._login):
                 found = await watch.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
             if (found.consumer_count or 0) > allowed:
-                raise SomebodyElseReads(
+                raise InboxInUse(
                     f"somebody else reads {queue}: recv never reads beside another consumer (stop it, or use another"
                     " client)"
                 )

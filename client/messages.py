@@ -94,7 +94,7 @@ class Fresh(Struct, frozen=True):
     """Must have a UTC offset."""
 
 
-def unmarked(body: bytes) -> bytes:
+def strip_bom(body: bytes) -> bytes:
     """Return the text as UTF-8 without a byte-order mark, which text editors on Windows add."""
     if body.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return body.decode("utf-16", "replace").encode()
@@ -103,7 +103,7 @@ def unmarked(body: bytes) -> bytes:
 
 def summary(body: bytes) -> Summary:
     """Extract the ids, addresses and use case of a JSON or XML body."""
-    body = unmarked(body)
+    body = strip_bom(body)
     if body.lstrip()[:1] == b"<":
         return _xml_summary(body)
     try:
@@ -220,13 +220,13 @@ def new_message(
     return orjson.dumps(envelope)
 
 
-def readdressed(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
+def readdress(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
     """Return the body with a new identity (id, sender, dates) and recipient. None and "" keep the old ones.
 
     In JSON the message's own header changes too, in XML only the envelope. Raises ValueError when the body is neither a
     JSON object nor XML.
     """
-    body = unmarked(body)
+    body = strip_bom(body)
     if body.lstrip()[:1] == b"<":
         return _readdressed_xml(body, fresh, recipient)
     envelope = orjson.loads(body)

@@ -63,7 +63,7 @@ async def receive(
             while not count or settled < count:
                 async with asyncio.timeout_at(deadline):
                     received = await inboxes.next()
-                show(shown(received, datetime.now().astimezone(), body))
+                show(format_received(received, datetime.now().astimezone(), body))
                 if pack is not None and received.kind == names.MESSAGE:
                     show(await _answer(channel, login, client, received, pack))
                 await inboxes.done(received)
@@ -85,7 +85,7 @@ async def _answer(channel: AbstractChannel, login: Login, client: Client, receiv
     return f"  acknowledged to {printable(sent.recipient)}: RC-REF {sent.distribution_id} ({sent.latency_ms:.1f} ms)"
 
 
-def shown(received: Received, now: datetime, body: bool) -> str:
+def format_received(received: Received, now: datetime, body: bool) -> str:
     """Format a message for the terminal: ids only, and the payload too if `body` is set."""
     read = received.read
     facts = (

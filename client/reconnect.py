@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
 from client.connect import BrokerRefusal, ClientError
-from client.inboxes import SomebodyElseReads
+from client.inboxes import InboxInUse
 from router.broker.backoff import Backoff
 
 T = TypeVar("T")
@@ -69,7 +69,7 @@ class Retries:
     def pause_after(self, error: ClientError) -> float:
         """Return the seconds to wait before the next try, or raise `error` to give up."""
         now = self._clock()
-        if isinstance(error, SomebodyElseReads):
+        if isinstance(error, InboxInUse):
             lost_for = math.inf if self._lost_at is None else now - self._lost_at
             is_transient = self._was_connected and lost_for < self.ghost_seconds
         else:

@@ -20,7 +20,7 @@ from client.connect import (
     connected,
     refusals,
 )
-from client.messages import Fresh, Summary, new_id, readdressed, summary
+from client.messages import Fresh, Summary, new_id, readdress, summary
 from client.reconnect import Retries
 from router import names
 from router.core.clients import Client, Naming
@@ -62,7 +62,7 @@ def with_recipient(body: bytes, recipient: str) -> bytes:
 
 def _readdressed(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
     try:
-        return readdressed(body, fresh, recipient)
+        return readdress(body, fresh, recipient)
     except ValueError:
         raise ClientError("the body has no envelope to fill in: it is neither a JSON object nor XML") from None
 

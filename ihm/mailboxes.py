@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import Struct
 
 from client.connect import ClientError, client_login, connected
-from client.inboxes import Inboxes, LongSilence, Received, SomebodyElseReads
+from client.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from ihm.contents import message_of
 from ihm.history import History
 from ihm.parties import Parties, Party
@@ -84,7 +84,7 @@ class Mailboxes:
                         await inboxes.done(received)
             except LongSilence:
                 pass  # no fault to show
-            except SomebodyElseReads:
+            except InboxInUse:
                 self._tell(party, await asyncio.to_thread(self._who_reads, party))
             except (ClientError, SettingsError, sqlite3.Error) as error:
                 self._tell(party, Reading("nobody", why=str(error)))

@@ -56,8 +56,8 @@ def are_date_times(texts: list[str]) -> bool:
 class StructMaker:
     """Generates one Struct for each class of a model.
 
-    The types do not check patterns and date-times: `check_of` does. With `listed`, a string that uses a nomenclature
-    accepts only that nomenclature's codes.
+    The types do not check patterns and date-times: `generate_check` does. With `listed`, a string that uses a
+    nomenclature accepts only its codes.
     """
 
     def __init__(self, listed: bool = False) -> None:
@@ -145,7 +145,7 @@ def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
     return msgspec.defstruct(name, specs, rename=renamed, kw_only=True, forbid_unknown_fields=True, gc=False)
 
 
-def check_of(due: Iterable[str], parts: Iterable[Field], maker: StructMaker) -> Callable[[Any], bool]:
+def generate_check(due: Iterable[str], parts: Iterable[Field], maker: StructMaker) -> Callable[[Any], bool]:
     """Generate a function that checks that a Struct has the attributes `due` and that its strings in `parts` match.
 
     If the source would be too long or too deep for Python, the function always returns False: the slow path decides.
@@ -260,7 +260,7 @@ class _Case:
 
     @cached_property
     def matches(self) -> Callable[[Any], bool]:
-        return check_of(self._due, self._parts, self._maker)
+        return generate_check(self._due, self._parts, self._maker)
 
 
 def _noted(struct: Any, note: Callable[[Any], None]) -> Any:

@@ -21,7 +21,7 @@ from deploy.local import LocalCluster, Shape, processes
 from deploy.local.broker_command import find_broker
 from deploy.local.cluster import DataOfAnotherVersion
 from deploy.local.hubex_process import HUBEX, HubexProcess
-from deploy.local.ports import taken
+from deploy.local.ports import is_port_taken
 from router.broker.management import management_of
 from router.core.clients import Client
 from router.core.vhosts import PartnerLink, Vhost
@@ -162,7 +162,7 @@ class DemoHub:
         cluster = LocalCluster.open(self._root, self._site.name, None if self._tls else shape, otherwise=shape)
         ports = cluster.ports
         wanted = (ports.hub_http,) if cluster.pids() else (*ports.of_node, ports.epmd, ports.hub_http)
-        if any(taken(ADDRESS, port) for port in wanted):
+        if any(is_port_taken(ADDRESS, port) for port in wanted):
             cluster.down()
             cluster = LocalCluster.new(self._root, self._site.name, cluster.layout.shape)
         return cluster

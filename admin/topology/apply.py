@@ -19,7 +19,7 @@ from admin.topology.broker_version import version_faults
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.directory_faults import directory_faults
 from admin.topology.operations import DeleteQueue, Operation
-from admin.topology.summary import SCREEN_LINES, listed
+from admin.topology.summary import SCREEN_LINES, format_operations
 from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
@@ -200,7 +200,7 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
     for fault in _read_back(config, api, version):
         say(str(fault))
     # For all clients that have left a vhost, because an earlier command may have died before this step.
-    for member in _off((former.client for former in version.former), version.content):
+    for member in _removed_memberships((former.client for former in version.former), version.content):
         _send_back(writer, member, say)
 
 
@@ -232,7 +232,7 @@ def _planned(
     if faults := (*directory_faults(config, wanted, before.former if before else ()), *pack_faults):
         raise TopologyRefused(*faults)
     actual = _read(config, api, (vhost.name for vhost in (*now.vhosts, *wanted.vhosts)))
-    going = [member for member in _off(now.clients, wanted) if actual.vhosts[member.vhost].exists]
+    going = [member for member in _removed_memberships(now.clients, wanted) if actual.vhosts[member.vhost].exists]
     staying = {client.id for client in wanted.clients}
     leaving = tuple(
         each for each in going if routes_first and each.client.id in staying and each.client.receives_on(each.vhost)
@@ -245,7 +245,7 @@ def _planned(
         content,
         by=f"{account()}@{socket.gethostname()}",
         at=at,
-        gone=_gone(before, content, actual, at),
+        gone=_expired_formers(before, content, actual, at),
         # Start from the clock, so that a file of another hub or of a lost directory matches no version of this one.
         first_number=int(at.timestamp()),
     )
@@ -300,7 +300,7 @@ def _read_packs(
 # ---- clients that go ------------------------------------------------------------------------------
 
 
-def _off(were: Iterable[Client], content: Content) -> tuple[Membership, ...]:
+def _removed_memberships(were: Iterable[Client], content: Content) -> tuple[Membership, ...]:
     """Return the clients that were on one of the content's vhosts and are no longer."""
     now = {client.id: client for client in content.clients}
     return tuple(
@@ -323,13 +323,13 @@ def _with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
 
 def _kept(api: Management, writer: Writer, going: Iterable[Membership]) -> Iterable[KeptClient]:
     for member in going:
-        held = {inbox: _held(api, writer, member.vhost, inbox) for inbox in member.client.inboxes}
+        held = {inbox: _count_messages(api, writer, member.vhost, inbox) for inbox in member.client.inboxes}
         if any(held.values()):
             reason = ", ".join(f"{inbox} holds {count} messages" for inbox, count in held.items() if count)
             yield KeptClient(member, reason)
 
 
-def _held(api: Management, writer: Writer, vhost: str, queue: str) -> int:
+def _count_messages(api: Management, writer: Writer, vhost: str, queue: str) -> int:
     """Count a queue's messages, including unacknowledged ones.
 
     Only the management API counts those, a few seconds late, so it is asked repeatedly until it says 0.
@@ -356,7 +356,7 @@ def _send_back(writer: Writer, member: Membership, say: Say) -> None:
             say(f"  [{member.vhost}] {count} messages of {inbox} go back to their senders")
 
 
-def _gone(before: Version | None, wanted: Content, actual: Actual, now: datetime) -> tuple[Former, ...]:
+def _expired_formers(before: Version | None, wanted: Content, actual: Actual, now: datetime) -> tuple[Former, ...]:
     """Return the former clients that can be forgotten: they are due, and their queues are empty and unread."""
     idle = {
         (vhost.name, queue.name)
@@ -390,7 +390,7 @@ def _perform(
 ) -> None:
     """Run the operations, checking the lock before each: a process that was suspended has lost it."""
     show = progress if len(operations) > SCREEN_LINES else None
-    for line in listed(operations) if show else ():
+    for line in format_operations(operations) if show else ():
         say(line)
     for done, operation in enumerate(operations, 1):
         writer.check()

@@ -9,7 +9,7 @@ from enum import Enum, auto
 
 from admin.topology.apply import Applied, Edit, Options, change
 from router.broker.management import Management
-from router.core.version import Content, Version, changed_since, completed, content_of, merged, with_those
+from router.core.version import Content, Version, changed_since, completed, content_of, merged, take_entries
 from router.settings.config import Config
 from router.settings.directory_file import (
     DirectoryFile,
@@ -106,7 +106,7 @@ def follow(config: Config, done: Applied, ids: Collection[str], tell: Callable[[
             else:
                 is_current = done.before is None or file.version == done.before.number
                 number = done.version.number if is_current else file.version
-                content = with_those(file.content if done.before else done.wanted, ids, done.version)
+                content = take_entries(file.content if done.before else done.wanted, ids, done.version)
             write_directory_file(path, DirectoryFile(number, content), rules)
     except (SettingsError, OSError) as error:
         tell(f"{path} does not say so yet ({error}): once that is mended, `hubex topology apply --take` writes it")

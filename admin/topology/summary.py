@@ -11,7 +11,7 @@ SCREEN_LINES: Final = 20
 _NEW_CLIENT: Final = "+ client "
 
 
-def listed(operations: Sequence[Operation]) -> list[str]:
+def format_operations(operations: Sequence[Operation]) -> list[str]:
     """Return a line for each operation. In a long plan, one line counts all of a kind in a vhost."""
     if len(operations) <= SCREEN_LINES:
         return [str(operation) for operation in operations]

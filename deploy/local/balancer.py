@@ -15,7 +15,7 @@ from typing import Final
 from deploy.local import processes
 from deploy.local.broker_files import install
 from deploy.local.layout import Layout
-from deploy.local.ports import Ports, taken
+from deploy.local.ports import Ports, is_port_taken
 from deploy.local.processes import LocalClusterError, Process, Service, wait_free
 
 HAPROXY: Final = "haproxy"
@@ -71,7 +71,9 @@ class Balancer(Service):
         """Start HAProxy and wait until it uses every node for AMQP and management. Restart it once if it does not."""
         # A node's check listens a moment after the node serves. HAProxy would take that node out, and cut its clients.
         deadline = time.monotonic() + SERVING_SECONDS
-        while time.monotonic() < deadline and not all(taken(node, self._ports.check) for node in self._layout.nodes):
+        while time.monotonic() < deadline and not all(
+            is_port_taken(node, self._ports.check) for node in self._layout.nodes
+        ):
             time.sleep(2 * processes.POLL_SECONDS)
         for _ in range(2):
             self.start()

@@ -19,7 +19,7 @@ from deploy.local.broker_command import find_broker
 from deploy.local.broker_files import install
 from deploy.local.credentials import ADMIN, MONITOR, ROUTER, Certificates, Passwords
 from deploy.local.epmd import EPMD, registered_names
-from deploy.local.ports import Ports, taken
+from deploy.local.ports import Ports, is_port_taken
 from deploy.local.processes import Process, Service, output_of, wait_free
 from router.settings.http_client import opener
 
@@ -167,7 +167,7 @@ class Node(Service):
 
     def takes_amqp(self) -> bool:
         """Return whether the AMQP port is open. That holds for a frozen node too: the kernel accepts connections."""
-        return taken(self.address, self.ports.amqp)
+        return is_port_taken(self.address, self.ports.amqp)
 
     def api(self, path: str) -> Any:
         """GET a path of the management API as the administrator. Raises URLError, OSError or ValueError."""

@@ -71,7 +71,7 @@ class Ports:
         return self.amqp, self.management, self.prometheus, self.distribution, self.check
 
 
-def taken(address: str, port: int) -> bool:
+def is_port_taken(address: str, port: int) -> bool:
     """Return whether a port is in use. In another network namespace, find out by connecting."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -99,6 +99,6 @@ def free_base_port(*addresses: str, preferred: int | None = None) -> int:
     """Return the start of a block of ports that is free on every address: `preferred`, or else a random one."""
     candidates = random.sample(range(LOWEST, HIGHEST, BLOCK), 100)
     for base in [preferred, *candidates] if preferred else candidates:
-        if not any(taken(address, base + offset) for address in addresses for offset in range(BLOCK)):
+        if not any(is_port_taken(address, base + offset) for address in addresses for offset in range(BLOCK)):
             return base
     raise OSError(errno.EADDRINUSE, f"no {BLOCK} free ports in a row on {', '.join(addresses)}")

@@ -18,7 +18,7 @@ from typing import ClassVar, Final
 
 import psutil
 
-from deploy.local.ports import taken
+from deploy.local.ports import is_port_taken
 
 TAG: Final = "HUBEX_LOCAL_CLUSTER"
 ROLE: Final = "HUBEX_LOCAL_ROLE"
@@ -173,7 +173,7 @@ def wait_free(places: Iterable[tuple[str, int]]) -> None:
     """Wait until these ports are free; a killed process holds them for a moment. Raises LocalClusterError."""
     deadline = time.monotonic() + PORTS_SECONDS
     for address, port in places:
-        while taken(address, port):
+        while is_port_taken(address, port):
             if time.monotonic() > deadline:
                 raise LocalClusterError(f"port {port} of {address} is in use by another program")
             time.sleep(POLL_SECONDS)

@@ -73,7 +73,7 @@ def entries(raw: bytes) -> Iterator[bytes]:
         yield raw[start:at]
 
 
-def sorted_table(raw: bytes) -> Table:
+def split_table(raw: bytes) -> Table:
     """Split a field table, given without its length, into client texts and reserved headers.
 
     Raises MalformedProperties, IndexError or struct.error.
@@ -94,7 +94,7 @@ def sorted_table(raw: bytes) -> Table:
     return table
 
 
-sorted_once: Final = lru_cache(CACHED)(sorted_table)
+sorted_once: Final = lru_cache(CACHED)(split_table)
 
 
 def is_short_text(raw: bytes) -> bool:
@@ -105,7 +105,7 @@ def is_short_text(raw: bytes) -> bool:
         return False
 
 
-def decoded(raw: bytes) -> Any:
+def decode_value(raw: bytes) -> Any:
     """Decode the value of a header; return None if it is unreadable."""
     if len(raw) > MAX_VALUE_BYTES:
         return None

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from msgspec import Struct, structs
 
-from router.amqp.headers import CACHED, CACHED_BYTES, Table, decoded, is_short_text, sorted_once, sorted_table
+from router.amqp.headers import CACHED, CACHED_BYTES, Table, decode_value, is_short_text, sorted_once, split_table
 from router.errors import MalformedProperties
 from router.names import HEADER_PUBLISH
 
@@ -59,7 +59,7 @@ class Properties(Struct, eq=False):
     def value(self, name: str) -> Any:
         """Decode a hub or broker header; None if it is absent or unreadable. Believe it only where
         `Delivery.believed` says so."""
-        return decoded(self.headers.reserved.get(name, b""))
+        return decode_value(self.headers.reserved.get(name, b""))
 
     def number(self, name: str) -> int:
         """Return an integer header, 0 if it is absent or no integer."""
@@ -110,7 +110,7 @@ def _read(raw: bytes) -> Properties:
         at += 1 + raw[at]
     if flags & _HEADERS:
         start, at = at + 4, at + 4 + _U32.unpack_from(raw, at)[0]
-        found.headers = (sorted_once if at - start <= CACHED_BYTES else sorted_table)(raw[start:at])
+        found.headers = (sorted_once if at - start <= CACHED_BYTES else split_table)(raw[start:at])
     if flags & _DELIVERY_MODE:
         found.persistent = raw[at] == 2
         at += 1

@@ -2,7 +2,7 @@
 
 Law: on a data channel, `basic.deliver`, `basic.return`, their content, `basic.ack` and `basic.nack` become events,
 whole and in order. `feed` returns every other frame unchanged and in order, for aiormq. The one exception is the
-properties of a message that aiormq reads: `wrapped` hides them from its decoder. `channel.close` and
+properties of a message that aiormq reads: `wrap_properties` hides them from its decoder. `channel.close` and
 `connection.blocked` become events and also go to aiormq. The events are the same wherever the stream is split. An
 invalid frame raises FrameError, which ends the connection.
 """
@@ -50,10 +50,10 @@ _RAW_ENTRY: Final = b"%c%bx" % (len(RAW_HEADER), RAW_HEADER.encode("ascii"))
 
 
 WRAPPING_BYTES: Final = 6 + len(_RAW_ENTRY) + 4
-"""The number of bytes that `wrapped` adds to a content header."""
+"""The number of bytes that `wrap_properties` adds to a content header."""
 
 
-def wrapped(frame: bytes) -> bytes:
+def wrap_properties(frame: bytes) -> bytes:
     """Wrap the raw properties of a content header frame in a single header, `RAW_HEADER`.
 
     aiormq decodes every property and closes the connection at the first that Python cannot represent, such as a
@@ -185,7 +185,7 @@ class Inbound:
                         self.undeliverable = True
                 elif kind == HEADER:
                     if channel not in self._returning:
-                        others.append(wrapped(data[at:after]))
+                        others.append(wrap_properties(data[at:after]))
                         at = after
                         continue
                     self._returning.remove(channel)

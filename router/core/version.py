@@ -164,10 +164,10 @@ def changed_since(version: Version | None, base: int, wanted: Content) -> tuple[
 
 def merged(version: Version, base: int, wanted: Content) -> Content:
     """Return `wanted` with all that others changed since its base."""
-    return with_those(wanted, {change.name for change in changed_since(version, base, wanted)}, version)
+    return take_entries(wanted, {change.name for change in changed_since(version, base, wanted)}, version)
 
 
-def with_those(wanted: Content, theirs: Collection[str], version: Version) -> Content:
+def take_entries(wanted: Content, theirs: Collection[str], version: Version) -> Content:
     """Return `wanted`, with the entries named in `theirs` as the version has them."""
     now, then = version.content.entries(), wanted.entries()
     chosen = (now.get(name) if name in theirs else then.get(name) for name in then | now)

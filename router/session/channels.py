@@ -14,8 +14,8 @@ from router.core.assignment import consumer_tag
 from router.core.outcomes import Failure
 from router.errors import BrokerError
 from router.session.flow import Flow
-from router.session.life import Life
 from router.session.pipeline import Pipeline
+from router.session.scope import ConnectionScope
 
 RESTART_SECONDS: Final = 1.0
 """The longest pause before a failed pipeline subscribes again, so a missing queue is polled about once a second."""
@@ -34,14 +34,14 @@ class Channels:
 
     def __init__(
         self,
-        life: Life,
+        scope: ConnectionScope,
         flow: Flow,
         publishing: Link,
         consuming: Link,
         worker: str,
         new_link: Callable[[], Link] | None = None,
     ) -> None:
-        self._life, self._flow, self._worker = life, flow, worker
+        self._scope, self._flow, self._worker = scope, flow, worker
         self._publishing, self._consuming, self._new_link = publishing, consuming, new_link
         self._isolated = flow.shared.outbox.isolated
 
@@ -54,7 +54,7 @@ class Channels:
         """Open both channels of a pipeline and subscribe. Raises BrokerError."""
         if pipeline.publishing is None:
             opening = self._publishing.channel(confirms=True, timeout_seconds=None)
-            channel = await self._life.answer(opening, RPC_TIMEOUT_SECONDS, "the broker opens no channel")
+            channel = await self._scope.answer(opening, RPC_TIMEOUT_SECONDS, "the broker opens no channel")
             pipeline.publish_on(channel)
             self._flow.by_publish[channel.number] = pipeline
             channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
@@ -120,9 +120,9 @@ class Channels:
 
     def restart(self, pipeline: Pipeline, failure: Failure) -> None:
         """Close both channels and open new ones. The broker redelivers."""
-        if self._life.broke(failure):
+        if self._scope.broke(failure):
             pipeline.restarting = True
-            self._life.spawn(self._restart(pipeline, failure))
+            self._scope.spawn(self._restart(pipeline, failure))
 
     async def _restart(self, pipeline: Pipeline, failure: Failure) -> None:
         pause_seconds = RESTART_SECONDS

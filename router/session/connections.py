@@ -22,8 +22,8 @@ from router.errors import FrameError, MalformedProperties
 from router.names import PROBE
 from router.session.channels import Channels
 from router.session.flow import Flow
-from router.session.life import Life
 from router.session.outbox import Alarm, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
+from router.session.scope import ConnectionScope
 
 CHECK_SECONDS: Final = 0.5
 LATE_SECONDS: Final = 2.0
@@ -52,7 +52,7 @@ class Connections:
         url: Callable[[str], URL],
         tls: Callable[[], ssl.SSLContext | None],
         settings: Settings,
-        life: Life,
+        scope: ConnectionScope,
         flow: Flow,
         lost: Callable[[str], None],
         alarm: Callable[[bool, float], None],
@@ -65,7 +65,7 @@ class Connections:
         while in use. `read_cases(timeout)` reads the records about vehicles. With `isolate`, each queue is consumed on
         a connection of its own.
         """
-        self._settings, self.life, self.flow, self._alarm = settings, life, flow, alarm
+        self._settings, self.scope, self.flow, self._alarm = settings, scope, flow, alarm
         self._read_cases = read_cases
         self._loop = asyncio.get_running_loop()
         self._resumes = False
@@ -73,7 +73,7 @@ class Connections:
 
         def link(role: str, on_events: Callable[[list[Event]], None], on_writable: Callable[[bool], None]) -> Link:
             def on_lost(why: str) -> None:
-                if life.broke(Failure.CONNECTION_LOST, f"{role} connection: {why}"):
+                if scope.broke(Failure.CONNECTION_LOST, f"{role} connection: {why}"):
                     lost(role)
 
             return Link(url(role), settings.max_body_bytes, on_events, on_writable, on_lost, tls())
@@ -87,7 +87,7 @@ class Connections:
             return Link(url("consume"), settings.max_body_bytes, self.consumed, ignore, lambda _: None, tls())
 
         new_link = isolated_link if isolate else None
-        self.channels = Channels(life, flow, self._publishing, self._consuming, settings.worker, new_link)
+        self.channels = Channels(scope, flow, self._publishing, self._consuming, settings.worker, new_link)
 
     @property
     def met_unreadable(self) -> bool:
@@ -102,12 +102,12 @@ class Connections:
         await self._consuming.open()
         await self._publishing.open()
         self.flow.shared.max_frame_bytes = self._publishing.max_frame_bytes
-        self.life.spawn(self._check_often())
+        self.scope.spawn(self._check_often())
         await self._prove_stored()
 
     async def close(self, polite: bool) -> None:
         """Close or abort all connections, without ever hanging. The broker redelivers whatever is unsettled."""
-        await self.life.cancel_tasks()
+        await self.scope.cancel_tasks()
         # a probe that was cancelled before it started cannot reset this itself
         self.flow.shared.breaker.probing = False
         for link in (*self._consuming_links(), self._publishing):
@@ -129,7 +129,7 @@ class Connections:
         try:
             self.flow.published(events)
         except (FrameError, MalformedProperties) as error:
-            self.life.end(f"confirms do not add up: {type(error).__name__}")
+            self.scope.end(f"confirms do not add up: {type(error).__name__}")
             return
         self.proceed()
 
@@ -163,18 +163,18 @@ class Connections:
         pipelines = self.flow.pipelines
         match request:
             case Probe(output):
-                self.life.spawn(self._probe(output))
+                self.scope.spawn(self._probe(output))
             case CatchUp(queue):
-                self.life.spawn(self._catch_up(queue))
+                self.scope.spawn(self._catch_up(queue))
             case Resubscribe(queue):
-                self.life.spawn(self.channels.resubscribe(pipelines[queue]))
+                self.scope.spawn(self.channels.resubscribe(pipelines[queue]))
             case Broken(failure, why):
-                self.life.broke(failure, why)
+                self.scope.broke(failure, why)
             case ReadInputs(reading):
                 for link in self._consuming_links():
                     link.pause_reading(not reading)
             case Alarm(blocked, seconds):
-                self.life.alarm(blocked)
+                self.scope.alarm(blocked)
                 self._alarm(blocked, seconds)
 
     # ---- probes ----------------------------------------------------------------------------------
@@ -182,7 +182,7 @@ class Connections:
     async def _prove_stored(self) -> None:
         """Publish to the hub's probe queue and wait for the confirm. Raises BrokerError."""
         silent = "the broker does not store: the probe was not confirmed"
-        await self.life.answer(self._publishing.store_probe(PROBE), self._settings.confirm_timeout_seconds, silent)
+        await self.scope.answer(self._publishing.store_probe(PROBE), self._settings.confirm_timeout_seconds, silent)
 
     async def probe_often(self) -> None:
         """Probe the broker until cancelled. An idle session would otherwise not notice an alarm or silence."""
@@ -230,8 +230,8 @@ class Connections:
                 continue  # the process itself stood still: that says nothing about the broker
             for link in (*self._consuming_links(), self._publishing):
                 if link.heartbeat_missed(at):
-                    self.life.broke(Failure.HEARTBEAT_MISSED, "a connection brought not a byte for two heartbeats")
-            if not self.life.blocked:
+                    self.scope.broke(Failure.HEARTBEAT_MISSED, "a connection brought not a byte for two heartbeats")
+            if not self.scope.blocked:
                 for pipeline, output in self.flow.silent_outputs(at - self._settings.confirm_timeout_seconds):
                     self.flow.finish(pipeline, output, Outcome.SILENT, at)
                 self.flow.try_held()

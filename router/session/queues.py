@@ -11,8 +11,8 @@ from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import Failure
 from router.session.channels import Channels
 from router.session.flow import Flow
-from router.session.life import Life
 from router.session.pipeline import Pipeline
+from router.session.scope import ConnectionScope
 from router.session.shared import Source, State
 
 STOPPED_SECONDS: Final = 10.0
@@ -39,7 +39,7 @@ class Queues:
         """Queues closed, drained, for another worker."""
         self._seen: Mapping[str, QueueConsumers] = {}
 
-    async def follow(self, life: Life, flow: Flow, channels: Channels) -> None:
+    async def follow(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
         """Read the queues' consumers once, and subscribe or hand over as the assignment says. Raises BrokerError."""
         seen = await self._read()
         self._seen = seen or {}
@@ -50,7 +50,7 @@ class Queues:
             pipeline = flow.pipelines.get(queue)
             if pipeline is not None:
                 if pipeline.state is State.OPEN and may_hand_over(pipeline, time.monotonic()):
-                    self._hand_over(pipeline, move, life, channels)
+                    self._hand_over(pipeline, move, scope, channels)
                 continue
             pipeline = flow.pipelines[queue] = Pipeline(
                 self._sources[queue],
@@ -61,7 +61,7 @@ class Queues:
             )
             coming.append(pipeline)
         # All at once: one by one, each answer of the broker would wait behind the messages of the queues before.
-        await asyncio.gather(*[life.spawn(channels.open(pipeline)) for pipeline in coming])
+        await asyncio.gather(*[scope.spawn(channels.open(pipeline)) for pipeline in coming])
 
     async def resume_often(self, flow: Flow, channels: Channels) -> None:
         """Subscribe again where messages wait and the broker no longer delivers them
@@ -89,13 +89,13 @@ class Queues:
         """Return whether the last reading shows no other worker as the queue's active consumer."""
         return self._seen.get(queue, NOBODY).active in (None, self.assignment.me)
 
-    def _hand_over(self, pipeline: Pipeline, move: Move, life: Life, channels: Channels) -> None:
+    def _hand_over(self, pipeline: Pipeline, move: Move, scope: ConnectionScope, channels: Channels) -> None:
         self.hand_overs += move is not Move.LEAVE
         if move is Move.HAND_OVER:
             self.assignment.handed_over(pipeline.source.queue, time.monotonic())
-            life.spawn(channels.resubscribe(pipeline))
+            scope.spawn(channels.resubscribe(pipeline))
         else:
-            life.spawn(channels.leave(pipeline))
+            scope.spawn(channels.leave(pipeline))
 
 
 def may_hand_over(pipeline: Pipeline, now: float) -> bool:

@@ -21,9 +21,9 @@ from router.core.outputs import Output
 from router.errors import BrokerError
 from router.session.connections import Connections, Settings
 from router.session.flow import Flow
-from router.session.life import Life
 from router.session.other_vhosts import OtherVhosts
 from router.session.queues import Queues
+from router.session.scope import ConnectionScope
 from router.session.shared import Observer, Shared, Source, State
 
 READ_SECONDS: Final = 1.0
@@ -109,7 +109,7 @@ class VhostSession:
     def connection_states(self) -> dict[str, str]:
         """Return "open", "blocked" or "down" for each connection, by role."""
         opened = "open" if self._ready else "down"
-        blocked = self._connections is not None and self._connections.life.blocked
+        blocked = self._connections is not None and self._connections.scope.blocked
         return {"consume": opened, "publish": "blocked" if blocked else opened}
 
     async def run(self) -> None:
@@ -137,13 +137,13 @@ class VhostSession:
             with contextlib.suppress(TimeoutError):
                 pipelines = connections.flow.pipelines.values()
                 await asyncio.wait_for(connections.channels.drained(pipelines), deadline_seconds)
-            connections.life.end("stopped")
+            connections.scope.end("stopped")
 
-    # ---- one life of the connections -------------------------------------------------------------
+    # ---- one pair of connections ----------------------------------------------------------------
 
     async def _live(self) -> str:
         """Connect and work until something fails; return the reason."""
-        settings, life = self._settings, Life(self.broken)
+        settings, scope = self._settings, ConnectionScope(self.broken)
         shared = Shared(
             self.rules,
             self._breaker,
@@ -157,17 +157,17 @@ class VhostSession:
         )
         flow = Flow(shared, settings.unsettled_max_bytes)
         connections = Connections(
-            self._url, self._tls, settings, life, flow, self._lost, self._alarm, self._others.catch_up, self._isolate
+            self._url, self._tls, settings, scope, flow, self._lost, self._alarm, self._others.catch_up, self._isolate
         )
         self._connections = connections
         try:
             await connections.open()
             self._queues.assignment.begin(time.monotonic())
-            await self._queues.follow(life, flow, connections.channels)
-            life.spawn(connections.probe_often())
-            life.spawn(self._follow_assignment(connections))
-            life.spawn(self._queues.resume_often(flow, connections.channels))
-            return await life.ended
+            await self._queues.follow(scope, flow, connections.channels)
+            scope.spawn(connections.probe_often())
+            scope.spawn(self._follow_assignment(connections))
+            scope.spawn(self._queues.resume_often(flow, connections.channels))
+            return await scope.ended
         except BrokerError as error:
             return error.what
         finally:
@@ -187,7 +187,7 @@ class VhostSession:
             now = time.monotonic()
             if not self._ready and (self._queues.assignment.settled or now - began >= SETTLING_MAX_SECONDS):
                 self._ready = True
-                if not connections.life.blocked:
+                if not connections.scope.blocked:
                     self._status(True, "")
             if now - forgot >= FORGET_SECONDS:
                 forgot = now
@@ -195,7 +195,7 @@ class VhostSession:
                     window.forget_idle(now)
             await asyncio.sleep(READ_SECONDS)
             self._queues.cautious = False
-            await self._queues.follow(connections.life, connections.flow, connections.channels)
+            await self._queues.follow(connections.scope, connections.flow, connections.channels)
 
     def _answered(self, answers: list[tuple[Output, Outcome]]) -> None:
         """Pass on the outcomes of publishes in other vhosts. Without connections drop them: the inputs are

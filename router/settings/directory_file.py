@@ -16,7 +16,7 @@ from router.core.clients import USUAL_IDS, Client, IdRules, faults_of
 from router.core.sharing import policy_faults
 from router.core.version import Content
 from router.settings.config import Config
-from router.settings.directory_text import edited
+from router.settings.directory_text import edit_text
 from router.settings.files import read_toml, write_atomically
 from router.settings.strict import SettingsError, SettingsFault, read_struct
 
@@ -86,7 +86,7 @@ def write_directory_file(path: Path, file: DirectoryFile, ids: IdRules = USUAL_I
     before = _read_back(text)
     if before == file and text:
         return
-    written = edited(text, before.content, file.content, file.version) if before is not None else text
+    written = edit_text(text, before.content, file.content, file.version) if before is not None else text
     if before is None or _read_back(written) != file:
         raise DirectoryFileError(
             SettingsFault(

@@ -23,7 +23,7 @@ _KEYS: Final = {"vhost": ("name",), "perimeter": ("name",), "link": ("client", "
 """The lists of tables in the order in which they are written, and the keys that identify a table."""
 
 
-def edited(text: str, before: Content, after: Content, version: int) -> str:
+def edit_text(text: str, before: Content, after: Content, version: int) -> str:
     """Return `text`, which holds `before`, changed to hold `after` and this version."""
     text = _with_number(_with_number(text, "shards", after.shards, Content().shards), "version", version, 0)
     if replace(before, shards=after.shards) == after:

@@ -100,7 +100,7 @@ def boolean(text: str) -> bool | str:
     return _BOOLEANS.get(text.strip(BLANKS), text)
 
 
-def escaped(text: str) -> str | None:
+def escape(text: str) -> str | None:
     """Escape text for an element; return None if it has a character that XML 1.0 forbids."""
     if _UNPLAIN(text) is None:
         return text

@@ -12,7 +12,7 @@ from xml.sax.saxutils import quoteattr
 from validators.dates import to_the_second
 from validators.faults import Fault, field_path, kind_of
 from validators.model import Boolean, Number, Text
-from validators.xml.lexical import MAX_TOKEN_LENGTH, decimal, escaped, is_int, is_name, language, token
+from validators.xml.lexical import MAX_TOKEN_LENGTH, decimal, escape, is_int, is_name, language, token
 from validators.xml.tables import XLINK, Class, Slot
 
 DECLARATION: Final = '<?xml version="1.0" encoding="UTF-8"?>\n'
@@ -171,7 +171,7 @@ def _leaf(slot: Slot) -> Leaf:
 def _text(value: Any) -> str:
     if type(value) is not str:
         raise Unwritable("xml_list" if type(value) is list else "type", "string", kind_of(value))
-    text = escaped(value)
+    text = escape(value)
     if text is None:
         raise Unwritable("xml_text", "", "string")
     return text

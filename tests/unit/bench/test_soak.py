@@ -6,7 +6,7 @@ from pathlib import Path
 from random import Random
 
 from bench.results import MIB
-from bench.soak import Sample, descriptors, growing
+from bench.soak import Sample, descriptors, find_growth
 
 
 def samples(memory: Callable[[float], float], files: Callable[[float], float] = lambda _: 20) -> Iterator[Sample]:
@@ -17,28 +17,28 @@ def samples(memory: Callable[[float], float], files: Callable[[float], float] = 
 
 def test_noise_and_a_warm_up_are_no_slope() -> None:
     chance = Random(1)
-    assert list(growing(samples(lambda hours: 50 + chance.uniform(-3, 3)))) == []
-    assert list(growing(samples(lambda hours: 50 if hours > 0.1 else 500 * hours))) == []
-    assert list(growing(samples(lambda hours: 50, lambda hours: 20 + chance.choice((0, 0, 0, 3))))) == []
+    assert list(find_growth(samples(lambda hours: 50 + chance.uniform(-3, 3)))) == []
+    assert list(find_growth(samples(lambda hours: 50 if hours > 0.1 else 500 * hours))) == []
+    assert list(find_growth(samples(lambda hours: 50, lambda hours: 20 + chance.choice((0, 0, 0, 3))))) == []
 
 
 def test_a_slope_is_found_under_noise() -> None:
     chance = Random(1)
-    (told,) = growing(samples(lambda hours: 50 + 5 * hours + chance.uniform(-3, 3)))
+    (told,) = find_growth(samples(lambda hours: 50 + 5 * hours + chance.uniform(-3, 3)))
     assert told.startswith("process 7 grew by ")
-    (told,) = growing(samples(lambda hours: 50, lambda hours: 20 + 6 * hours))
+    (told,) = find_growth(samples(lambda hours: 50, lambda hours: 20 + 6 * hours))
     assert told.startswith("process 7 opened ")
 
 
 def test_a_small_process_may_grow_by_the_allocator_s_noise() -> None:
-    assert list(growing(samples(lambda hours: 10 + 1.5 * hours))) == []
+    assert list(find_growth(samples(lambda hours: 10 + 1.5 * hours))) == []
 
 
 def test_a_process_that_went_and_one_that_came_are_told() -> None:
     gone = [sample for sample in samples(lambda _: 50) if sample.seconds < 2000]
     other = [Sample(s.seconds, 8, s.rss_bytes, 20) for s in samples(lambda _: 50) if s.seconds >= 2000]
-    assert [text.split(" was ")[0] for text in growing(gone + other)] == ["process 7", "process 8"]
-    assert list(growing([])) == ["no samples"]
+    assert [text.split(" was ")[0] for text in find_growth(gone + other)] == ["process 7", "process 8"]
+    assert list(find_growth([])) == ["no samples"]
 
 
 def test_descriptors_are_counted(tmp_path: Path) -> None:

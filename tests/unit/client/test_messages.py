@@ -13,7 +13,7 @@ from client.messages import (
     Fresh,
     date_time,
     party,
-    readdressed,
+    readdress,
     sample_case,
     summary,
 )
@@ -80,7 +80,7 @@ def test_the_summary_of_an_xml_message_takes_the_envelopes_fields() -> None:
 def test_a_byte_order_mark_is_no_part_of_the_text(body: bytes, encoding: str) -> None:
     marked = body.decode().encode(encoding)
     assert marked != body and summary(marked) == summary(body)
-    assert readdressed(marked, FRESH, "fr.health.d") == readdressed(body, FRESH, "fr.health.d")
+    assert readdress(marked, FRESH, "fr.health.d") == readdress(body, FRESH, "fr.health.d")
 
 
 def test_xml_is_scanned_in_linear_time() -> None:
@@ -90,7 +90,7 @@ def test_xml_is_scanned_in_linear_time() -> None:
 
 def test_a_fresh_message_is_new_in_envelope_and_header() -> None:
     old = orjson.loads(sample_case())
-    new = orjson.loads(readdressed(sample_case(), FRESH, "fr.health.z"))
+    new = orjson.loads(readdress(sample_case(), FRESH, "fr.health.z"))
     assert (new["distributionID"], new["senderID"]) == ("fr.health.a_1", "fr.health.a")
     assert new["dateTimeSent"] == "2026-02-03T04:05:06+01:00"
     assert new["dateTimeExpires"] == "2026-02-04T04:05:06+01:00"
@@ -104,7 +104,7 @@ def test_a_fresh_message_is_new_in_envelope_and_header() -> None:
 
 
 def test_another_recipient_alone_leaves_the_rest() -> None:
-    new = summary(readdressed(sample_case(), None, "fr.health.z"))
+    new = summary(readdress(sample_case(), None, "fr.health.z"))
     old = summary(sample_case())
     assert new.recipient == "fr.health.z"
     assert (new.distribution_id, new.sender) == (old.distribution_id, old.sender)
@@ -112,12 +112,12 @@ def test_another_recipient_alone_leaves_the_rest() -> None:
 
 def test_a_message_without_header_gets_none() -> None:
     body = b'{"content": [{"jsonContent": {"embeddedJsonContent": {"message": {"error": {}}}}}]}'
-    message = orjson.loads(readdressed(body, FRESH, ""))["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+    message = orjson.loads(readdress(body, FRESH, ""))["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
     assert message == {"error": {}}
 
 
 def test_a_fresh_xml_message_changes_the_envelope_only() -> None:
-    new = readdressed(XML, FRESH, "fr.health.z&z")
+    new = readdress(XML, FRESH, "fr.health.z&z")
     read = summary(new)
     assert (read.distribution_id, read.sender) == ("fr.health.a_1", "fr.health.a")
     assert b"<explicitAddressValue>fr.health.z&amp;z</explicitAddressValue>" in new
@@ -127,7 +127,7 @@ def test_a_fresh_xml_message_changes_the_envelope_only() -> None:
 @pytest.mark.parametrize("body", [b"[]", b"nothing", b"<a/>", b'{"descriptor": 1}'])
 def test_what_has_no_envelope_cannot_be_filled_in(body: bytes) -> None:
     with pytest.raises(ValueError):
-        readdressed(body, FRESH, "fr.health.z")
+        readdress(body, FRESH, "fr.health.z")
 
 
 def test_dates_are_the_models() -> None:

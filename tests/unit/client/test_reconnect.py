@@ -5,11 +5,11 @@ import asyncio
 import pytest
 
 from client.connect import BrokerRefusal, ClientError
-from client.inboxes import SomebodyElseReads
+from client.inboxes import InboxInUse
 from client.reconnect import AGAIN_SECONDS, Retries
 
 LOST = BrokerRefusal("the connection was lost")
-GHOST = SomebodyElseReads("somebody else reads")
+GHOST = InboxInUse("somebody else reads")
 
 
 class Clock:
@@ -94,14 +94,14 @@ def test_ones_own_consumer_of_before_is_waited_for_and_nobody_elses() -> None:
     clock = Clock()
     retries = Retries(lambda _: None, True, 60.0, clock)
     retries.pause_after(LOST)
-    with pytest.raises(SomebodyElseReads):
+    with pytest.raises(InboxInUse):
         retries.pause_after(GHOST)
     retries.connected()
-    with pytest.raises(SomebodyElseReads):
+    with pytest.raises(InboxInUse):
         retries.pause_after(GHOST)
     retries.pause_after(LOST)
     clock.now = 59.0
     retries.pause_after(GHOST)
     clock.now = 60.0
-    with pytest.raises(SomebodyElseReads):
+    with pytest.raises(InboxInUse):
         retries.pause_after(GHOST)

@@ -16,7 +16,7 @@ from deploy.local import LocalCluster, LocalClusterError, maintenance, processes
 from deploy.local.access import settings_toml
 from deploy.local.layout import Layout, Shape
 from deploy.local.node import Node
-from deploy.local.ports import BLOCK, LOWEST, free_base_port, taken
+from deploy.local.ports import BLOCK, LOWEST, free_base_port, is_port_taken
 from router.settings.config import load_config
 
 
@@ -62,7 +62,7 @@ def test_a_drain_that_ends_half_way_is_done_to_its_end(
 def test_a_port_block_with_one_port_taken_is_not_free() -> None:
     base = free_base_port("127.0.0.1")
     with socket.create_server(("127.0.0.1", base + BLOCK - 1)):
-        assert taken("127.0.0.1", base + BLOCK - 1)
+        assert is_port_taken("127.0.0.1", base + BLOCK - 1)
         assert free_base_port("127.0.0.1", preferred=base) != base
     assert free_base_port("127.0.0.1", preferred=base) == base
 

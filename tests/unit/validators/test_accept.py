@@ -9,7 +9,7 @@ import pytest
 from tests.support.waiting import no_stall
 from tests.unit.validators.support import dumped, own_bodies, own_message, pack, wrapped
 from validators import ContentFaults
-from validators.accept import MODEL_DATE_TIME, Acceptor, StructMaker, are_date_times, check_of, only_one
+from validators.accept import MODEL_DATE_TIME, Acceptor, StructMaker, are_date_times, generate_check, only_one
 from validators.model import Array, Boolean, Node, Number, Object, Text
 
 
@@ -23,7 +23,7 @@ def decodes(node: Node, text: bytes) -> bool:
         value = msgspec.json.decode(b'{"held":%s}' % text, type=made)
     except (msgspec.DecodeError, ValueError):
         return False
-    return check_of([], maker.fields[id(holder)], maker)(value)
+    return generate_check([], maker.fields[id(holder)], maker)(value)
 
 
 def test_absent_is_fine_where_it_may_be_and_null_never() -> None:

@@ -1,7 +1,7 @@
 """What `topology plan` shows: short for a new broker, whole where a change is small, and its sum."""
 
 from admin.topology.operations import Bind, CreateQueue, DeleteQueue, LockOut, Operation, SetRights
-from admin.topology.summary import SCREEN_LINES, listed, listed_clients, total
+from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients, total
 from router.broker.objects import Binding, Queue, Rights
 
 QUEUE = Queue("q", {"x-queue-type": "quorum"})
@@ -10,7 +10,7 @@ RIGHTS = Rights("a", "", "", "")
 
 def test_a_short_plan_is_listed_whole() -> None:
     operations: list[Operation] = [CreateQueue("v", QUEUE)] * SCREEN_LINES
-    assert listed(operations) == [str(CreateQueue("v", QUEUE))] * SCREEN_LINES
+    assert format_operations(operations) == [str(CreateQueue("v", QUEUE))] * SCREEN_LINES
     assert total(operations[:1]) == "1 change on the broker: 1 to make, 0 to change, 0 to take away"
 
 
@@ -22,7 +22,7 @@ def test_a_long_one_has_a_line_a_kind_and_names_what_goes() -> None:
         *[SetRights("v", RIGHTS, RIGHTS)] * 2,
         *(DeleteQueue("v", str(number)) for number in range(3)),
     ]
-    assert listed(operations) == [
+    assert format_operations(operations) == [
         "- [v] rights and connections of gone",
         "+ [v] 9 bindings",
         "+ [w] 9 bindings",

@@ -131,7 +131,7 @@ class Unplugged(Connections):
     """The connections of a stage: what they do with a flow and its outbox is real, their sockets are not."""
 
     def __init__(self, stage: "Stage") -> None:
-        self.flow, self.life, self._loop, self._resumes = stage.flow, stage, stage, False  # type: ignore[assignment]
+        self.flow, self.scope, self._loop, self._resumes = stage.flow, stage, stage, False  # type: ignore[assignment]
         self._publishing, self._consuming = Wire(stage.write_publishes), Wire(stage.write_acks)  # type: ignore[assignment]
         self._carry_out = stage.carry_out  # type: ignore[method-assign]
 

@@ -18,11 +18,11 @@ from router.session import vhost
 from router.session.channels import Channels
 from router.session.connections import Connections, Settings
 from router.session.flow import Flow
-from router.session.life import Life
 from router.session.other_vhosts import OtherVhosts
 from router.session.outbox import Alarm, Broken, Probe, ReadInputs, Resubscribe
 from router.session.pipeline import Pipeline
 from router.session.queues import Queues, may_hand_over
+from router.session.scope import ConnectionScope
 from router.session.shared import Source
 from router.session.vhost import VhostSession
 from tests.unit.router.core.making import EasyPack, delivery, rules
@@ -61,16 +61,16 @@ class Slow:
         self.subscribed.append(queue)
 
 
-def run(play: Callable[[Life], Awaitable[None]]) -> dict[Failure, int]:
-    """One life, to its end; what broke in it."""
+def run(play: Callable[[ConnectionScope], Awaitable[None]]) -> dict[Failure, int]:
+    """Run one scope to its end; return what broke in it."""
     broken = dict.fromkeys(Failure, 0)
 
     async def live() -> None:
-        life = Life(broken)
+        scope = ConnectionScope(broken)
         try:
-            await asyncio.wait_for(play(life), 10.0)
+            await asyncio.wait_for(play(scope), 10.0)
         finally:
-            await life.cancel_tasks()
+            await scope.cancel_tasks()
 
     asyncio.run(live())
     return broken
@@ -89,23 +89,23 @@ def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Qu
     return Queues(sources, Assignment("me", siblings, (queues,), "v"), nobody_tells, 256, cautious=False)
 
 
-# ---- one life of the connections ------------------------------------------------------------------
+# ---- one pair of connections ---------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("failure", Failure)
 def test_each_failure_is_counted_and_ends_what_its_scope_says(failure: Failure) -> None:
-    async def play(life: Life) -> None:
-        assert life.broke(failure, "why")
-        assert life.ended.done() is (SCOPES[failure] is Scope.SESSION)
+    async def play(scope: ConnectionScope) -> None:
+        assert scope.broke(failure, "why")
+        assert scope.ended.done() is (SCOPES[failure] is Scope.SESSION)
 
     assert run(play) == dict.fromkeys(Failure, 0) | {failure: 1}
 
 
 def test_what_follows_from_the_end_of_a_life_does_not_count() -> None:
-    async def play(life: Life) -> None:
-        life.broke(Failure.HEARTBEAT_MISSED, "first")
-        assert not life.broke(Failure.CONNECTION_LOST, "its socket was cut")
-        assert await life.ended == "first"
+    async def play(scope: ConnectionScope) -> None:
+        scope.broke(Failure.HEARTBEAT_MISSED, "first")
+        assert not scope.broke(Failure.CONNECTION_LOST, "its socket was cut")
+        assert await scope.ended == "first"
 
     assert sum(run(play).values()) == 1
 
@@ -114,9 +114,9 @@ def test_a_task_that_fails_ends_the_life() -> None:
     async def fail() -> None:
         raise ZeroDivisionError
 
-    async def play(life: Life) -> None:
-        life.spawn(fail())
-        assert await life.ended == "ZeroDivisionError"
+    async def play(scope: ConnectionScope) -> None:
+        scope.spawn(fail())
+        assert await scope.ended == "ZeroDivisionError"
 
     run(play)
 
@@ -125,17 +125,17 @@ def test_a_task_that_fails_ends_the_life() -> None:
 def test_after_an_alarm_the_broker_has_a_whole_timeout_to_answer(alarm_seconds: float) -> None:
     timeout_seconds = 0.2
 
-    async def play(life: Life) -> None:
+    async def play(scope: ConnectionScope) -> None:
         clock = asyncio.get_running_loop().time
-        waiting = asyncio.create_task(life.answer(asyncio.Event().wait(), timeout_seconds, "silent"))
-        life.alarm(True)
+        waiting = asyncio.create_task(scope.answer(asyncio.Event().wait(), timeout_seconds, "silent"))
+        scope.alarm(True)
         await asyncio.sleep(alarm_seconds)
         unblocked_at = clock()
-        life.alarm(False)
+        scope.alarm(False)
         with pytest.raises(BrokerError):
             await waiting
         assert clock() - unblocked_at >= timeout_seconds
-        assert life.ended.result() == "silent"
+        assert scope.ended.result() == "silent"
 
     run(play)
 
@@ -146,9 +146,9 @@ def test_after_an_alarm_the_broker_has_a_whole_timeout_to_answer(alarm_seconds: 
 class Carrying(Connections):
     """Connections that only note which of their parts they ask."""
 
-    def __init__(self, stage: Stage, life: Life) -> None:
+    def __init__(self, stage: Stage, scope: ConnectionScope) -> None:
         self.asked: list[Any] = []
-        self.life, self.flow = life, stage.flow
+        self.scope, self.flow = scope, stage.flow
         self._alarm = lambda *facts: self.asked.append(facts)
         self._consuming = SimpleNamespace(pause_reading=self.asked.append)  # type: ignore[assignment]
         self.channels = SimpleNamespace(resubscribe=self._resubscribe)  # type: ignore[assignment]
@@ -158,10 +158,10 @@ class Carrying(Connections):
 
 
 def test_each_request_of_a_flow_is_carried_out() -> None:
-    async def play(life: Life) -> None:
+    async def play(scope: ConnectionScope) -> None:
         stage = Stage()
         pipeline = stage.pipeline()
-        made = Carrying(stage, life)
+        made = Carrying(stage, scope)
         for request in (
             Resubscribe(QUEUE),
             ReadInputs(False),
@@ -169,9 +169,9 @@ def test_each_request_of_a_flow_is_carried_out() -> None:
             Alarm(False, 2.0),
         ):
             made._carry_out(request)
-        assert not life.blocked and not life.ended.done()
+        assert not scope.blocked and not scope.ended.done()
         made._carry_out(Broken(Failure.SILENT, "why"))
-        assert await life.ended == "why"
+        assert await scope.ended == "why"
         await asyncio.sleep(0)
         assert made.asked == [True, (True, 0.0), (False, 2.0), pipeline]
 
@@ -181,11 +181,11 @@ def test_each_request_of_a_flow_is_carried_out() -> None:
 def test_a_half_open_probe_that_ends_before_its_first_step_leaves_the_next_one_free() -> None:
     """Otherwise no inbox would be probed again in this worker."""
 
-    async def play(life: Life) -> None:
+    async def play(scope: ConnectionScope) -> None:
         stage = Stage()
         stage.breaker.open.add("x.in.message")
         assert stage.breaker.may_probe()
-        made = Carrying(stage, life)
+        made = Carrying(stage, scope)
         gone = SimpleNamespace(abort=lambda: None)
         made._consuming = made._publishing = made._probing = gone  # type: ignore[assignment]
         made._carry_out(Probe(SimpleNamespace(queue="x.in.message")))  # type: ignore[arg-type]
@@ -202,10 +202,10 @@ def test_all_assigned_queues_are_subscribed_to_at_once() -> None:
     """One queue after the other, a start with a backlog took seconds: each answer came behind the messages so far."""
     queues = [names.shard_queue(shard) for shard in range(8)]
 
-    async def play(life: Life) -> None:
+    async def play(scope: ConnectionScope) -> None:
         stage, consuming = Stage(), Slow(len(queues))
-        channels = Channels(life, stage.flow, Slow(len(queues)), consuming, "me")  # type: ignore[arg-type]
-        await queues_of(*queues).follow(life, stage.flow, channels)
+        channels = Channels(scope, stage.flow, Slow(len(queues)), consuming, "me")  # type: ignore[arg-type]
+        await queues_of(*queues).follow(scope, stage.flow, channels)
         assert sorted(consuming.subscribed) == queues
 
     run(play)
@@ -215,9 +215,9 @@ def test_a_resend_after_the_hubs_own_connections_broke_is_marked() -> None:
     """What was read from a queue outlives its channels: a client sends again what it saw no confirm of, on its own."""
     queues, marked = queues_of(QUEUE), []
 
-    async def play(life: Life) -> None:
+    async def play(scope: ConnectionScope) -> None:
         stage = Stage()
-        await queues.follow(life, stage.flow, Channels(life, stage.flow, Slow(1), Slow(1), "me"))  # type: ignore[arg-type]
+        await queues.follow(scope, stage.flow, Channels(scope, stage.flow, Slow(1), Slow(1), "me"))  # type: ignore[arg-type]
         stage.deliver(stage.flow.pipelines[QUEUE], message("a"))
         marked.extend(publish.possible_duplicate for publish in stage.published)
 
@@ -229,7 +229,7 @@ def test_a_resend_after_the_hubs_own_connections_broke_is_marked() -> None:
 def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -> None:
     """The channel would be closed without the broker, and its consumer would hold the queue, read by nobody."""
 
-    async def play(life: Life) -> None:
+    async def play(scope: ConnectionScope) -> None:
         stage, consuming, order = Stage(), Slow(1), []
         answer = asyncio.Event()
 
@@ -242,11 +242,11 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
             order.append("closed")
 
         consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
-        channels = Channels(life, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
+        channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         pipeline = stage.flow.pipelines[QUEUE] = Pipeline(Source(QUEUE, Role.SHARD), stage.shared, 16)
-        life.spawn(channels.open(pipeline))
+        scope.spawn(channels.open(pipeline))
         await soon(lambda: order == ["asked"])
-        leaving = life.spawn(channels.leave(pipeline))
+        leaving = scope.spawn(channels.leave(pipeline))
         await asyncio.sleep(0.01)
         answer.set()
         await leaving
@@ -256,10 +256,10 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
 
 
 def test_a_restart_opens_both_channels_again_and_forgets_what_was_open() -> None:
-    async def play(life: Life) -> None:
+    async def play(scope: ConnectionScope) -> None:
         stage, consuming = Stage(), Slow(1)
         pipeline = stage.pipeline()
-        channels = Channels(life, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
+        channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         stage.deliver(pipeline, message("a"), message("b"))
         channels.restart(pipeline, Failure.CHANNEL_CLOSED)
         await soon(lambda: bool(consuming.subscribed))
@@ -311,14 +311,14 @@ class Brief(Connections):
 
     met_unreadable = False
 
-    def __init__(self, _: Any, __: Any, settings: Settings, life: Life, flow: Flow, *___: Any) -> None:
-        self.life, self.flow = life, flow
-        self.channels = Channels(life, flow, Slow(1), Slow(1), settings.worker)  # type: ignore[arg-type]
+    def __init__(self, _: Any, __: Any, settings: Settings, scope: ConnectionScope, flow: Flow, *___: Any) -> None:
+        self.scope, self.flow = scope, flow
+        self.channels = Channels(scope, flow, Slow(1), Slow(1), settings.worker)  # type: ignore[arg-type]
 
     async def open(self) -> None: ...
 
     async def close(self, polite: bool) -> None:
-        await self.life.cancel_tasks()
+        await self.scope.cancel_tasks()
 
     async def probe_often(self) -> None: ...
 

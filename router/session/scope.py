@@ -14,7 +14,7 @@ from router.errors import BrokerError
 T = TypeVar("T")
 
 
-class Life:
+class ConnectionScope:
     """The tasks and the state of one pair of connections.
 
     `ended` resolves to the reason why they ended. `broken` counts failures across reconnects, except those that are
