@@ -13,7 +13,7 @@ V3 = Side("v3")
 
 
 def conversion(source: Side, target: Side, count: int) -> Callable[[], object]:
-    """Converts so many different RS-EDA, and checks the results."""
+    """Return a function that converts `count` different RS-EDA and validates the results."""
     rules, pack = load_rules(shipped_packs()), load_pack(shipped_packs() / target.generation)
     bodies = Bodies(seed=1, started=1.8e9, mix={"rs-eda": 1.0}, count=count)
     texts = [bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body for n in range(count)]

@@ -1,4 +1,4 @@
-"""What a message is judged by (`Rules`), and what can be decided on it, as data.
+"""The inputs and results of a decision: `Rules`, and one class for each kind of decision.
 
 Each decision has `client_id`, the client that published the message, and `facts` for its log lines.
 """
@@ -64,11 +64,11 @@ class Rules(Struct, frozen=True):
 
 
 class Facts(Struct, frozen=True, gc=False):
-    """What a log line may say about a message (`message_ids`); empty where nothing could be read.
+    """The fields of a message that may be logged (see `message_ids`), empty if they could not be read.
 
-    `message_id` is set only where it differs from the distributionID. `references` is the distributionID that an Ack or
-    an Error is about; `ack_refused` and `ack_step` are what an Ack says about it. `reference` is the distributionID as
-    it came, cut: only the sender may read that one.
+    `message_id` is set only if it differs from the distributionID. For an Ack or an Error, `references` is the
+    distributionID that it answers; `ack_refused` and `ack_step` come from an Ack. `reference` is the original
+    distributionID, truncated but not redacted: only its sender may see it.
     """
 
     distribution_id: str = ""
@@ -103,11 +103,11 @@ class Forward(Struct, frozen=True):
 
 
 class Convert(Struct, frozen=True):
-    """For a client of another vhost: convert it, which may need what that client knows of the case's vehicles."""
+    """Convert the message for a client of another vhost. This may need the remembered vehicles of its case."""
 
     other: OtherVhost
     reader: Client
-    """Its recipient, or the partner hub that this one is behind."""
+    """The recipient, or the partner hub that speaks for it."""
     reading: Reading
     queue: str
     expiration_ms: int | None
@@ -117,8 +117,11 @@ class Convert(Struct, frozen=True):
 
 
 class Relay(Struct, frozen=True):
-    """Publish these messages to the inbox `queue` of another vhost, as one unit. `conversion` tells what
-    they are, and `lost` the fields that they do not have as they were. Without messages there is a `left_out`."""
+    """Publish converted messages to the inbox `queue` of another vhost, as one unit.
+
+    `conversion` names the conversion, and `lost` the fields that it dropped or changed. If there are no `bodies`,
+    `left_out` says why.
+    """
 
     vhost: str
     queue: str
@@ -133,7 +136,7 @@ class Relay(Struct, frozen=True):
     fleet: Fleet | None = None
     """The case's vehicles after this message, if the hub must remember them."""
     leaves_perimeter: bool = False
-    """Then no AMQP header or property of its client goes with it: they could name a patient."""
+    """If so, none of the client's AMQP headers or properties are forwarded: they could name a patient."""
     warnings: tuple[Fault, ...] = ()
     """About the message as it was sent."""
     filled: tuple[str, ...] = ()
@@ -143,8 +146,11 @@ class Relay(Struct, frozen=True):
 
 
 class Refuse(Struct, frozen=True):
-    """Send an RS-ERROR to `client`. None: the message is an error report itself, or its key names no possible client.
-    `rule` is the rule of the sharing policy that refused the message, "" if another check did."""
+    """Send an RS-ERROR to `client`.
+
+    `client` is None if the message is an error report itself, or if its key is invalid. `rule` is the rule of the
+    sharing policy that refused the message, or "" if another check did.
+    """
 
     code: Code
     cause: str
@@ -182,8 +188,10 @@ class Park(Struct, frozen=True):
 
 
 class Discard(Struct, frozen=True):
-    """Settle and count it: a dead report, a parked message that expired. `report` is the error report about it, where
-    somebody needs one."""
+    """Acknowledge and count a message without forwarding it: a dead report, or an expired parked message.
+
+    `report` is the error report about it, if its sender needs one.
+    """
 
     reason: str
     client_id: str

@@ -63,7 +63,7 @@ PATIENT_FIELDS: Final = (
     "treatment",
     "weight",
 )
-"""What the health models call a patient's data, and no model that may leave calls anything."""
+"""The health models' names for patient data, which no model in `MAY_LEAVE` uses."""
 
 _NAMES: Final = "|".join((*HEALTH_ROOTS, *PATIENT_FIELDS)).lower()
 _NAMED: Final = re.compile(
