@@ -41,7 +41,7 @@ class _InOrder(TyperGroup):
 
 
 def assemble(arguments: list[str]) -> typer.Typer:
-    """The command line with the command that the arguments name, or with all of them."""
+    """Build the command line with only the command that the arguments name, or else with all commands."""
     app = typer.Typer(
         cls=_InOrder,
         no_args_is_help=True,
@@ -59,7 +59,7 @@ def assemble(arguments: list[str]) -> typer.Typer:
 
 
 def add_group(app: typer.Typer, name: str, help: str, *commands: Callable[..., None]) -> None:
-    """Adds `hubex <name>` with these commands, each named like its function without a final `_`."""
+    """Add `hubex <name>` with these subcommands, each named after its function without a final `_`."""
     group = typer.Typer(no_args_is_help=True, help=help)
     for command in commands:
         group.command(command.__name__.rstrip("_"))(command)
@@ -77,14 +77,14 @@ def _options(
         bool, typer.Option("--version", help="Show the version and exit.", is_eager=True, callback=_tell_version)
     ] = False,
 ) -> None:
-    """What goes before a command."""
+    """Accept the options that come before a command."""
 
 
 HELP = "hubex: a message hub for emergency services, on RabbitMQ."
 
 
 def main() -> None:
-    """Entry point of the console script."""
+    """Run the console script."""
     if isinstance(sys.stdout, TextIOWrapper):  # a character that the terminal lacks must not end a command
         sys.stdout.reconfigure(errors="replace")
     assemble(sys.argv[1:])()

@@ -101,8 +101,7 @@ def run(
     nodes: Nodes = 1,
     cluster: Annotated[str, typer.Option(help="Use this local cluster (without TLS) instead of a new one.")] = "",
 ) -> None:
-    """Put a load on the hub and measure how long each message takes. With --prefill, drain a backlog by the router and
-    by the broker's shovel in turns.
+    """Measure each message's latency under load; with --prefill, the rate of draining a backlog.
 
     Exit code 1 when a message was lost, came twice without a mark, or came out of order.
     """
@@ -155,7 +154,7 @@ def compare(
     nodes: Nodes = 1,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Drain a backlog, or with --rate forward a load, by the router, the broker's shovel and FastStream in turns.
+    """Compare the router with the broker's shovel and FastStream, on a backlog or with --rate on a load.
 
     Exit code 1 when the router or the shovel broke a promise. FastStream is a development dependency.
     """
@@ -178,7 +177,7 @@ def sweep(
     rounds: Rounds = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Drain the same backlog by the router at every combination of the three, and print a table in Markdown.
+    """Measure the drain rate for every combination of workers, prefetch and shards.
 
     Exit code 1 when a message was lost, came twice without a mark, or came out of order.
     """
@@ -294,7 +293,7 @@ class Console:
 def _broker(
     command: str, cluster: str = "", shape: Shape | None = None
 ) -> Iterator[tuple[LocalCluster, Path, Console]]:
-    """The local cluster of that name, or a new one of this shape; a folder for the bench's files; and the console."""
+    """Yield the named local cluster (or a new one of this shape), a folder for the bench's files, and the console."""
     # SIGTERM must end the router and the broker too.
     when_terminated(lambda number, _: sys.exit(128 + number))
     errors = (LocalClusterError, BrokerNotFound, LoadError, BrokerError, ManagementError, ValueError)
@@ -331,7 +330,8 @@ def _numbers(name: str, text: str, most: int) -> list[int]:
 
 
 def _chaos_shape(nodes: int) -> Shape:
-    """Connections between nodes can be cut only in network namespaces, which not every machine allows."""
+    """Return the cluster shape for chaos: with network namespaces, needed for partitions, if the machine allows
+    them."""
     if nodes == 1:
         return Shape()
     try:

@@ -1,4 +1,4 @@
-"""`hubex clients`: who is on the hub."""
+"""`hubex clients`: add, move, block, remove and list the hub's clients."""
 
 import asyncio
 from collections.abc import Iterable
@@ -172,9 +172,9 @@ def list_(config: ConfigFile = None) -> None:
 def import_(file: Deployed, vhost: ImportVhosts = None, config: ConfigFile = None) -> None:
     """Merge a deployed directory into the clients directory's file. No client is removed.
 
-    New clients get the naming `flat` and these vhosts; existing ones keep their naming, vhosts, groups and marks. Who
-    speaks the fire service's models itself (`directCISU`) is also on the vhosts of the perimeter 15-18.
-    `hubex topology apply` then puts them on the hub.
+    New clients get the naming `flat` and these vhosts; existing ones keep their naming, vhosts, groups and marks.
+    Clients that speak the fire service's models themselves (`directCISU`) are also on the vhosts of the perimeter
+    15-18. `hubex topology apply` then puts them on the hub.
     """
     with _failing():
         settings = settings_of(config)

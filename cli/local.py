@@ -34,7 +34,7 @@ def up(
         list[str] | None, typer.Option(help="Another loopback address of a node, once for each.", metavar="IP")
     ] = None,
 ) -> None:
-    """Start it, or mend it; back when it serves, with a configuration, two test clients and a message beside it."""
+    """Start or repair the local broker, and write a configuration, two test clients and a message for it."""
     with _failing():
         own = tuple(address or ())
         shape = Shape(nodes or len(own) or 1, lb=lb, netns=netns, tls=not no_tls, addresses=own)
@@ -49,7 +49,7 @@ def down(
     name: Name = "default",
     wipe: Annotated[bool, typer.Option("--wipe", help="Also delete its messages, secrets and logs.")] = False,
 ) -> None:
-    """Stop it. Its data stay, unless they are wiped."""
+    """Stop the local broker. Its data stay, unless --wipe is given."""
     with _failing():
         cluster = LocalCluster.open(state_root(), name)
         if wipe:
@@ -60,7 +60,7 @@ def down(
 
 
 def status(name: Name = "default") -> None:
-    """Say what runs. Exit code 1 when it does not serve."""
+    """Show which parts are running. Exit code 1 if the broker does not serve."""
     with _failing():
         found = LocalCluster.open(state_root(), name).status()
     _show(found)

@@ -49,7 +49,7 @@ def register(app: typer.Typer) -> None:
 
 
 def init(folder: Folder = None, config: ConfigFile = None) -> None:
-    """Make the authority. In production the certificates are the national PKI's."""
+    """Create a private authority. In production, the national PKI issues the certificates."""
     with _failing():
         authority = authority_of(folder, settings_of(config))
         made = authority.init()
@@ -128,7 +128,7 @@ def revoke(
 
 
 def list_(folder: Folder = None, config: ConfigFile = None) -> None:
-    """Every certificate that was issued, with the days it has left."""
+    """List every issued certificate with the days that it has left."""
     with _failing():
         issued, now = authority_of(folder, settings_of(config)).issued(), datetime.now(UTC)
     print_table([_row(each, now) for each in issued])
@@ -153,7 +153,7 @@ def check_(
     ca: Annotated[Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Say of each certificate what it is, how long it lasts, and all that is wrong with it. Exit code 1 when one is.
+    """Check certificates: show their use, their expiry and every fault. Exit code 1 if one has a fault.
 
     A client's CN must be in the clients directory, or one of the hub's own users.
     """
@@ -196,7 +196,7 @@ def _client_ids(config: Config) -> set[str] | None:
 
 
 def _file_faults(file: Path, ca_file: Path) -> Iterator[str]:
-    """What is wrong with the private key, if the file has one."""
+    """Yield the faults of the file's private key, if it has one."""
     if b"PRIVATE KEY" not in file.read_bytes():
         return
     if stat.S_IMODE(file.stat().st_mode) & 0o077:

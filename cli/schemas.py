@@ -44,7 +44,7 @@ def register(app: typer.Typer) -> None:
 
 
 def list_(config: ConfigFile = None) -> None:
-    """Every pack: version, place, use cases by model and root element. Exit code 1 when one is broken."""
+    """List every pack with its version, location and use cases. Exit code 1 if one is broken."""
     broken = False
     for name, folder in pack_folders(_load(config).packs.folder).items():
         where = "shipped" if folder.parent == shipped_packs() else str(folder)
@@ -68,7 +68,7 @@ def show(
     lang: Language = "fr",
     config: ConfigFile = None,
 ) -> None:
-    """The fields of a model as a tree, or all of one field: where it stands, its form, its codes."""
+    """Show a model's fields as a tree, or the details of one field: its place, its form and its codes."""
     models = models_of(pack, config)
     root = next((root for root, entry in models.entries.items() if model in (root, entry.model)), None)
     if root is None:
@@ -89,7 +89,7 @@ def diff(
     lang: Language = "fr",
     config: ConfigFile = None,
 ) -> None:
-    """What changes from one pack to another, and whom each change breaks.
+    """Show what changes from one pack to another, and whom each change breaks.
 
     Senders: a message that the old pack takes is refused by the new one. Recipients: the new pack takes a message that
     the old one refused. Exit code 1 when something breaks senders.
@@ -221,19 +221,21 @@ def _load(config: Path | None) -> Config:
 
 
 def _shipped_manifests() -> list[Manifest]:
-    """Oldest first."""
+    """Return the manifests of the shipped packs, oldest first."""
     return [read_manifest(path.read_bytes()) for path in sorted(shipped_packs().glob(f"*/{MANIFEST}"))]
 
 
 def _pattern(base: str) -> Manifest:
-    """The shipped pack to make namespaces like: the newest of the same base, else the newest."""
+    """Return the shipped pack whose namespaces to imitate: the newest with this base, else the newest."""
     shipped = _shipped_manifests()
     return ([manifest for manifest in shipped if manifest.base_namespace == base] or shipped)[-1]
 
 
 def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> str:
-    """Writes the pack beside its place and moves it there once it has loaded and is noted. Returns its version; raises
-    PackError, OSError."""
+    """Write a pack to a temporary folder, load and audit it, then move it into place; return its version.
+
+    Raises PackError or OSError.
+    """
     beside = target.with_name(f".{target.name}.importing")
     shutil.rmtree(beside, ignore_errors=True)
     try:

@@ -12,11 +12,10 @@ from deploy.local.places import checkout
 LANES: Final = ("-n", "2", "--dist", "loadfile", "--no-loadscope-reorder", "--max-worker-restart", "0")
 """Two processes. A file stays in one, and the short unit tests come last to fill the gaps."""
 NIGHTLY: Final = ("--nightly", "-o", "faulthandler_timeout=1800")
-"""By night a test that takes a quarter of an hour does not hang."""
+"""Nightly tests may run for a quarter of an hour without counting as hung."""
 
 
 def register(app: typer.Typer) -> None:
-    """Adds the command `test` to `app`."""
     app.command(context_settings={"allow_extra_args": True, "ignore_unknown_options": True})(test)
 
 

@@ -1,4 +1,4 @@
-"""`hubex topology`: what the broker should have, compared with what it has, and made so."""
+"""`hubex topology`: compare the broker with the configuration and the directory, and make it match."""
 
 import os
 from typing import Annotated
@@ -63,7 +63,7 @@ def plan(
 
 
 def apply(force: Force = False, take: Take = False, replace: Replace = False, config: ConfigFile = None) -> None:
-    """Make the hub as the configuration and the directory's file want it. A second time changes nothing.
+    """Make the broker match the configuration and the directory's file. Running it twice is harmless.
 
     A file that is older than the hub's directory is refused, with what others changed since. Clients that are gone from
     the file are removed (`hubex clients remove`); one whose inboxes hold messages is kept, and the command ends with

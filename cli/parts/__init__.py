@@ -1,1 +1,1 @@
-"""What several commands use, and the parts of one that is too long for its file: no commands."""
+"""Code that several commands share. There are no commands here."""

@@ -12,8 +12,10 @@ PKI: Final = Path("pki")
 
 
 def authority_of(option: Path | None, config: Config) -> Authority:
-    """The authority in the folder asked for, else the one that the broker trusts if it is kept here, else that in
-    `PKI`. Its changes are written to the audit log before they are made."""
+    """Return the authority in `option`, else the broker's trusted one if it is kept here, else the one in `PKI`.
+
+    It writes each change to the audit log before making it.
+    """
     note = Audit.of(config).note
     if option is None and config.broker.ca_file:
         trusted = Authority(Path(config.broker.ca_file).parent, note)

@@ -15,25 +15,25 @@ INTERRUPTED = 130
 
 
 def tell(text: str) -> None:
-    """Prints `hubex: <text>` on standard error."""
+    """Print `hubex: <text>` on standard error."""
     say(f"hubex: {text}", err=True)
 
 
 def fail(text: str) -> NoReturn:
-    """Prints it and ends the command with exit code 2."""
+    """Print an error and end the command with exit code 2."""
     tell(text)
     raise typer.Exit(2)
 
 
 def unknown(what: str, given: str, known: Iterable[str]) -> str:
-    """What there is none of, with the nearest names: `pack 'v3' has no model 'RC-EDB': RC-EDA?`."""
+    """Format an error about an unknown name with suggestions: `pack 'v3' has no model 'RC-EDB': RC-EDA?`."""
     near = get_close_matches(given, list(known), n=3, cutoff=0.4)
     return f"{what} {given!r}" + (f": {', '.join(near)}?" if near else "")
 
 
 @contextmanager
 def failing(*errors: type[Exception], prefix: str = "") -> Iterator[None]:
-    """These errors, those of the configuration and of the system end the command by `fail`; Ctrl-C ends it silently."""
+    """End the command with one line on these errors, SettingsError and OSError; end it silently on Ctrl-C."""
     expected: tuple[type[Exception], ...] = (SettingsError, OSError, *errors)
     try:
         yield
@@ -44,7 +44,7 @@ def failing(*errors: type[Exception], prefix: str = "") -> Iterator[None]:
 
 
 def when_terminated(handler: Callable[[int, object], None]) -> None:
-    """`handler` gets SIGTERM, and SIGHUP unless that is ignored (nohup). For commands that must end other processes."""
+    """Install `handler` for SIGTERM, and for SIGHUP unless that is ignored (nohup)."""
     signal.signal(signal.SIGTERM, handler)
     if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
         signal.signal(signal.SIGHUP, handler)

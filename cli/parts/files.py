@@ -29,7 +29,7 @@ ModelName = Annotated[
 
 
 def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, UseCase | None]:
-    """The pack, and the use case of bodies without root. Ends the command when there is no such pack or model."""
+    """Load a pack and find the use case of `model`, if given. End the command if either does not exist."""
     folder = shipped_packs() / name
     try:
         if not folder.is_dir():  # only imported packs need the configuration
@@ -46,7 +46,7 @@ def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, Use
 
 
 def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
-    """Each file's name and bytes; None for one that cannot be read, after a line on standard error."""
+    """Yield each file's name and bytes. For an unreadable file, print an error and yield None as its bytes."""
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
     with progress_bar() as show:
@@ -70,13 +70,12 @@ def _standard_input() -> bytes:
 
 
 def printed(file: str) -> str:
-    """A file's name as text, whatever its bytes."""
+    """Return a file's name as printable text, even if it is not UTF-8."""
     return os.fsencode(file).decode("utf-8", "replace")
 
 
 def put(text: bytes) -> None:
-    """Writes these bytes to standard output, whatever the terminal's encoding. Ends the command when that fails; raises
-    BrokenPipeError when the reader has closed the pipe."""
+    """Write raw bytes to standard output, ending the command if that fails. Lets BrokenPipeError pass."""
     if sys.stdout is None:
         fail("standard output is closed")
     try:

@@ -21,7 +21,7 @@ _PUBLIC: Final = 0o644
 def write_kit(
     config: Config, directories: Sequence[Directory], client_id: str, packs: Mapping[str, Pack], target: Path
 ) -> None:
-    """A folder of its own for each vhost where there are several. Raises PkiError, OSError."""
+    """Write a client's kit into `target`, in one folder per vhost if it has several. Raises PkiError or OSError."""
     identity = _identity(config, client_id)
     for directory in directories:
         folder = target if len(directories) == 1 else target / directory.vhost.replace("/", "_")
@@ -36,7 +36,7 @@ def write_kit(
 
 
 def _identity(config: Config, client_id: str) -> bytes:
-    """Its certificate and key, made if it has none that is valid; b"" without a private authority."""
+    """Return a client's certificate and key, issuing them if needed; b"" without a private authority."""
     authority = authority_of(None, config)
     if not authority.exists():
         return b""

@@ -10,7 +10,7 @@ from validators import PackError, load_pack
 
 
 def named_folder(given: str, imported: Path) -> Path:
-    """A folder, or that of a pack by its name. Ends the command when there is neither."""
+    """Resolve a folder or a pack's name to a folder. End the command if it is neither."""
     folder = Path(given)
     if folder.is_dir():
         return folder
@@ -22,7 +22,7 @@ def named_folder(given: str, imported: Path) -> Path:
 
 
 def models_of(given: str, config: Path | None) -> Models:
-    """Those of a pack that is whole, by its name or folder."""
+    """Return the models of a pack, given by name or folder. End the command if the pack is broken."""
     with failing():
         folder = named_folder(given, settings_of(config).packs.folder)
     try:

@@ -1,4 +1,4 @@
-"""A valid message as XML, also when it has a character or an empty list that XML cannot carry."""
+"""Writes a valid message as XML, repairing characters and empty lists that XML cannot carry."""
 
 import re
 from typing import Any, Final

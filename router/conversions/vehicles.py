@@ -18,7 +18,7 @@ FLEET_MAX_BYTES: Final = 64 * 1024
 """The JSON of one case: some 300 vehicles."""
 NAMED_MAX: Final = 10
 NAMED_MAX_CHARACTERS: Final = 256
-"""A report names so many vehicles, and cuts their ids here."""
+"""A report names at most this many vehicles, with ids truncated to this length."""
 
 
 class Vehicle(Struct, frozen=True, array_like=True):
