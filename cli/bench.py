@@ -110,7 +110,7 @@ def run(
     if against not in AGAINST:
         fail(f"bench run: --against is one of {', '.join(AGAINST)}, not {against!r}")
     if prefill and (rate or seconds):
-        fail("bench run: a drain has no --rate and no --seconds: it takes what it takes")
+        fail("bench run: a drain has no --rate and no --seconds: leave them out, or --prefill")
     if seconds and (messages or run_up >= 0):
         fail("bench run: give --seconds or a number of messages, not both")
     if routers_alone and AGAINST[against] not in ((), (UNCONVERTED,)):
@@ -305,7 +305,7 @@ def _measure(command: str, options: Options, nodes: int, results: Path, cluster:
     if nodes not in (1, NODES):
         fail(f"bench {command}: --nodes is 1 or {NODES}")
     if cluster and nodes > 1:
-        fail(f"bench {command}: --nodes is of a cluster that is made: {cluster} has the nodes that it has")
+        fail(f"bench {command}: --nodes applies to a new cluster only: leave it out to use {cluster}")
     with _broker(command, cluster, Shape(nodes, lb=nodes > 1)) as (broker, folder, console):
         options = replace(options, nodes=len(broker.nodes))
         found = Bench(broker, folder, options, console).run(console.finished, command)

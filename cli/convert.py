@@ -126,9 +126,9 @@ def _stem(file: str) -> str:
 
 def _check_folder(files: list[str], out: Path) -> None:
     if not out.is_dir():
-        fail(f"{out}: is no folder")
+        fail(f"{out}: is not a folder")
     if len({_stem(file) for file in files}) < len(files):
-        fail("convert: two files would have one result; convert them into different folders")
+        fail("convert: two results would have the same name: convert them into different folders")
 
 
 def _results(file: str, body: bytes, pack: Pack, wanted: _Wanted) -> list[tuple[Format, bytes]] | None:

@@ -51,7 +51,7 @@ def demo(
     errors = (ClientError, ManagementError, LocalClusterError, BrokerNotFound, PkiError)
     if mesh:
         if no_tls:
-            fail("hubs are linked by certificates: --mesh or --no-tls")
+            fail("--mesh needs certificates: leave out --no-tls")
         with failing(*errors):
             _mesh(root or state_root(), once)
         return

@@ -53,7 +53,7 @@ def invite(
 ) -> None:
     """Print a link to enter by. It is valid for seven days; whoever has it may enter."""
     if not guest:
-        fail("say for whom: --for NAME")
+        fail("the guest has no name: give --for NAME")
     if not clients and not operator:
         fail("name at least one client, or say --operator")
     with _access(context, config) as (settings, access):

@@ -99,7 +99,7 @@ def replay_(
     parked."""
     wanted = set(ids or ())
     if bool(wanted) == all_ or (reason and not all_):
-        fail("say which: ID..., or --all, or --all --reason R")
+        fail("no messages chosen: give ID..., or --all, or --all --reason R")
     seen: set[str] = set()
 
     def chosen(parked: Parked) -> bool:

@@ -79,7 +79,7 @@ def renew(
     """Replace a certificate and its key; the one before stays valid to its end. The hub shows the new one from its next
     connection on, the broker within five seconds."""
     if ca == bool(client):
-        fail("say a client, or --ca")
+        fail("give either a client or --ca")
     with _failing():
         authority = authority_of(folder, settings_of(config))
         if ca:
@@ -99,7 +99,7 @@ def revoke(
     A certificate of another authority is that one's to revoke; the client is blocked all the same.
     """
     if ca == bool(client):
-        fail("say a client, or --ca")
+        fail("give either a client or --ca")
     with _failing():
         loaded = settings_of(config)
         authority = authority_of(folder, loaded)
@@ -184,7 +184,7 @@ def check_(
 
 def _trusted(option: Path | None, config: Config) -> Path:
     if option is None and not config.broker.ca_file:
-        fail("say who is trusted: --ca FILE, or broker.ca_file in the configuration")
+        fail("no trusted authority: give --ca FILE, or set broker.ca_file in the configuration")
     return option or Path(config.broker.ca_file)
 
 

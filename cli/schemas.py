@@ -138,7 +138,7 @@ def import_(
     that the envelope does not lead to are left out. A vhost then names the pack; SIGHUP reloads. Exit code 1: faults.
     """
     if not directory.is_dir():
-        fail(f"{directory}: is no folder")
+        fail(f"{directory}: is not a folder")
     called = name or directory.resolve().name.lower()
     base = namespace or _shipped_manifests()[-1].base_namespace
     pattern = _pattern(base)
@@ -208,7 +208,7 @@ def codes(
 def _new_folder(name: str, settings: Config) -> Path:
     """Return the folder for a new pack. End the command if the name is not allowed or taken."""
     if not re.fullmatch(PACK_NAME, name):
-        fail(f"{name!r} is no name for a pack (small letters, digits and . _ -): give one with --name")
+        fail(f"{name!r} is not a valid pack name (lower-case letters, digits and . _ -): give one with --name")
     target = pack_folder(name, settings.packs.folder)
     if target.exists():
         fail(f"pack {name!r} already exists in {target}: remove it or use another --name")

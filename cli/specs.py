@@ -26,7 +26,7 @@ def build(
         settings = settings_of(config)
         site = Site(settings, listed_content(settings).vhosts)
         if folder.exists() and any(folder.iterdir()):
-            fail(f"{folder}: is not empty")
+            fail(f"{folder}: is not empty: name a new or empty folder")
         names = list(site.names)
         for name in names:
             path = folder / name

@@ -279,7 +279,7 @@ def test_all_of_one_reason_in_their_order(hub: Hub) -> None:
 def test_a_replay_says_which(hub: Hub, arguments: tuple[str, ...]) -> None:
     park(hub, body_of())
     done = parked(hub, "replay", *arguments)
-    assert done.returncode == 2 and "say which" in done.stderr
+    assert done.returncode == 2 and "no messages chosen" in done.stderr
     assert len(ids(hub)) == 1
 
 

@@ -38,7 +38,7 @@ HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
         (["sweep", "--prefetch", "64,x"], "hubex: bench sweep: --prefetch is a list of numbers from 1 to 2000"),
         (["sweep", "--workers", "0"], "hubex: bench sweep: --workers is a list of numbers from 1 to 64"),
         (["compare", "--nodes", "2"], "hubex: bench compare: --nodes is 1 or 3"),
-        (["run", "--nodes", "3", "--cluster", "mine"], "hubex: bench run: --nodes is of a cluster that is made"),
+        (["run", "--nodes", "3", "--cluster", "mine"], "hubex: bench run: --nodes applies to a new cluster only"),
     ],
 )
 def test_what_it_cannot_do_is_one_line_and_exit_2(arguments: list[str], expected: str) -> None:

@@ -106,7 +106,7 @@ def test_the_authority_is_the_one_that_the_broker_trusts_when_it_is_kept_here(ru
 
 def test_check_needs_to_know_whom_to_trust(run: Run) -> None:
     code, _, err = run("check", "x.pem")
-    assert code == 2 and "--ca FILE, or broker.ca_file" in err
+    assert code == 2 and "--ca FILE, or set broker.ca_file" in err
 
 
 def test_it_says_how_soon_the_broker_has_a_renewed_certificate(run: Run) -> None:
@@ -125,7 +125,7 @@ def test_renewing_and_exchanging_authorities(run: Run) -> None:
     assert run("revoke", "--ca")[1] == ["trusted no more: hubex CA 1; give everybody pki/ca.pem"]
     assert run("revoke", "--ca")[1] == ["trusted no more: none was left; give everybody pki/ca.pem"]
     for verb in ("renew", "revoke"):
-        assert run(verb)[2] == run(verb, A, "--ca")[2] == "hubex: say a client, or --ca\n"
+        assert run(verb)[2] == run(verb, A, "--ca")[2] == "hubex: give either a client or --ca\n"
 
 
 def audited(folder: Path) -> list[dict[str, object]]:

@@ -143,9 +143,9 @@ def test_an_import_with_faults_names_all_and_writes_nothing(shell: Shell, models
 @pytest.mark.parametrize(
     ("arguments", "told"),
     [
-        (["import", "nowhere"], "nowhere: is no folder"),
+        (["import", "nowhere"], "nowhere: is not a folder"),
         (["import", "Models-26.1", "--name", "v3"], "pack 'v3' already exists"),
-        (["import", "Models-26.1", "--name", "../x"], "'../x' is no name for a pack"),
+        (["import", "Models-26.1", "--name", "../x"], "'../x' is not a valid pack name"),
         (["check", "v9"], "v9: is neither a folder nor a pack"),
         (["list", "--config", "nowhere.toml"], "nowhere.toml"),
     ],

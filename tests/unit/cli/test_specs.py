@@ -91,4 +91,4 @@ def test_asyncapi_is_one_json_document(shell: Shell) -> None:
 
 def test_a_site_is_built_in_an_empty_folder_only(shell: Shell) -> None:
     code, _, err = shell("specs", "build", ".")
-    assert (code, err) == (2, "hubex: .: is not empty\n")
+    assert (code, err) == (2, "hubex: .: is not empty: name a new or empty folder\n")
