@@ -1,6 +1,5 @@
 """`hubex trace`: where is my message?"""
 
-import asyncio
 import re
 from pathlib import Path
 from typing import Annotated, Final
@@ -8,13 +7,14 @@ from typing import Annotated, Final
 import msgspec
 import typer
 
-from admin.trace.search import by_id, by_parties, sources
-from admin.trace.story import Message, Stage, list_text, message_text, stage_text, told
+from admin.trace.live import Following, events_after
+from admin.trace.search import by_id, by_parties, find_events
+from admin.trace.story import Message, describe_messages, list_text, message_text, stage_of, stage_text
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from client.messages import printable
-from router.observe.log_reader import LogLine, Logs, LogsError
+from router.observe.hub_index import EventsError, Query, WatchClient
 from router.settings.config import Config
 
 _UNIT_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
@@ -32,32 +32,29 @@ def trace(
     recipient: Annotated[str, typer.Option("--to", metavar="CLIENT", help="Without ID: list what is for it.")] = "",
     since: Annotated[str, typer.Option(metavar="TIME", help="Without ID: of the last 30m, 2h …")] = "24h",
     json: Annotated[bool, typer.Option("--json", help="One JSON object a message, or a stage when following.")] = False,
-    follow: Annotated[
-        bool, typer.Option("--follow", help="Go on with what the event stream tells, until interrupted.")
-    ] = False,
+    follow: Annotated[bool, typer.Option("--follow", help="Keep showing new events, until interrupted.")] = False,
     log: Annotated[
         Path | None,
-        typer.Option(help="The log file to read; as a rule `log.target`, or Elasticsearch where it is set."),
+        typer.Option(help="Read this log file instead of asking `hubex watch`: for older days and gaps."),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """The life of a message, of its acknowledgement and of its reports, whichever replica had them.
+    """Show what became of a message and of its answers, on any replica.
 
-    `hubex watch` is asked, or Elasticsearch where it is set, or else this machine's log. Exit code 1 when nothing is
-    found."""
-    with failing(LogsError):
+    It asks `hubex watch`, and reads this machine's log if that has nothing. Exit code 1 when nothing is found."""
+    with failing(EventsError):
         settings = settings_of(config)
         if not id:
             _list(settings, sender, recipient, since, json)
             return
         if follow:
-            _follow(settings, next(sources(settings, tell, log)), id, json)
+            _follow(settings, id, log, json)
             return
         messages = by_id(settings, id, tell, log)
     for message in messages:
         _show(message, json)
     if not messages:
-        tell(f"no log line has {printable(id)}")
+        tell(f"no event has {printable(id)}")
         raise typer.Exit(1)
 
 
@@ -80,25 +77,16 @@ def _show(message: Message, json: bool) -> None:
     say(msgspec.json.encode(message).decode() if json else message_text(message) + "\n")
 
 
-def _follow(settings: Config, logs: Logs, identifier: str, json: bool) -> None:
-    # The AMQP client is loaded only here: it is a quarter of the time of a command that only reads the log.
-    from admin.trace.live import follow
-    from client.connect import ClientError
-
-    def show_history(lines: list[LogLine]) -> None:
-        for message in told(lines):
-            _show(message, json)
-        tell(f"following {printable(identifier)}")
-
-    def show(line: LogLine, stage: Stage) -> None:
+def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> None:
+    watch = WatchClient(settings.watch)
+    last = watch.events(Query(most=1)).last  # before the search, so that no event falls between the two
+    history = find_events(settings, identifier, tell, log)
+    for message in describe_messages(history):
+        _show(message, json)
+    tell(f"following {printable(identifier)}")
+    for event in filter(Following(identifier, history).accept, events_after(watch, last, tell)):
+        stage = stage_of(event)
         if json:
-            fields = msgspec.to_builtins(stage)
-            typer.echo(msgspec.json.encode({"distribution_id": line.distribution_id, **fields}))
+            typer.echo(msgspec.json.encode({"distribution_id": event.distribution_id, **msgspec.to_builtins(stage)}))
         else:
-            say(f"{printable(line.distribution_id)}  {stage_text(stage)}")
-
-    settings.watch.secret()
-    try:
-        asyncio.run(follow(settings, logs, identifier, show_history, show, lambda text: tell(printable(text))))
-    except ClientError as error:
-        fail(str(error))
+            say(f"{printable(event.distribution_id)}  {stage_text(stage)}")

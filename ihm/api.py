@@ -14,7 +14,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from admin.trace.state import State
-from admin.trace.story import stages
+from admin.trace.story import describe
 from client.acknowledge import RECEIVED, acknowledgement, answer_to
 from client.connect import ClientError
 from client.messages import summary
@@ -102,12 +102,15 @@ async def message(request: Request) -> Response:
     """One message with all that is known of it: its way, what it says, its answers."""
     party, hub = await party_of(request), hub_of(request)
     found = _found(hub, party, request.path_params["id"])
-    lines = hub.history.lines(found)
+    status = hub.history.status(found)
+    traced = None if status is None else describe(status)
     body = hub.history.body(found, party.client.id) if party.playable else None
     return answer(
         {
             "message": found,
-            "stages": stages(lines),
+            "stages": [] if traced is None else traced.stages,
+            # The cause is for the sender: it may name rules of the sharing policy.
+            "cause": traced.cause if traced is not None and found.publisher == party.client.id else "",
             "answers": hub.history.answers(found, party.client.id),
             "content": None if body is None else _content(body, hub.parties.packs[party.vhost]),
         }

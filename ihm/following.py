@@ -1,4 +1,4 @@
-"""The hub's events, followed: into the history, and counted for the map.
+"""Copies the hub's events into the history, and counts them for the map.
 
 `hubex watch` numbers the events of all replicas; the history keeps the last number that it took. So what happened while
 this program was away is read first, nothing is missed and nothing taken twice.
@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from admin.trace.state import State, state_of
-from admin.watch.reading import IndexLogs, line_of
+from admin.trace.state import STATE_AFTER, State
 from client.connect import ClientError
 from ihm.access import Access
 from ihm.history import History
 from ihm.parties import Parties
-from router.observe.log_reader import LogLine, LogsError
+from router.observe.events import Action
+from router.observe.hub_index import EventsError, WatchClient
 from router.settings.strict import SettingsError
 
 AGAIN_SECONDS: Final = 2.0
@@ -32,47 +32,51 @@ class Following:
 
     def __init__(self, parties: Parties, history: History, access: Access) -> None:
         self._parties, self._history, self._access = parties, history, access
-        self._index = IndexLogs(parties.config.watch)
+        self._watch = WatchClient(parties.config.watch)
         self._counts: list[Flows] = []
         self.why = ""
 
     @contextmanager
     def counted(self) -> Iterator[Flows]:
-        """What is counted from now on, for whoever takes it out."""
+        """Count flows into a new counter while the block runs. The caller empties it."""
         counts: Flows = Counter()
         self._counts.append(counts)
         try:
             yield counts
         finally:
-            self._counts.remove(counts)
+            self._counts = [other for other in self._counts if other is not counts]
 
     async def run(self) -> None:
-        """Until cancelled. What cannot be asked or stored is tried again."""
+        """Copy events into the history until cancelled. Retry on errors."""
         while True:
             try:
                 await self._take_next()
                 self._tell("")
-            except (LogsError, ClientError, SettingsError, sqlite3.Error) as error:
+            except (EventsError, ClientError, SettingsError, sqlite3.Error) as error:
                 self._tell(str(error))
                 await asyncio.sleep(AGAIN_SECONDS)
 
     async def _take_next(self) -> None:
         after = self._history.heard(SOURCE)
-        found = await asyncio.to_thread(self._index.following, after)
+        found = await asyncio.to_thread(self._watch.following, after)
         if found.last < after:  # the watch began anew
             self._history.take((), SOURCE, found.oldest - 1)
             return
         if not found.events:
             return
         wanted = await self._wanted()
-        lines = [line_of(heard.event) for heard in found.events]
-        kept = [line for line in lines if not wanted.isdisjoint({line.sender, line.recipient, line.client})]
+        events = [each.event for each in found.events]
+        kept = [event for event in events if not wanted.isdisjoint({event.sender, event.recipient, event.client})]
         self._history.take(kept, SOURCE, found.last)
         for counts in self._counts:
-            counts.update(_flow(line) for line in kept if line.action != "received")
+            counts.update(
+                (event.client, event.recipient, STATE_AFTER.get(event.action, State.UNKNOWN))
+                for event in kept
+                if event.action != Action.RECEIVED
+            )
 
     async def _wanted(self) -> set[str]:
-        """Clients whose messages somebody may look at here: those that can be played, and all that guests may see."""
+        """Return the clients whose messages can be shown: test clients, and those that guests are invited for."""
         clients = {client for guest in self._access.guests() for client in guest.clients}
         for vhost in self._parties.config.ihm.vhosts:
             directory = await self._parties.directory(vhost)
@@ -83,7 +87,3 @@ class Following:
         if why != self.why:
             self.why = why
             self._history.wake()
-
-
-def _flow(line: LogLine) -> tuple[str, str, State]:
-    return line.client or line.sender, line.recipient, state_of(line, None)

@@ -14,12 +14,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from msgspec import Struct, json
+from msgspec import Struct
 
-from admin.trace.state import State, answer_to, most_complete, state_of
+from admin.trace.state import State, Status, is_answer
+from admin.watch import recent
 from admin.watch.database import Transaction, open_database
 from router.core.message_ids import redacted
-from router.observe.log_reader import LogLine, in_order
+from router.observe.events import MessageEvent
 
 KEPT_SECONDS: Final = 7 * 86_400
 MAX_BYTES: Final = 500_000_000
@@ -31,7 +32,7 @@ CREATE TABLE IF NOT EXISTS message (
     vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, changed INTEGER NOT NULL, at REAL NOT NULL,
     sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
     about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
-    lines TEXT NOT NULL, answers TEXT NOT NULL, PRIMARY KEY (vhost, id, publisher)
+    PRIMARY KEY (vhost, id, publisher)
 );
 CREATE UNIQUE INDEX IF NOT EXISTS message_changed ON message (changed);
 CREATE INDEX IF NOT EXISTS message_id ON message (id);
@@ -92,8 +93,8 @@ class History:
     """The history of one `hubex ihm`. `more` is set, and replaced, at each change."""
 
     def __init__(self, file: Path) -> None:
-        """Raises SettingsError when the file cannot be used."""
-        self._database = open_database(file, "ihm.file", _SCHEMA)
+        """Open the file. Raises SettingsError if it cannot be used."""
+        self._database = open_database(file, "ihm.file", _SCHEMA + recent.SCHEMA)
         last: int
         (last,) = self._database.execute("SELECT coalesce(max(changed), 0) FROM message").fetchone()
         # Never lower than before, whatever was dropped meanwhile: a page that reconnects shows its last number.
@@ -105,63 +106,39 @@ class History:
 
     # ---- what is heard and read ------------------------------------------------------------------
 
-    def take(self, lines: Iterable[LogLine], source: str = "", number: int = 0) -> None:
-        """What the hub told of messages, all or nothing. `number` is how far `source` was heard. Raises
-        sqlite3.Error."""
-        own: dict[Key, list[LogLine]] = {}
-        later: list[LogLine] = []
-        for line in lines:
-            for vhost in {line.vhost, line.inbox_vhost or line.vhost} if line.distribution_id else ():
-                own.setdefault((vhost, line.distribution_id, line.client), []).append(line)
-            if line.dead_in or (line.references and line.action == "forwarded"):
-                later.append(line)
+    def take(self, events: Iterable[MessageEvent], source: str = "", number: int = 0) -> None:
+        """Store events and update their messages, all or nothing. Note that `source` was read up to `number`.
+
+        Raises sqlite3.Error."""
+        events = list(events)
+        own = [(event.distribution_id, event) for event in events if event.distribution_id]
+        answers = [(event.references, event) for event in events if is_answer(event)]
         with self._transaction():
-            for key, told in own.items():
-                self._add(key, told, self._answers_to(key[1]) if any(line.inbox_vhost for line in told) else [])
-            for line in later:
-                self._add_from_inbox(line)
+            for found in recent.add_events(self._database, own + answers).values():
+                for key, status in _by_key(found).items():
+                    self._update(key, status)
             if source:
                 self._database.execute("INSERT OR REPLACE INTO heard VALUES (?, ?)", (source, number))
 
-    def _answers_to(self, identifier: str) -> list[LogLine]:
-        """Those that are stored. The events of another vhost may bring an answer before its message."""
-        rows = self._database.execute("SELECT lines FROM message WHERE about = ? AND about != ''", (identifier,))
-        lines = [line for (text,) in rows for line in json.decode(text, type=list[LogLine])]
-        return [line for line in lines if line.action == "forwarded" and line.references == identifier]
-
-    def _add_from_inbox(self, line: LogLine) -> None:
-        """An answer or a dead letter. The message that it is about may have come from another vhost."""
-        found = self._database.execute(
-            "SELECT vhost, id, publisher FROM message WHERE id = :id AND (vhost = :vhost OR EXISTS ("
-            """ SELECT 1 FROM json_each(lines) WHERE json_extract(value, '$."hubex.inbox_vhost"') = :vhost))""",
-            {"vhost": line.vhost, "id": line.distribution_id if line.dead_in else line.references},
-        )
-        for vhost, identifier, publisher in found.fetchall():
-            if not line.dead_in:
-                self._add((vhost, identifier, publisher), [], [line])
-            elif publisher == line.client and vhost != line.vhost:
-                self._add((vhost, identifier, publisher), [line], [])
-
     def heard(self, source: str) -> int:
-        """How far `source` was heard; 0 before the first time."""
+        """Return the number up to which `source` was read; 0 at first."""
         row = self._database.execute("SELECT number FROM heard WHERE source = ?", (source,)).fetchone()
         return 0 if row is None else int(row[0])
 
     def wake(self) -> None:
-        """Whoever waits for `more` looks again."""
+        """Wake the tasks that wait for `more`."""
         self.more.set()
         self.more = asyncio.Event()
 
     def keep_body(self, message: Message, client: str, content: bytes) -> None:
-        """A body that `client` wrote or read, before anything else is done with it: the same twice is kept once. Raises
-        sqlite3.Error."""
+        """Store a body that `client` wrote or read, replacing an earlier one. Raises sqlite3.Error."""
         with self._transaction():
             key = message.key
             self._database.execute(
                 "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?)", (*key, client, message.at, content)
             )
             self._database.execute(
-                "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '[]', '[]')"
+                "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
                 " ON CONFLICT DO UPDATE SET changed = excluded.changed, title = excluded.title,"
                 " sender = excluded.sender, recipient = excluded.recipient",
                 (
@@ -170,25 +147,15 @@ class History:
                 ),
             )
 
-    def _add(self, key: Key, lines: list[LogLine], answers: list[LogLine]) -> None:
-        row = self._database.execute(f"SELECT lines, answers FROM message WHERE {_ONE}", key).fetchone()
-        if row is not None:
-            lines = json.decode(row[0], type=list[LogLine]) + lines
-            answers = json.decode(row[1], type=list[LogLine]) + answers
-        if not lines:
-            return  # an answer to a message that nobody here heard of
-        lines = in_order([*{_mark(line): line for line in lines}.values()])
-        best = most_complete(lines)
-        last = lines[-1]
-        state = state_of(last, answer_to(best, answers))
+    def _update(self, key: Key, status: Status) -> None:
+        subject, last = status.subject, status.events[-1]
         self._database.execute(
-            "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?, ?, ?)"
+            "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
             f" ON CONFLICT DO UPDATE SET {_READ}, changed = excluded.changed, state = excluded.state,"
-            " code = excluded.code, reason = excluded.reason, lines = excluded.lines, answers = excluded.answers",
+            " code = excluded.code, reason = excluded.reason",
             (
-                *(*key, self._next(), lines[0].at.timestamp(), best.sender, best.recipient, best.kind, best.use_case),
-                *(best.case_id, best.references, state, last.status_code, last.reason),
-                *(json.encode(lines).decode(), json.encode(answers).decode()),
+                *(*key, self._next(), status.events[0].at.timestamp(), subject.sender, subject.recipient, subject.kind),
+                *(subject.use_case, subject.case_id, subject.references, status.state, last.status_code, last.reason),
             ),
         )
 
@@ -203,8 +170,9 @@ class History:
         return self._changed
 
     def messages(self, vhost: str, client: str, words: str = "", before: float = float("inf")) -> list[Message]:
-        """The newest messages of a client before a moment, but for answers to messages that are known; `words` is part
-        of an id, a case's id, a party, a use case or the title."""
+        """Return a client's newest messages before a time, without the answers to known messages.
+
+        `words` must be part of an id, a case's id, a party, a use case or the title."""
         asked = {"vhost": vhost, "client": client, "before": before, "words": words.lower()}
 
         def rows(since: float, most: int) -> list[Message]:
@@ -224,7 +192,7 @@ class History:
         return found if len(found) < PAGE_ROWS else rows(found[-1].at, -1)
 
     def changed_since(self, number: int, vhost: str, client: str) -> list[Message]:
-        """What changed of a client's messages after this change, in the order of the changes; [] when nothing did."""
+        """Return the messages of a client that changed after change `number`, in the order of the changes."""
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} ORDER BY changed LIMIT :most",
             {"vhost": vhost, "client": client, "number": number, "most": CHANGED_ROWS},
@@ -232,7 +200,7 @@ class History:
         return [Message(*row) for row in rows]
 
     def message(self, vhost: str, client: str, identifier: str) -> Message | None:
-        """One message of a client; None where it has none with this id."""
+        """Return the client's message with this id, or None."""
         row = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND id = :id ORDER BY publisher != :client LIMIT 1",
             {"vhost": vhost, "client": client, "id": redacted(identifier)},
@@ -240,20 +208,19 @@ class History:
         return None if row is None else Message(*row)
 
     def answers(self, message: Message, client: str) -> list[Message]:
-        """Acknowledgements and error reports about a message that this client wrote or got, the oldest first."""
+        """Return the answers to a message that this client wrote or received, oldest first."""
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND about = :about AND about != '' ORDER BY at",
             {"vhost": message.vhost, "client": client, "about": message.id},
         )
         return [Message(*row) for row in rows]
 
-    def lines(self, message: Message) -> list[LogLine]:
-        """What the hub told of a message, the oldest first."""
-        row = self._database.execute(f"SELECT lines FROM message WHERE {_ONE}", message.key).fetchone()
-        return [] if row is None else json.decode(row[0], type=list[LogLine])
+    def status(self, message: Message) -> Status | None:
+        """Return what the hub's events say of a message, or None before the first one."""
+        return _by_key(recent.read_statuses(self._database, redacted(message.id))).get(message.key)
 
     def body(self, message: Message, client: str) -> bytes | None:
-        """A message's body as this client wrote or read it."""
+        """Return a message's body as this client wrote or read it."""
         row = self._database.execute(
             f"SELECT content FROM body WHERE {_ONE} AND client = ?", (*message.key, client)
         ).fetchone()
@@ -262,13 +229,12 @@ class History:
     # ---- bounds ----------------------------------------------------------------------------------
 
     def trim(self, now: float) -> None:
-        """Drops what is older than seven days, and the oldest tenth while the file is larger than 500 MB. Raises
-        sqlite3.Error."""
+        """Drop rows older than seven days, then the oldest tenth while the file exceeds 500 MB."""
         self._drop_before(now - KEPT_SECONDS)
         while self._size_bytes() > MAX_BYTES:
-            both = "(SELECT at FROM message UNION ALL SELECT at FROM body)"
+            times = "(SELECT at FROM message UNION ALL SELECT at FROM body UNION ALL SELECT at FROM recent)"
             row = self._database.execute(
-                f"SELECT at FROM {both} ORDER BY at LIMIT 1 OFFSET (SELECT count(*) / 10 FROM {both})"
+                f"SELECT at FROM {times} ORDER BY at LIMIT 1 OFFSET (SELECT count(*) / 10 FROM {times})"
             ).fetchone()
             if row is None:
                 return
@@ -278,6 +244,7 @@ class History:
         with self._transaction():
             self._database.execute("DELETE FROM message WHERE at < ?", (moment,))
             self._database.execute("DELETE FROM body WHERE at < ?", (moment,))
+            self._database.execute("DELETE FROM recent WHERE at < ?", (moment,))
 
     def _size_bytes(self) -> int:
         (used,) = self._database.execute(
@@ -294,10 +261,18 @@ class History:
 
 
 def new_message(vhost: str, identifier: str, sender: str, recipient: str, publisher: str, **more: object) -> Message:
-    """A message that is seen for the first time, now."""
+    """Return the row of a message that is first seen now."""
     return Message(vhost, identifier, 0, time.time(), sender, recipient, publisher, **more)  # type: ignore[arg-type]
 
 
-def _mark(line: LogLine) -> tuple[object, ...]:
-    """Two lines of one message never have the same."""
-    return line.action, line.host, line.worker, line.queue, line.at
+def _by_key(found: list[Status]) -> dict[Key, Status]:
+    """Return the status that each row shows. A converted message has a row in both vhosts.
+
+    If a client has used one id for several recipients, the row shows the first that was delivered, else the last."""
+    rows: dict[Key, Status] = {}
+    for status in found:
+        for vhost in {name for event in status.events for name in (event.vhost, event.inbox_vhost) if name}:
+            key = vhost, status.subject.distribution_id, status.subject.client
+            if key not in rows or rows[key].delivered_at is None:
+                rows[key] = status
+    return rows

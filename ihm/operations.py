@@ -15,7 +15,7 @@ from admin.trace.story import Message as Traced
 from ihm.event_stream import EventStream
 from ihm.hub import Hub
 from ihm.requests import Wrong, answer, guest_of, hub_of, number_of
-from router.observe.log_reader import LogsError
+from router.observe.hub_index import EventsError
 
 MAP_SECONDS: Final = 0.25
 
@@ -29,13 +29,13 @@ async def operations(request: Request) -> Response:
     if identifier := asked.get("id", ""):
         try:
             found = await asyncio.to_thread(by_id, config, identifier, notes.append)
-        except LogsError as error:
+        except EventsError as error:
             raise Wrong(502, f"Aucun journal ne peut être lu : {error}", f"No log can be read: {error}") from None
     else:
         parties, since_seconds = (asked.get("from", ""), asked.get("to", "")), number_of(request, "since", 600)
         try:
             found, cut = await asyncio.to_thread(by_parties, config, *parties, since_seconds)
-        except LogsError as error:
+        except EventsError as error:
             raise Wrong(
                 502,
                 f"Cette machine seulement : cherchez un identifiant, dans son journal. ({error})",

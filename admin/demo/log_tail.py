@@ -4,7 +4,7 @@ import asyncio
 from pathlib import Path
 from typing import Final
 
-from router.observe.log_reader import LogLine, read_line
+from router.observe.events import MessageEvent, read_line
 
 POLL_SECONDS: Final = 0.01
 
@@ -15,9 +15,9 @@ class LogTail:
     def __init__(self, path: Path) -> None:
         self._path = path
         self._offset = path.stat().st_size if path.exists() else 0
-        self._lines: list[LogLine] = []
+        self._lines: list[MessageEvent] = []
 
-    async def find(self, distribution_id: str, actions: frozenset[str]) -> LogLine:
+    async def find(self, distribution_id: str, actions: frozenset[str]) -> MessageEvent:
         """Wait for the first line about this message that has one of these actions."""
         while True:
             self._read()

@@ -32,7 +32,7 @@ from client.send import Sent, fresh_body, publish
 from router import names
 from router.broker.connection import cancelled
 from router.core.clients import Client
-from router.observe.log_reader import LogLine
+from router.observe.events import MessageEvent
 from router.settings.config import Config
 from router.settings.packs import pack_of
 
@@ -141,12 +141,12 @@ class _Leg:
         ) as (publishing, taking, forwarding, arriving):
             sent: Sent = await self._step(0, publishing, "the broker did not confirm the publish")
             self._tell(0, sent.key, sent.latency_ms)
-            taken: LogLine = await self._step(1, taking, "the hub's log has no line `received` for it")
+            taken: MessageEvent = await self._step(1, taking, "the hub's log has no line `received` for it")
             taken_ms = self._since(taken.at.timestamp())
             # It was stored before the confirm and before the dispatcher took it.
             self._tell(1, taken.queue, min(sent.latency_ms, taken_ms), "≤ ")
             self._tell(2, taken.queue, taken_ms)
-            forwarded: LogLine = await self._step(3, forwarding, "the hub's log has no line `forwarded` for it")
+            forwarded: MessageEvent = await self._step(3, forwarding, "the hub's log has no line `forwarded` for it")
             if forwarded.action not in _FORWARDED:
                 why = f"the hub has {forwarded.action} it ({forwarded.status_code or ''} {forwarded.reason})"
                 raise StepMissing(self._first + 3, why)

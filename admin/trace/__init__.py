@@ -1,1 +1,1 @@
-"""The life of one message, told from the log lines: local files, or Elasticsearch."""
+"""Finds a message's events, in `hubex watch` or in log files, and says what became of it."""

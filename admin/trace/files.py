@@ -1,4 +1,4 @@
-"""Log lines from local files: the log and its rotated files, plain or gzip.
+"""Searches the log and its rotated files, plain or gzip.
 
 The bytes are searched for the ids, and only lines with one of them are decoded, so that the disk sets the speed. No
 line is missed or read twice when files are rotated or compressed meanwhile.
@@ -13,7 +13,8 @@ from typing import IO, Final
 
 import msgspec
 
-from router.observe.log_reader import LogLine, LogsError, in_order, read_line
+from router.observe.events import MessageEvent, read_line
+from router.observe.hub_index import EventsError
 
 PACKED: Final = ".gz"
 CHUNK_BYTES: Final = 4 * 1024 * 1024
@@ -21,7 +22,7 @@ CHUNK_BYTES: Final = 4 * 1024 * 1024
 
 
 def files_of(log: Path) -> list[Path]:
-    """The log and its rotated files (`log.1`, `log-20260102`, `log.2.gz`), oldest first.
+    """Return the log and its rotated files (`log.1`, `log-20260102`, `log.2.gz`), oldest first.
 
     While a file is compressed it exists twice; then the plain one counts."""
     found = [path for path in log.parent.glob(f"{log.name}*") if path == log or path.name[len(log.name)] in ".-"]
@@ -31,31 +32,30 @@ def files_of(log: Path) -> list[Path]:
 
 
 class LocalLogs:
-    """The lines of `log`, whichever of its files they are in."""
+    """A log file and its rotated files."""
 
     def __init__(self, log: Path, tell: Callable[[str], None] = lambda _: None) -> None:
-        """`tell` gets a line for each damaged file, which is read as far as possible."""
+        """Report each damaged file to `tell`, and read it as far as possible."""
         self._log = log
         self._tell = tell
         self._damaged: set[Path] = set()
 
-    def find(self, ids: Collection[str]) -> list[LogLine]:
-        """Every line about a message with one of `ids`. Raises LogsError when there is no log."""
+    def find(self, ids: Collection[str]) -> list[MessageEvent]:
+        """Return every event that has or references one of `ids`. Raises EventsError when there is no log."""
         wanted = needles(ids)
         try:
             with ExitStack() as stack:
                 files = self._open_all(stack)
                 if not files:
-                    raise LogsError(f"no log at {self._log}")
+                    raise EventsError(f"no log at {self._log}")
                 texts = [text for path, file in files for text in self._matching(path, file, wanted)]
         except OSError as error:
-            raise LogsError(f"{self._log}: {error.strerror or error}") from None
-        # A copy of the log beside it has the same lines.
-        lines = [line for line in map(read_line, dict.fromkeys(texts)) if line is not None and line.has(ids)]
-        return in_order(lines)
+            raise EventsError(f"{self._log}: {error.strerror or error}") from None
+        events = map(read_line, dict.fromkeys(texts))  # a copy of the log beside it has the same lines
+        return [event for event in events if event is not None and not event.ids.isdisjoint(ids)]
 
     def _open_all(self, stack: ExitStack) -> list[tuple[Path, IO[bytes]]]:
-        """All at once: a file that is then removed, because it was compressed, can still be read."""
+        """Open all files at once, so that one which is then compressed and removed can still be read."""
         while True:
             try:
                 return [(path, stack.enter_context(path.open("rb", buffering=0))) for path in files_of(self._log)]
@@ -73,12 +73,12 @@ class LocalLogs:
 
 
 def needles(ids: Collection[str]) -> list[bytes]:
-    """The bytes of the ids in a line, as the value of a field."""
+    """Return the ids as they stand in a line, as the value of a field."""
     return [b":" + msgspec.json.encode(identifier) for identifier in ids if identifier]
 
 
 def _whole_lines(file: IO[bytes] | gzip.GzipFile) -> Iterator[bytes]:
-    """Runs of whole lines; a last line without its end is still being written."""
+    """Yield chunks of whole lines. Skip an unfinished last line: it is still being written."""
     rest = b""
     while data := file.read(CHUNK_BYTES):
         cut = data.rfind(b"\n") + 1
@@ -91,7 +91,7 @@ def _whole_lines(file: IO[bytes] | gzip.GzipFile) -> Iterator[bytes]:
 
 
 def _with_any(lines: bytes, wanted: list[bytes]) -> Iterator[bytes]:
-    """The lines that have one of `wanted` in them, each once, in their order."""
+    """Yield each line that contains one of `wanted`, once and in order."""
     starts: dict[int, int] = {}
     for needle in wanted:
         at = lines.find(needle)

@@ -1,4 +1,4 @@
-"""Unanswered messages whose inbox is empty by now: their recipient has read them.
+"""Finds unanswered messages whose inbox is empty by now, which means that their recipient has read them.
 
 That holds only when no dead letter is on its way to the hub, and when the message had been in the inbox for longer than
 the broker's figures are old.
@@ -21,8 +21,7 @@ DRAINED: Final = "delivered: its inbox has been emptied since"
 
 
 def with_inboxes(messages: Iterable[Message], api: Management, now: datetime) -> list[Message]:
-    """The messages, with another state for those that were read. Without an answer of the broker all stay as they
-    are."""
+    """Return the messages, marking those whose inbox is empty. If the broker does not answer, mark none."""
 
     @cache
     def is_empty(vhost: str, queue: str) -> bool:

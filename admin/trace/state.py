@@ -1,10 +1,19 @@
-"""How far a message is, by the last line about it and by its recipient's answer. Pure."""
+"""The state of messages, from their events. Pure.
+
+`statuses` is the only place that pairs a message with its answer: `hubex trace`, the pages and the metrics of the watch
+all call it. Its result does not depend on the order of the events, nor on how often each one is given.
+"""
 
 from collections.abc import Iterable, Sequence
+from datetime import datetime
 from enum import StrEnum
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from router.core.message_ids import ERROR_STEP
-from router.observe.log_reader import LogLine
+from router.observe.events import Action, MessageEvent
 
 
 class State(StrEnum):
@@ -13,7 +22,7 @@ class State(StrEnum):
     SENT = "sent"
     """The broker has it; a worker may have taken it."""
     DELIVERED = "delivered"
-    """In its recipient's inbox; nothing has shown yet that it was read."""
+    """It is in its recipient's inbox, or was read without an answer."""
     ACKNOWLEDGED = "acknowledged"
     FAILED = "failed"
     """Its recipient answered that it could not use it."""
@@ -24,48 +33,102 @@ class State(StrEnum):
     EXPIRED = "expired"
     DISCARDED = "discarded"
     UNKNOWN = "unknown"
-    """The hub's event stream cannot be heard."""
+    """No event about it is known."""
 
 
-_AFTER = {
-    "received": State.SENT,
-    "forwarded": State.DELIVERED,
-    "refused": State.REFUSED,
-    "retried": State.RETRIED,
-    "parked": State.PARKED,
-    "discarded": State.DISCARDED,
-    "expired": State.EXPIRED,
+STATE_AFTER: Final[dict[str, State]] = {
+    Action.RECEIVED: State.SENT,
+    Action.FORWARDED: State.DELIVERED,
+    Action.REFUSED: State.REFUSED,
+    Action.RETRIED: State.RETRIED,
+    Action.PARKED: State.PARKED,
+    Action.DISCARDED: State.DISCARDED,
+    Action.EXPIRED: State.EXPIRED,
 }
+"""The state after each action, for a message without an answer."""
 
 
-def state_of(last: LogLine, answer: LogLine | None) -> State:
-    """The state after `last`, the newest line about the message; `answer` is its recipient's, if there is one."""
-    # A message may be received once more after it was delivered: a redelivery takes no answer back.
-    if answer is not None and last.action in ("forwarded", "received"):
-        return State.FAILED if is_refusal(answer) else State.ACKNOWLEDGED
-    return _AFTER.get(last.action, State.UNKNOWN)
+class Status(Struct, frozen=True):
+    """What is known of one message: one id, published by one client, for one recipient."""
+
+    state: State
+    events: tuple[MessageEvent, ...]
+    """Its own events, oldest first, each once."""
+    subject: MessageEvent
+    """The event that describes it best. Those of parked and dead messages may lack fields."""
+    answer: MessageEvent | None
+    """The recipient's answer, if it decides the state."""
+    delivered_at: datetime | None
+    """Since when its recipient owes an answer; None if it never reached an inbox."""
 
 
-def most_complete(lines: Sequence[LogLine]) -> LogLine:
-    """Of the lines about one message. Those of parked and dead messages may lack fields."""
-    best = max(lines, key=lambda line: (bool(line.recipient), bool(line.use_case)))
-    # A sender may have used the id again, for somebody else.
-    return next((line for line in lines if line.inbox_vhost and line.recipient == best.recipient), best)
-
-
-def answer_to(message: LogLine, answers: Iterable[LogLine]) -> LogLine | None:
-    """The answer that counts: from the message's recipient to its sender, for somebody else's proves nothing. (A
-    partner hub speaks for others.) "Received" may come first, and an error afterwards."""
-    own = [
-        answer
-        for answer in answers
-        if answer.vhost == (message.inbox_vhost or message.vhost)
-        and message.recipient in (answer.sender, answer.client)
-        and answer.recipient in (message.sender, message.client)
+def statuses(events: Iterable[MessageEvent]) -> list[Status]:
+    """Return the status of each message that `events` are about, in the order of their first events."""
+    # Anybody can write any id into a body, but the broker vouches for the publisher.
+    published: dict[tuple[str, str], list[MessageEvent]] = {}
+    answers: dict[str, list[MessageEvent]] = {}
+    for _, event in sorted({_sort_key(event): event for event in events}.items()):
+        published.setdefault((event.distribution_id, event.client), []).append(event)
+        if is_answer(event):
+            answers.setdefault(event.references, []).append(event)
+    found = [
+        _status([event for event in own if event.recipient in ("", recipient)], answers.get(identifier, ()))
+        for (identifier, _), own in published.items()
+        for recipient in dict.fromkeys(event.recipient for event in own if event.recipient) or ("",)
     ]
-    return next(filter(is_refusal, own), own[0] if own else None)
+    return sorted(found, key=lambda status: status.events[0].at)
 
 
-def is_refusal(answer: LogLine) -> bool:
-    """Whether an answer says that the message was refused, or failed, at its recipient."""
+def is_answer(event: MessageEvent) -> bool:
+    """Return whether an event says that an acknowledgement or an error report reached an inbox."""
+    return bool(event.references) and event.action == Action.FORWARDED
+
+
+def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], int]:
+    """Order by time; an outcome has the time of its `received`. All other fields break ties."""
+    fields = astuple(event)
+    worker = MessageEvent.__struct_fields__.index("worker")  # the only field that may be None
+    return event.at, event.action != Action.RECEIVED, fields[:worker] + fields[worker + 1 :], event.worker or 0
+
+
+def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
+    last = own[-1]
+    subject = max(own, key=lambda event: (bool(event.recipient), bool(event.inbox_vhost), bool(event.use_case)))
+    vhosts = {event.inbox_vhost or event.vhost for event in own}
+    answers = [answer for answer in answers if answer.vhost in vhosts and _is_from_recipient(answer, subject)]
+    delivered_at = _delivered_at(own, answers)
+    if delivered_at is not None and any(event.action == Action.FORWARDED and event.at < delivered_at for event in own):
+        # It was sent again. Earlier answers are void if they end in a refusal.
+        if any(_is_refusal(answer) and answer.at < delivered_at for answer in answers):
+            answers = [answer for answer in answers if answer.at >= delivered_at]
+    # An answer proves the delivery, even if a copy is redelivered or dies in the inbox afterwards.
+    if answers and (last.action in (Action.RECEIVED, Action.FORWARDED) or last.dead_in):
+        answer = next(filter(_is_refusal, answers), answers[0])
+        state = State.FAILED if _is_refusal(answer) else State.ACKNOWLEDGED
+        return Status(state, tuple(own), subject, answer, delivered_at)
+    return Status(STATE_AFTER.get(last.action, State.UNKNOWN), tuple(own), subject, None, delivered_at)
+
+
+def _delivered_at(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> datetime | None:
+    """Return the time of the first delivery, or of the first one after it died or its recipient refused it."""
+    deliveries = [event for event in own if event.action == Action.FORWARDED]
+    if not deliveries:
+        return None
+    since = deliveries[0].at
+    deaths = [event.at for event in own if event.dead_in]
+    refusals = [answer.at for answer in answers if _is_refusal(answer)]
+    for event in deliveries[1:]:
+        # A copy that the broker redelivered to the hub does not take a refusal back.
+        failures = deaths if event.redelivered else deaths + refusals
+        if any(since <= at < event.at for at in failures):
+            since = event.at
+    return since
+
+
+def _is_from_recipient(answer: MessageEvent, message: MessageEvent) -> bool:
+    """Return whether an answer goes from the message's recipient to its sender. A partner hub may stand for either."""
+    return message.recipient in (answer.sender, answer.client) and answer.recipient in (message.sender, message.client)
+
+
+def _is_refusal(answer: MessageEvent) -> bool:
     return answer.kind != "Ack" or answer.ack_refused or answer.ack_step == ERROR_STEP

@@ -1,22 +1,17 @@
-"""The life of messages, from the log lines about them: what happened, where and when, and their state. Pure.
-
-A message is `delivered` when its recipient has answered its sender, by an acknowledgement or an error about it. Until
-then it is in its inbox; `inboxes` asks whether that was emptied.
-"""
+"""Describes messages for people: their state in words, and what happened to them, where and when. Pure."""
 
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Callable, Collection, Iterable
 from datetime import datetime, timedelta
 from typing import Final
 
 from msgspec import Struct
 
-from admin.trace.state import State, answer_to, most_complete, state_of
+from admin.trace.state import State, Status, statuses
 from client.messages import printable
 from router import names
-from router.core.message_ids import ERROR_STEP
-from router.core.message_ids import redacted as as_told
-from router.observe.log_reader import LogLine, Logs, in_order
+from router.core.message_ids import ERROR_STEP, redacted
+from router.observe.events import Action, MessageEvent
 
 IN_INBOX: Final = "in inbox, nothing has shown that it was read"
 
@@ -39,6 +34,8 @@ class Message(Struct, frozen=True, kw_only=True, omit_defaults=True):
     distribution_id: str
     state: str
     outcome: State
+    cause: str = ""
+    """Why it was refused: French, then English after " / "."""
     vhost: str = ""
     inbox_vhost: str = ""
     """Its recipient's, if that is another one."""
@@ -52,87 +49,68 @@ class Message(Struct, frozen=True, kw_only=True, omit_defaults=True):
     stages: list[Stage] = []
 
 
-def written(identifier: str) -> set[str]:
-    """The forms that an id may have in a log line: as it is, or redacted when it does not look like an id."""
-    return {identifier, as_told(identifier)}
+def logged_forms(identifier: str) -> set[str]:
+    """Return the forms that an id may have in an event: as it is, or redacted if it does not look like an id."""
+    return {identifier, redacted(identifier)}
 
 
-def gathered(logs: Logs, identifier: str) -> list[LogLine]:
-    """The lines of the messages with this id, and of the messages that they refer to or that refer to them. Raises
-    LogsError."""
-    asked = written(identifier)
-    lines = logs.find(asked)
-    ids = {line.distribution_id for line in lines} - {""}
-    if asked & ids:  # a distributionID: lines of its answers name it; only a message that it refers to is missing
-        missing = {line.references for line in lines if line.distribution_id in asked} - {""}
+def find_related_events(find: Callable[[Collection[str]], list[MessageEvent]], identifier: str) -> list[MessageEvent]:
+    """Return the events of the messages with this id, of their answers, and of the messages that they answer."""
+    asked = logged_forms(identifier)
+    events = find(asked)
+    ids = {event.distribution_id for event in events} - {""}
+    if asked & ids:  # a distributionID: its answers name it, so only a message that it answers is missing
+        missing = {event.references for event in events if event.distribution_id in asked} - {""}
     else:  # a messageId or caseId: answers and undecoded copies do not have it
         missing = ids
     if not missing:
-        return lines
-    found = logs.find(ids | missing)
-    return in_order([*lines, *(line for line in found if not line.has(asked))])
+        return events
+    return [*events, *(event for event in find(ids | missing) if event.ids.isdisjoint(asked))]
 
 
-def told(lines: Iterable[LogLine]) -> list[Message]:
-    """The messages that the lines (oldest first) are about, in the order of their first line."""
-    grouped: dict[str, list[LogLine]] = {}
-    for line in lines:
-        grouped.setdefault(line.distribution_id, []).append(line)
-    answers: dict[str, list[LogLine]] = {}
-    for group in grouped.values():
-        for line in group:
-            if line.references and line.action == "forwarded":
-                answers.setdefault(line.references, []).append(line)
-    return [_message(identifier, group, answers.get(identifier, [])) for identifier, group in grouped.items()]
+def describe_messages(events: Iterable[MessageEvent]) -> list[Message]:
+    """Describe each message that the events are about, oldest first."""
+    return [describe(status) for status in statuses(events)]
 
 
-def stages(lines: Iterable[LogLine]) -> list[Stage]:
-    """The stages of one message, from its lines, oldest first."""
-    found, taken_at = list[Stage](), dict[int | None, datetime]()
-    for line in lines:
-        if line.action == "received":
-            taken_at[line.worker] = line.at
-        found.append(_stage(line, taken_at.get(line.worker)))
-    return found
-
-
-def _message(identifier: str, lines: list[LogLine], answers: list[LogLine]) -> Message:
-    best = most_complete(lines)
-    answer = answer_to(best, answers)
+def describe(status: Status) -> Message:
+    subject = status.subject
     return Message(
-        distribution_id=identifier,
-        state=_state(lines[-1], answer),
-        outcome=state_of(lines[-1], answer),
-        vhost=best.vhost,
-        inbox_vhost=best.inbox_vhost,
-        sender=best.sender,
-        recipient=best.recipient,
-        kind=best.kind,
-        use_case=best.use_case,
-        message_id=best.message_id,
-        case_id=best.case_id,
-        about=best.references,
-        stages=stages(lines),
+        distribution_id=subject.distribution_id,
+        state=_state_text(status),
+        outcome=status.state,
+        cause=status.events[-1].cause if status.state is State.REFUSED else "",
+        vhost=subject.vhost,
+        inbox_vhost=subject.inbox_vhost,
+        sender=subject.sender,
+        recipient=subject.recipient,
+        kind=subject.kind,
+        use_case=subject.use_case,
+        message_id=subject.message_id,
+        case_id=subject.case_id,
+        about=subject.references,
+        stages=[stage_of(event) for event in status.events],
     )
 
 
-def _state(last: LogLine, answer: LogLine | None) -> str:
-    if answer is not None and last.action in ("forwarded", "received"):  # received: once more, after a redelivery
-        return f"delivered and {_answered(answer)} ({answer.distribution_id})"
-    if last.action == "refused" and last.dead_in:
+def _state_text(status: Status) -> str:
+    last = status.events[-1]
+    if status.answer is not None:
+        return f"delivered and {_answered(status.answer)} ({status.answer.distribution_id})"
+    if last.dead_in:
         return f"not delivered: {last.reason} in {last.dead_in}, its sender was told (500)"
     return {
-        "received": "in the router's hands",
-        "forwarded": IN_INBOX,
-        "refused": f"refused {last.status_code} {last.reason}",
-        "retried": f"waits for another try ({last.reason})",
-        "parked": f"parked ({last.reason})",
-        "discarded": f"discarded ({last.reason})",
-        "expired": "expired while it was parked",
-    }.get(last.action, last.action)
+        State.SENT: "in the router's hands",
+        State.DELIVERED: IN_INBOX,
+        State.REFUSED: f"refused {last.status_code} {last.reason}",
+        State.RETRIED: f"waits for another try ({last.reason})",
+        State.PARKED: f"parked ({last.reason})",
+        State.DISCARDED: f"discarded ({last.reason})",
+        State.EXPIRED: "expired while it was parked",
+    }.get(status.state, last.action)
 
 
-def _answered(answer: LogLine) -> str:
+def _answered(answer: MessageEvent) -> str:
     if answer.kind != "Ack":
         return "answered with an error"
     if answer.ack_refused:
@@ -156,45 +134,46 @@ _BECAME: Final = {
 }
 
 
-def _stage(line: LogLine, taken_at: datetime | None) -> Stage:
-    replica = f"{line.host}/worker-{line.worker}" if line.worker is not None else line.host
-    if line.action == "received":
-        return Stage(at=line.at, what=_received(line), queue=line.queue, replica=replica, detail=_received_how(line))
-    # A line about an outcome has the time of its batch. The exact one is the delivery's plus the duration.
-    at = line.at if taken_at is None else taken_at + timedelta(microseconds=line.duration_ns // 1000)
+def stage_of(event: MessageEvent) -> Stage:
+    replica = f"{event.host}/worker-{event.worker}" if event.worker is not None else event.host
+    if event.action == Action.RECEIVED:
+        return Stage(
+            at=event.at, what=_received(event), queue=event.queue, replica=replica, detail=_received_how(event)
+        )
+    at = event.at + timedelta(microseconds=event.duration_ns // 1000)
     return Stage(
         at=at,
-        what=_BECAME.get(line.action, line.action),
-        queue=line.queue,
+        what=_BECAME.get(event.action, event.action),
+        queue=event.queue,
         replica=replica,
-        duration_ms=line.duration_ns / 1e6 if line.duration_ns else None,
-        detail=_how(line),
+        duration_ms=event.duration_ns / 1e6 if event.duration_ns else None,
+        detail=_how(event),
     )
 
 
-def _received(line: LogLine) -> str:
-    if line.queue in _FROM:
-        return _FROM[line.queue]
-    if line.attempt:
+def _received(event: MessageEvent) -> str:
+    if event.queue in _FROM:
+        return _FROM[event.queue]
+    if event.attempt:
         return "came back for another try"
-    return "replayed and checked" if line.replayed else "received and checked"
+    return "replayed and checked" if event.replayed else "received and checked"
 
 
-def _received_how(line: LogLine) -> str:
+def _received_how(event: MessageEvent) -> str:
     return ", ".join(
         word
-        for word, holds in ((f"attempt {line.attempt + 1}", line.attempt), ("redelivered", line.redelivered))
+        for word, holds in ((f"attempt {event.attempt + 1}", event.attempt), ("redelivered", event.redelivered))
         if holds
     )
 
 
-def _how(line: LogLine) -> str:
-    code = str(line.status_code or "")
-    said = (code, line.reason, f"in {line.dead_in}" if line.dead_in else "")
-    changes = (("converted to", line.converted), ("lost:", line.lost), ("filled:", line.filled))
+def _how(event: MessageEvent) -> str:
+    code = str(event.status_code or "")
+    said = (code, event.reason, f"in {event.dead_in}" if event.dead_in else "")
+    changes = (("converted to", event.converted), ("lost:", event.lost), ("filled:", event.filled))
     marks = [f"{label} {text}" for label, text in changes if text]
-    says = ("says refused" if line.ack_refused else "", f"says {line.ack_step}" if line.ack_step else "")
-    marked = ("marked possible duplicate" if line.possible_duplicate else "",)
+    says = ("says refused" if event.ack_refused else "", f"says {event.ack_step}" if event.ack_step else "")
+    marked = ("marked possible duplicate" if event.possible_duplicate else "",)
     return ", ".join(filter(None, (" ".join(filter(None, said)), *marks, *says, *marked)))
 
 
@@ -205,34 +184,39 @@ _QUEUE_WIDTH = 44
 LIST_COLUMNS: Final = 80
 
 
-def message_text(told: Message) -> str:
-    """A message for people: its state, its parties, then a line for each stage."""
-    heading = f"{printable(told.distribution_id) or '(no distributionID)'}\n  {printable(told.state)}"
-    parties = f"{told.sender} → {told.recipient}" if told.sender or told.recipient else ""
+def message_text(message: Message) -> str:
+    """Format a message: its state, the cause of a refusal, its parties, then a line for each stage."""
+    heading = f"{printable(message.distribution_id) or '(no distributionID)'}\n  {printable(message.state)}"
+    parties = f"{message.sender} → {message.recipient}" if message.sender or message.recipient else ""
     facts = (
-        ("", f"{told.kind} {told.use_case}".strip()),
+        ("", f"{message.kind} {message.use_case}".strip()),
         ("", parties),
-        ("vhost", " > ".join(filter(None, (told.vhost, told.inbox_vhost)))),
-        ("case", told.case_id),
-        ("message", told.message_id),
-        ("about", told.about),
+        ("vhost", " > ".join(filter(None, (message.vhost, message.inbox_vhost)))),
+        ("case", message.case_id),
+        ("message", message.message_id),
+        ("about", message.about),
     )
     known = "  ".join(f"{name} {printable(value)}".strip() for name, value in facts if value)
-    return "\n".join([heading, f"  {known}", *(f"  {stage_text(each)}" for each in told.stages)])
+    cause = _indented(message.cause.partition(" / ")[2])
+    return "\n".join([heading, *cause, f"  {known}", *(f"  {stage_text(each)}" for each in message.stages)])
 
 
-def list_text(told: Message) -> str:
-    """A message of a list: when, and its id to copy; then who, what and its state. 80 columns, but for long ids."""
-    about = f"{told.sender} → {told.recipient}  {told.use_case or told.kind}: {told.state.partition(' (')[0]}"
-    indented = textwrap.wrap(
-        printable(about), LIST_COLUMNS, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False
+def list_text(message: Message) -> str:
+    """Format a message for a list: its time and id, then its parties and state. Only a long id exceeds 80 columns."""
+    state = message.state.partition(" (")[0]
+    about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
+    return "\n".join([f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}", *_indented(about)])
+
+
+def _indented(text: str) -> list[str]:
+    return textwrap.wrap(
+        printable(text), LIST_COLUMNS, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False
     )
-    return "\n".join([f"{told.stages[0].at:%d %H:%M:%S}  {printable(told.distribution_id)}", *indented])
 
 
-def stage_text(told: Stage) -> str:
-    """One line; the time is UTC."""
-    at = f"{told.at:%Y-%m-%d %H:%M:%S}.{told.at.microsecond // 1000:03d}Z"
-    took = f"{told.duration_ms:.1f} ms" if told.duration_ms is not None else ""
-    rest = "  ".join(printable(word) for word in (took, told.detail, told.replica) if word)
-    return f"{at}  {told.what:<{_WHAT_WIDTH}}  {printable(told.queue):<{_QUEUE_WIDTH}}  {rest}".rstrip()
+def stage_text(stage: Stage) -> str:
+    """Format a stage as one line. The time is UTC."""
+    at = f"{stage.at:%Y-%m-%d %H:%M:%S}.{stage.at.microsecond // 1000:03d}Z"
+    took = f"{stage.duration_ms:.1f} ms" if stage.duration_ms is not None else ""
+    rest = "  ".join(printable(word) for word in (took, stage.detail, stage.replica) if word)
+    return f"{at}  {stage.what:<{_WHAT_WIDTH}}  {printable(stage.queue):<{_QUEUE_WIDTH}}  {rest}".rstrip()

@@ -1,4 +1,4 @@
-"""The events of all messages of the last 24 hours, as the event stream told them, in the file of `hubex watch`.
+"""The record of `hubex watch`: the events of all messages of the last 24 hours, in SQLite.
 
 Law: each event is kept once, and numbers have no holes. A batch that the broker gives again, because its
 acknowledgement was lost, is recognised. Rows and bytes are bounded: the oldest events go first, and those that go
@@ -14,20 +14,19 @@ from itertools import accumulate
 from typing import Final
 from zlib import crc32
 
-import msgspec
 from msgspec.structs import asdict
 
 from admin.watch.database import Transaction
 from admin.watch.listening import PREFETCH, Batch
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
-from router.observe.hub_index import MOST_EVENTS, Events, Heard, Query, Totals
-from router.observe.stages import StageEvent
+from router.observe.events import MessageEvent, decode_event
+from router.observe.hub_index import MOST_EVENTS, Events, IndexedEvent, Query, Totals
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000
-"""Two for most messages: a day of 50 messages/s."""
+"""Most messages have two."""
 BYTES_MAX: Final = 6 * 1024**3
-"""Some 640 for each event (measured)."""
+"""An event takes about 1 KB."""
 SLICE_BITS: Final = 14
 
 _SCHEMA: Final = """
@@ -54,18 +53,17 @@ _WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT 
 _SINCE, _EARLY, _LATENCY = "since", "early", "latency"
 _OUTCOMES: Final = ("received", "forwarded", "refused", "retried", "parked", "discarded")
 
-_decode: Final = msgspec.json.Decoder(StageEvent).decode
-
 
 class Index:
-    """On a connection of `Store`, and like that one for one thread."""
+    """The tables of events. Uses the connection of a `Store`, in the same thread."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
     def create(self, now: float) -> None:
-        """Makes its tables where they are not there. Numbers begin at the time in microseconds: in a new file they are
-        greater than any that a reader has from the old one. Raises sqlite3.Error."""
+        """Create the missing tables. Raises sqlite3.Error.
+
+        Numbers start at the time in microseconds, so those of a new file exceed any that a reader still holds."""
         self._database.executescript(_SCHEMA)
         with Transaction(self._database) as database:
             database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_SINCE, now))
@@ -80,13 +78,13 @@ class Index:
 
     @property
     def oldest(self) -> int:
-        """The first number that is kept; when none is, the next one."""
+        """The number of the oldest kept event, or the next number if none is kept."""
         (oldest,) = self._database.execute("SELECT min(number) FROM event").fetchone()
         return oldest or self.last + 1
 
     @property
     def early(self) -> int:
-        """Events that went for room before their time."""
+        """The count of events that were dropped for room before their 24 hours."""
         return int(self._total(_EARLY))
 
     def _total(self, name: str) -> float:
@@ -95,8 +93,8 @@ class Index:
 
     # ---- writing -----------------------------------------------------------------------------------
 
-    def take(self, vhost: str, batches: Sequence[Batch], now: float) -> list[StageEvent]:
-        """Keeps the events of the batches that it does not have yet, and returns them. Raises sqlite3.Error."""
+    def take(self, vhost: str, batches: Sequence[Batch], now: float) -> list[MessageEvent]:
+        """Store the batches that are new, and return their events. Raises sqlite3.Error."""
         with Transaction(self._database) as database:
             new = self._new(vhost, batches)
             number, heard_at = self.last, max(now, self._heard_at(self.last))
@@ -104,12 +102,12 @@ class Index:
             for batch, mark in new:
                 for event, line in zip(batch.events, batch.body.split(b"\n"), strict=False):
                     number += 1
-                    facts = event.stage, event.sender, event.recipient, event.client
+                    facts = event.action, event.sender, event.recipient, event.client
                     events.append((number, heard_at, *facts, line))
-                    terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(_ids(event))]
+                    terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
                     counts[_counted_as(event)] += 1
-                    if event.duration_ms:
-                        counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ms / 1e3))] += 1
+                    if event.duration_ns:
+                        counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9))] += 1
                 database.execute("INSERT INTO batch VALUES (?, ?, ?)", (number, vhost, mark))
             database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?)", events)
             database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
@@ -118,7 +116,7 @@ class Index:
         return [event for batch, _ in new for event in batch.events]
 
     def _new(self, vhost: str, batches: Sequence[Batch]) -> list[tuple[Batch, bytes]]:
-        """Those that were not taken yet, with their marks. The broker gives again what was not acknowledged: `PREFETCH`
+        """Return the new batches with their marks. The broker gives again what was not acknowledged: `PREFETCH`
         batches at most, the latest ones. Two batches with the same text are two."""
         marked = [(batch, blake2b(batch.body, digest_size=16).digest()) for batch in batches]
         taken = Counter(mark for (mark,) in self._database.execute("SELECT mark FROM batch WHERE vhost = ?", (vhost,)))
@@ -131,7 +129,7 @@ class Index:
         return new
 
     def trim(self, now: float) -> None:
-        """Drops what is too old or too much. Raises sqlite3.Error."""
+        """Drop the events that exceed the limits of age, number or bytes. Raises sqlite3.Error."""
         with Transaction(self._database) as database:
             oldest, last = self.oldest, self.last
             in_time = self._first_since(now - KEPT_SECONDS)
@@ -150,35 +148,35 @@ class Index:
     # ---- reading -----------------------------------------------------------------------------------
 
     def find(self, ids: set[str]) -> Events:
-        """Every event that has one of `ids`, or refers to it, oldest first; the latest ones, where they are many."""
+        """Return the events that have or reference one of `ids`, oldest first; at most the last `MOST_EVENTS`."""
         oldest, last = self.oldest, self.last
         hashes = str(sorted(_hashes(ids)))
         slices = range(oldest >> SLICE_BITS, (last >> SLICE_BITS) + 1)
         numbers = {number for each in slices for (number,) in self._database.execute(_WITH_IDS, (each, hashes))}
-        found: list[Heard] = []
+        found: list[IndexedEvent] = []
         for number in sorted(filter(last.__ge__, numbers), reverse=True):
             rows = self._database.execute("SELECT number, line FROM event WHERE number = ?", (number,))
-            found += [heard for heard in _heard(rows) if not ids.isdisjoint(_ids(heard.event))]
+            found += [each for each in _decode_rows(rows) if not ids.isdisjoint(each.event.ids)]
             if len(found) == MOST_EVENTS:
                 break
         return Events(oldest, last, found[::-1])
 
     def newest(self, query: Query, now: float) -> Events:
-        """Newest first."""
+        """Return the events that match the query's filters, newest first."""
         oldest, last = self.oldest, self.last
         bounds = {"first": self._first_since(now - query.since) if query.since else oldest}
         bounds["before"] = min(query.before, last + 1)
-        return Events(oldest, last, _heard(self._database.execute(_NEWEST, asdict(query) | bounds)))
+        return Events(oldest, last, _decode_rows(self._database.execute(_NEWEST, asdict(query) | bounds)))
 
     def following(self, after: int, most: int) -> Events:
-        """The events after a number, oldest first. `last` is that of the last of them."""
+        """Return the events after a number, oldest first."""
         oldest = self.oldest
         query = "SELECT number, line FROM event WHERE number > ? ORDER BY number LIMIT ?"
-        found = _heard(self._database.execute(query, (after, most)))
+        found = _decode_rows(self._database.execute(query, (after, most)))
         return Events(oldest, found[-1].number if found else after, found)
 
     def totals(self) -> Totals:
-        """What became of messages since the file was made."""
+        """Return the counts since the file was created."""
         counters: dict[str, dict[str, float]] = {name: {} for name in _OUTCOMES}
         buckets = [0] * (len(LATENCY_BOUNDS_SECONDS) + 1)
         for name, label, count in self._database.execute("SELECT name, label, count FROM total"):
@@ -190,37 +188,33 @@ class Index:
         return Totals(self._total(_SINCE), counters, dict(zip(bounds, accumulate(buckets), strict=True)))
 
     def _first_since(self, when: float) -> int:
-        """The first number that was heard then or later."""
+        """Return the number of the first event that arrived at or after `when`."""
         numbers = range(self.oldest, self.last + 1)
         return numbers.start + bisect_left(numbers, when, key=self._heard_at)
 
     def _heard_at(self, number: int) -> float:
-        """Epoch seconds; 0 of an event that is not kept."""
+        """Return when an event arrived, in epoch seconds; 0 if it is not kept."""
         found = self._database.execute("SELECT heard_at FROM event WHERE number = ?", (number,)).fetchone()
         return found[0] if found else 0.0
 
 
-def _heard(rows: Iterable[tuple[int, bytes]]) -> list[Heard]:
-    return [Heard(number, _decode(line)) for number, line in rows]
-
-
-def _ids(event: StageEvent) -> set[str]:
-    return {event.distribution_id, event.message_id, event.case_id, event.references} - {""}
+def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:
+    return [IndexedEvent(number, decode_event(line)) for number, line in rows]
 
 
 def _hashes(ids: Iterable[str]) -> set[int]:
     return {crc32(identifier.encode()) for identifier in ids}
 
 
-def _counted_as(event: StageEvent) -> tuple[str, str]:
-    """Name and label, as the hub's own counters have them (`router.observe.catalogue`)."""
-    match event.stage:
+def _counted_as(event: MessageEvent) -> tuple[str, str]:
+    """Return the name and label that the hub's own counters use (`router.observe.catalogue`)."""
+    match event.action:
         case "refused":
-            return "refused", str(event.code)
+            return "refused", str(event.status_code)
         case "retried":
             return "retried", event.queue
         case "parked":
             return "parked", event.reason
         case "discarded" | "expired":
             return "discarded", event.reason
-    return event.stage, ""
+    return event.action, ""

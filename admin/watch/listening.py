@@ -18,7 +18,7 @@ from pamqp.commands import Basic
 from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, Login, connected, refusals
 from router.broker.backoff import Backoff
 from router.names import EVENTS
-from router.observe.stages import StageEvent, decoded
+from router.observe.events import MessageEvent, decode_events
 
 QUEUE_MAX_BYTES: Final = 64 * 1024 * 1024
 """Ten minutes of 150 messages/s. When it is full, workers count the events that they lose."""
@@ -55,7 +55,7 @@ WATCH_QUEUE: Final = ListeningQueue(f"{EVENTS}.watch", ("#",), True)
 class Batch(Struct, frozen=True):
     """Events as they came: `body` has a line for each. `again`: the broker gave it before; perhaps it was taken in."""
 
-    events: list[StageEvent]
+    events: list[MessageEvent]
     body: bytes
     again: bool
 
@@ -160,7 +160,7 @@ class Listener:
             assert isinstance(delivery, Basic.Deliver) and delivery.delivery_tag is not None
             tag = delivery.delivery_tag
             try:
-                if events := decoded(message.body):
+                if events := decode_events(message.body):
                     batches.append(Batch(events, message.body, bool(delivery.redelivered)))
             except msgspec.DecodeError:
                 self.unreadable += 1

@@ -31,7 +31,10 @@ async def watch(config: Config, server: HealthServer) -> None:
     try:
         Index(store.database).create(time.time())
         news = News()
-        tallies = {vhost.name: _tally(config, vhost.name, store, news) for vhost in listed_content(config).vhosts}
+        tallies: dict[str, Tally] = {}
+        tallies |= {
+            vhost.name: _tally(config, vhost.name, store, news, tallies) for vhost in listed_content(config).vhosts
+        }
         stop = asyncio.Event()
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -49,17 +52,17 @@ async def watch(config: Config, server: HealthServer) -> None:
         store.close()
 
 
-def _tally(config: Config, vhost: str, store: Store, news: News) -> Tally:
+def _tally(config: Config, vhost: str, store: Store, news: News, tallies: dict[str, Tally]) -> Tally:
     index = Index(store.database)
 
     def take(batches: list[Batch]) -> None:
         with Transaction(store.database):
             events = index.take(vhost, batches, time.time())
-            waited = store.take(vhost, events)
+            waited = store.take(events)
         news.heard(index.last)
         tally.events += len(events)
-        for seconds in waited:
-            tally.acknowledged(seconds)
+        for waited_in, seconds in waited:
+            tallies.get(waited_in, tally).acknowledged(seconds)
 
     def gap() -> None:
         tally.forgotten += store.forget(vhost)

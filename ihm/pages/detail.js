@@ -2,7 +2,7 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { post } from "./api.js";
-import { said } from "./hub.js";
+import { causeOf, said } from "./hub.js";
 import { exact, duration, short, sign, stateOf } from "./names.js";
 import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
@@ -10,7 +10,7 @@ import { language, text } from "./texts.js";
 let tab = "reading"; // stays from one message to the next
 
 export function detail(place, found, page) {
-  const { message, stages, answers, content } = found, { client, address, of, close, showCase } = page;
+  const { message, stages, answers, content, cause } = found, { client, address, of, close, showCase } = page;
   const received = message.recipient === client.id;
   let status = "";
 
@@ -38,6 +38,7 @@ export function detail(place, found, page) {
         <div class="row"><button class="back" @click=${close}>${text("back")}</button>
           <h1>${message.use_case || message.kind} ${message.title}</h1>
           <span class="push ${message.state}">${sign(message.state)} ${stateOf(message)}</span></div>
+        ${cause ? html`<p class="bad cause">${causeOf(cause)}</p>` : ""}
         ${way(message, stages, answers)}
         <p class="quiet code">${message.id}</p>
         ${message.case_id ? html`<p>${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}

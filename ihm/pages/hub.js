@@ -44,10 +44,13 @@ const FRENCH = [
   [/^(\d+) (\S+) in (\S+)$/, "$1 $2 dans $3"],
   // What limits a search.
   [/^this machine only: (.*)$/, "cette machine seulement : $1"],
-  [/^`hubex watch` knows nothing of it$/, "`hubex watch` n'en sait rien"],
+  [/^`hubex watch` has no event of it in the last 24 hours$/, "`hubex watch` n'en a aucun événement depuis 24 heures"],
   [/^`hubex watch` does not answer at (.*)$/, "`hubex watch` ne répond pas à $1"],
   [/^these are the last (\d+) events only: ask for a shorter time$/, "seulement les $1 derniers événements : demandez une durée plus courte"],
   [/^(.*) is damaged: not all of it can be read$/, "$1 est abîmé : tout n'a pas pu être lu"],
 ];
 
 export const said = (sentence = "") => (language() === "en" ? sentence : inFrench(sentence, FRENCH));
+
+/** Returns the half of a refusal's cause ("French / English") that is in the page's language. */
+export const causeOf = (cause) => cause.split(" / ")[language() === "en" ? 1 : 0] ?? cause;

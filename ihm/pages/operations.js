@@ -2,7 +2,7 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
-import { said } from "./hub.js";
+import { causeOf, said } from "./hub.js";
 import { exact, short, sign } from "./names.js";
 import { text } from "./texts.js";
 
@@ -31,6 +31,7 @@ export async function show(main) {
       <td><button class="plain" aria-expanded=${open === message.distribution_id} @click=${() => { open = open === message.distribution_id ? null : message.distribution_id; draw(); }}>${short(message.sender ?? "?")} → ${short(message.recipient ?? "?")}</button></td>
       <td>${message.use_case}</td><td class=${message.outcome}>${sign(message.outcome)} ${text(message.outcome)}</td></tr>
     ${open === message.distribution_id ? html`<tr><td></td><td colspan="3"><p class="code">${message.distribution_id}</p><p class="quiet">${said(message.state)}</p>
+        ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
         ${message.stages.map((stage) => html`<p>${exact(stage.at)} ${said(stage.what)} ${said(stage.detail)} <span class="quiet code">${stage.queue ?? ""} ${stage.replica ?? ""}</span></p>`)}
         ${message.command ? html`<p>${text("command")} <code>${message.command}</code> <button class="plain" @click=${() => navigator.clipboard.writeText(message.command)}>${text("copy")}</button></p>` : ""}
       </td></tr>` : ""}`;

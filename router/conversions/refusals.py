@@ -2,6 +2,8 @@
 
 from typing import Final
 
+from router.cause import Cause
+
 
 class NotConvertible(Exception):
     """The recipient's models or format cannot carry the message. `cause` is the text for the sender."""
@@ -56,4 +58,4 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
 
 def refusal(name: str, **facts: str | int) -> NotConvertible:
     """Build the exception for a named refusal."""
-    return NotConvertible(" / ".join(sentence.format(**facts) for sentence in SENTENCES[name]))
+    return NotConvertible(Cause.of_sentences(SENTENCES[name], facts))

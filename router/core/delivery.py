@@ -88,6 +88,8 @@ class Delivery(Struct, eq=False):
     """Whether it is not tried when its turn comes, because one before it could not be delivered."""
     only_here: bool = False
     """True when neither retry nor parking had room: acknowledge only after the sender's error report is confirmed."""
+    decided_at: float = 0.0
+    """Epoch seconds: the time of its events."""
     decision: Decision = UNDECIDED
     ledger: object = None
     """The ledger in which it is settled. If its pipeline has another one by now, its channel is gone."""

@@ -3,10 +3,14 @@
 A cause names fields, queues and rules, never a payload value but ids, which are cut to `MAX_ID_CHARACTERS`.
 """
 
+import re
 from collections.abc import Sequence
 from enum import IntEnum
 from typing import Final
 
+from msgspec.structs import replace
+
+from router.cause import Cause
 from validators import Fault, Pack, error_cause
 
 MAX_ID_CHARACTERS: Final = 256
@@ -165,22 +169,41 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
 }
 
 
-def cause(name: str, **facts: str | int) -> str:
-    """The `errorCause` of a named refusal: French, then English after a slash."""
-    french, english = _SENTENCES[name]
-    return f"{french.format(**facts)} / {english.format(**facts)}"
+_LOGGED_FAULTS: Final = 3
+_RULES_OF_KNOWN_FIELDS: Final = frozenset(
+    ("type", "required", "enum", "pattern", "format", "min_items", "max_items", "use_case", "model")
+)
+_RULES_OF_UNKNOWN_FIELDS: Final = frozenset(("unknown", "attribute"))
+_LAST_STEP: Final = re.compile(r'(?:[./]@?|\[)(?:".*|[^./"]*)\Z', re.DOTALL)
 
 
-def cause_of(faults: Sequence[Fault]) -> str:
-    """The `errorCause` that tells what is wrong with a body: French, then English after a slash."""
-    return f"{error_cause(faults, 'fr')} / {error_cause(faults, 'en')}"
+def cause(name: str, **facts: str | int) -> Cause:
+    """Return the cause of a named refusal: French, then English after a slash."""
+    return Cause.of_sentences(_SENTENCES[name], facts)
 
 
-def cause_of_converted(faults: Sequence[Fault]) -> str:
-    """As `cause_of`, of a message that is not valid only as its recipient would read it."""
-    french, english = error_cause(faults, "fr"), error_cause(faults, "en")
-    return f"Converti pour son destinataire, le message n'est pas valide : {french} / As its recipient reads it, the \
-message is not valid: {english}"
+def cause_of(faults: Sequence[Fault], french: str = "", english: str = "") -> Cause:
+    """Return the cause for a body with these faults. `french` and `english` come before the faults in each language."""
+    masked = [*map(_without_free_names, faults[:_LOGGED_FAULTS]), *faults[_LOGGED_FAULTS:]]
+    return Cause(
+        f"{french}{error_cause(faults, 'fr')} / {english}{error_cause(faults, 'en')}",
+        f"{french}{error_cause(masked, 'fr', _LOGGED_FAULTS)} / {english}{error_cause(masked, 'en', _LOGGED_FAULTS)}",
+    )
+
+
+def cause_of_converted(faults: Sequence[Fault]) -> Cause:
+    """Return the cause for a message that is invalid only after its conversion."""
+    french = "Converti pour son destinataire, le message n'est pas valide : "
+    return cause_of(faults, french, "As its recipient reads it, the message is not valid: ")
+
+
+def _without_free_names(fault: Fault) -> Fault:
+    """Mask the names in a path that the models do not know: the sender chose them, and they may name a patient."""
+    if fault.rule in _RULES_OF_KNOWN_FIELDS or len(fault.path) == 1:
+        return fault
+    # Other rules also apply inside free content, where any step of the path may be the sender's.
+    parent = _LAST_STEP.sub("", fault.path) if fault.rule in _RULES_OF_UNKNOWN_FIELDS else fault.path[0].strip("/")
+    return replace(fault, path=f"{parent}{'/' if fault.path[0] == '/' else '.'}…")
 
 
 def cut(identifier: str) -> str:

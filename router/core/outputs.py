@@ -246,7 +246,7 @@ def _report(
     if client.speaks_for and directory.routes.speaks_for(client, sender := scan_sender(delivery.body)):
         recipient = sender
     identifier = report_id(directory.hub_id, delivery.body, delivery.publish_key, now)
-    about = Report(route.reader, recipient, code, cause, reference)
+    about = Report(route.reader, recipient, code, str(cause), reference)  # JSON encoders take no `Cause`
     content_type, body = report(about, identifier, rules.pack_in(route.vhost), now)
     halves = numbered(own(content_type), _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"", None)
     made = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)

@@ -19,8 +19,7 @@ from router.names import EVENTS
 from router.observe.events import Event as LogEvent
 from router.observe.events import MessageEvent
 from router.observe.metrics import Counts
-from router.observe.stages import CONTENT_TYPE
-from router.observe.stream import EventStream
+from router.observe.stream import CONTENT_TYPE, EventStream
 
 _CONTENT_TYPE: Final = CONTENT_TYPE.encode("ascii")
 _TRANSIENT: Final = b"\x90\x00" + bytes((len(_CONTENT_TYPE),)) + _CONTENT_TYPE + b"\x01"
@@ -74,13 +73,14 @@ class EventLink(PersistentLink):
 class EventStreams:
     """The streams of all vhosts. Belongs to the event loop's thread. Before `start` it does nothing."""
 
-    def __init__(self) -> None:
+    def __init__(self, worker: int) -> None:
+        self._worker = worker
         self._streams: dict[str, EventStream] = {}
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self, vhost: str, url: URL, tls: Callable[[], ssl.SSLContext | None]) -> None:
         """Open the stream of a vhost on the running loop, and keep it open."""
-        stream = self._streams[vhost] = EventStream()
+        stream = self._streams[vhost] = EventStream(self._worker)
         self._tasks.append(asyncio.get_running_loop().create_task(EventLink(url, stream, tls).run()))
 
     def take(self, events: Sequence[LogEvent]) -> None:

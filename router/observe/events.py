@@ -1,10 +1,9 @@
-"""The log lines: one Struct for each kind of line, written as one JSON object.
+"""The events of the hub: `MessageEvent` for a step of a message, `Notice` for an operational fact.
 
-Fields have the names of the Elastic Common Schema, as ecs-logging writes them, and `hubex.…` where it has none. Keys
-are flat ("event.action"). What is the same in every line of a process (`constants`) stands at its end.
+Each is one line of JSON in the log, and `hubex watch` gets the same line. Keys are flat ("event.action") and follow the
+Elastic Common Schema, or begin with `hubex.` where it has no name. Readers depend on them: add fields, never rename.
 
-No line has a body or any value of the payload beyond the ids, the parties and the use case. Text that a sender chose is
-shortened first (`router.core.error_codes.cut`). `at` is read once for each batch of input and shared by its events.
+No event has a body or a value of the payload, except the ids, the parties and the use case.
 """
 
 import os
@@ -33,22 +32,22 @@ _ECS: Final = {
     "reason": "event.reason",
     "duration_ns": "event.duration",
     "facts": "labels",
+    "host": "host.name",
 }
 
 
 def field_name(attribute: str) -> str:
-    """The name that an event's attribute has in a log line."""
+    """Return the key of an event's attribute in a log line."""
     return _ECS.get(attribute) or _OWN + attribute
 
 
 def always(value: str) -> Any:
-    """A default that is written too: with `omit_defaults` msgspec leaves out default values, not those of a factory."""
+    """Return a default that is always written: `omit_defaults` leaves out plain defaults, not those of a factory."""
     return msgspec.field(default_factory=lambda: value)
 
 
 def constants(worker: int | None) -> bytes:
-    """The end of every line of a process: `,"ecs.version":…}` and the newline. `service.node.name` is host/worker-N, or
-    host/pid for a process that is no worker."""
+    """Return the end of every line of a process: `,"ecs.version":…}` and the newline."""
     host = socket.gethostname()
     node = f"{host}/{os.getpid()}" if worker is None else f"{host}/worker-{worker}"
     fields = {
@@ -67,8 +66,8 @@ Fact = str | int | float | bool
 
 
 class Event(msgspec.Struct, rename=field_name, omit_defaults=True, gc=False):
-    """What every line has: the time (UTC), the level, a text for people, `action` for machines, and the worker's index,
-    which is absent in lines of the supervisor."""
+    """The fields of every line. `at` is UTC, `text` is for people and `action` for programs. Lines of the supervisor
+    have no `worker`."""
 
     at: datetime
     level: Level = always("info")
@@ -79,133 +78,116 @@ class Event(msgspec.Struct, rename=field_name, omit_defaults=True, gc=False):
     vhost: str = ""
 
 
-class MessageEvent(Event):
-    """One step of one message on its way. `client` published it; `queue` is where it came from or went; `references` is
-    the distributionID that an acknowledgement or an error report is about; `attempt` counts its retries.
+class Action:
+    """The values of `action` in a `MessageEvent`. Each delivery is `RECEIVED`, then has one of the other outcomes."""
 
-    A field at its default is left out of the line, and so is a message id that equals the distributionID."""
+    RECEIVED: Final = "received"
+    FORWARDED: Final = "forwarded"
+    REFUSED: Final = "refused"
+    RETRIED: Final = "retried"
+    PARKED: Final = "parked"
+    DISCARDED: Final = "discarded"
+    EXPIRED: Final = "expired"
+
+
+ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
+    Action.RECEIVED: ("info", "message received and checked", ""),
+    Action.FORWARDED: ("info", "message confirmed in its inbox", SUCCESS),
+    Action.REFUSED: ("warning", "message refused, its sender told", "failure"),
+    Action.RETRIED: ("warning", "message put into a retry queue", "unknown"),
+    Action.PARKED: ("error", "message parked", "failure"),
+    Action.DISCARDED: ("info", "input settled without an output", ""),
+    Action.EXPIRED: ("warning", "parked message expired", "failure"),
+}
+"""The level, text and ECS outcome of each action."""
+LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
+"""The text for a message whose EDXL-DE envelope has elements that the models do not know."""
+
+
+class MessageEvent(Event):
+    """One step of one message. A field at its default is left out of the line.
+
+    An outcome has the time of its `received` event, and `duration_ns` runs from the delivery to the last confirm. So
+    an event always has a later time than the event that caused it.
+
+    The recorder passes the fields up to `inbox_vhost` by position, for speed: keep their order.
+    """
 
     distribution_id: str = ""
     message_id: str = ""
+    """Empty if it equals the distributionID."""
     case_id: str = ""
     references: str = ""
+    """The distributionID that an acknowledgement or an error report is about."""
     sender: str = ""
     recipient: str = ""
     kind: str = ""
     use_case: str = ""
     client: str = ""
+    """The publisher: the sender, or the partner hub that speaks for it."""
     queue: str = ""
+    """Where a received message came from; for an outcome, where the message or its error report went."""
     body_sha256: str = ""
     body_bytes: int = 0
     attempt: int = 0
-    possible_duplicate: bool = False
-
-
-def _constants(kind: type[Event]) -> tuple[Level, str, str, str]:
-    """The fields between `at` and `worker` of a class of events. The recorder passes them by position, because keywords
-    and default factories are the largest cost of an event, and each message has two."""
-    sample = kind(at=datetime.min)
-    return sample.level, sample.text, sample.action, sample.dataset
-
-
-class Received(MessageEvent):
-    """A delivery from `queue` was decided. `replayed`: `hubex parked replay` published it."""
-
-    text: str = always("message received and checked")
-    action: str = always("received")
+    """The number of retries so far."""
     redelivered: bool = False
     replayed: bool = False
-
-
-class Forwarded(MessageEvent):
-    """Every output is confirmed. `queue` is the inbox; `duration_ns` runs from the delivery to the last confirm.
-
-    - `not_persistent`: the sender, a partner hub, published it transient; the hub made it persistent.
-    - `converted`: the format ("json", "xml") that it was converted to; or, when its recipient is on another vhost, the
-      models of both; absent when it was not.
-    - `inbox_vhost`: that other vhost. The answer and a dead letter are logged there.
-    - `lost`: the fields that the recipient's models do not have, or not so exactly.
-    - `filled`: the fields whose values the hub made up, because the recipient's models require them.
-    - `warnings`: the number of codes outside their nomenclature.
-    - `ack_refused`, `ack_step`: what an acknowledgement says of the message that it `references`: the recipient refused
-      it, and its state there (RECU, ERREUR, INTEGRE, CONSULTE, SUPPRIME).
-    """
-
-    text: str = always("message confirmed in its inbox")
-    action: str = always("forwarded")
-    outcome: str = always(SUCCESS)
+    """`hubex parked replay` published it."""
+    possible_duplicate: bool = False
+    outcome: str = ""
     duration_ns: int = 0
     not_persistent: bool = False
+    """A partner hub published it as transient, and the hub made it persistent."""
     converted: str = ""
+    """The format that it was converted to ("json", "xml"), or the models of both vhosts."""
     lost: str = ""
+    """The fields that the recipient's models cannot carry exactly."""
     filled: str = ""
+    """The fields whose values the hub made up, because the recipient's models require them."""
     warnings: int = 0
+    """The number of codes outside their nomenclature."""
     ack_refused: bool = False
     ack_step: str = ""
+    """What an acknowledgement says of the message that it references: RECU, ERREUR, INTEGRE, CONSULTE or SUPPRIME."""
     inbox_vhost: str = ""
-
-
-RECEIVED: Final = _constants(Received)
-FORWARDED: Final = _constants(Forwarded)
-LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
-"""The text for a message whose EDXL-DE envelope has elements that the models do not know."""
-
-
-class Refused(MessageEvent):
-    """The sender got an error report with `status_code` in its inbox `queue`. `rule`: the rule of the sharing policy
-    that refused the message. `reason` is the code's name; for a dead letter it is the broker's reason, and `dead_in`
-    the inbox where the message died."""
-
-    level: Level = always("warning")
-    text: str = always("message refused, its sender told")
-    action: str = always("refused")
-    outcome: str = always("failure")
-    duration_ns: int = 0
+    """The recipient's vhost, if it is another one. The answer and a dead letter are logged there."""
     status_code: int = 0
+    """The code of the error report to its sender."""
     reason: str = ""
+    """The name of that code, the broker's reason for a dead letter, or why it was retried, parked or discarded."""
+    cause: str = ""
+    """The report's `errorCause`, shortened, and without anything that the sender wrote (`router.cause`)."""
     rule: str = ""
+    """The rule of the sharing policy that refused it."""
     dead_in: str = ""
+    """The inbox in which it expired or was rejected."""
+    host: str = ""
+    """Set only in events that were read back: the log appends it to each line."""
+
+    @property
+    def ids(self) -> set[str]:
+        """The ids by which a search finds this event."""
+        return {self.distribution_id, self.message_id, self.case_id, self.references} - {""}
 
 
-class Retried(MessageEvent):
-    """The input is in a retry queue, `queue`, because of the publish outcome `reason`."""
-
-    level: Level = always("warning")
-    text: str = always("message put into a retry queue")
-    action: str = always("retried")
-    outcome: str = always("unknown")
-    duration_ns: int = 0
-    reason: str = ""
+def message_event(action: str, **fields: Any) -> MessageEvent:
+    """Return an event with the level, text and outcome of its action."""
+    level, text, outcome = ACTIONS[action]
+    return MessageEvent(**{"level": level, "text": text, "action": action, "outcome": outcome, **fields})
 
 
-class Parked(MessageEvent):
-    """The input is parked. `status_code` is that of the report to its sender, if there is one."""
-
-    level: Level = always("error")
-    text: str = always("message parked")
-    action: str = always("parked")
-    outcome: str = always("failure")
-    duration_ns: int = 0
-    status_code: int = 0
-    reason: str = ""
+_DECODER: Final = msgspec.json.Decoder(MessageEvent)
+decode_event: Final = _DECODER.decode
+decode_events: Final = _DECODER.decode_lines
 
 
-class Discarded(MessageEvent):
-    """The input was acknowledged without an output, for instance a dead error report."""
-
-    text: str = always("input settled without an output")
-    action: str = always("discarded")
-    reason: str = ""
-
-
-class Expired(MessageEvent):
-    """A parked message has expired."""
-
-    level: Level = always("warning")
-    text: str = always("parked message expired")
-    action: str = always("expired")
-    outcome: str = always("failure")
-    reason: str = ""
+def read_line(text: bytes) -> MessageEvent | None:
+    """Decode a line of a log file. Return None if another program wrote it."""
+    try:
+        return decode_event(text)
+    except msgspec.MsgspecError:
+        return None
 
 
 class Notice(Event):

@@ -1,9 +1,9 @@
-"""What `hubex watch` tells of the messages of the whole hub: the form of its pages `/events` and `/totals`, and the
-question that every reader asks.
+"""The HTTP API of `hubex watch` (`/events`, `/totals`), and its client.
 
-Law: fields are added, never renamed.
+Other programs read these pages: add fields, never rename them.
 """
 
+from collections.abc import Collection
 from http.client import HTTPException
 from typing import Annotated, Final, TypeVar
 from urllib.parse import urlencode
@@ -11,26 +11,32 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec import Meta, Struct
 
-from router.observe.log_reader import LogsError
-from router.observe.stages import StageEvent
+from router.observe.events import MessageEvent
 from router.settings.http_client import opener
 from router.settings.sections import WatchConfig, host_and_port
 
 TIMEOUT_SECONDS: Final = 5.0
+WAIT_SECONDS_MAX: Final = 20.0
 MOST_EVENTS: Final = 10_000
+IDS_AT_ONCE: Final = 50
+"""A request line holds 64 KiB, and an id up to 768 bytes when it is escaped."""
 
 _T = TypeVar("_T")
+
+
+class EventsError(Exception):
+    """Events cannot be read, from the watch or from a log file. The text is one line."""
 
 
 class Query(
     Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, rename={"sender": "from", "recipient": "to"}
 ):
-    """What `/events` is asked, by one of three ways; a field at its default asks nothing.
+    """The parameters of `/events`. There are three ways to ask:
 
-    - `id`: every event with one of these ids, or about one of them, oldest first;
-    - `after`: the events after this number, oldest first; the answer `wait`s so many seconds for one;
-    - else the newest first: `sender` is who is named as such or published it, `client` is on either side, `outcome` a
-      stage, `since` so many seconds ago, `before` a number.
+    - `id`: every event that has or references one of these ids, oldest first.
+    - `after`: the events after this number, oldest first. The answer waits up to `wait` seconds for one.
+    - Otherwise the newest first, filtered by `sender` (or publisher), `recipient`, `client` (either side), `outcome`
+      (an action), `since` (seconds ago) and `before` (a number).
     """
 
     id: list[str] = []
@@ -45,44 +51,60 @@ class Query(
     most: Annotated[int, Meta(ge=1, le=MOST_EVENTS)] = 1000
 
 
-class Heard(Struct, frozen=True):
-    """One event. Each has the number after the one before it, whichever replica it came from."""
+class IndexedEvent(Struct, frozen=True):
+    """An event with its number. Numbers are consecutive across all replicas."""
 
     number: int
-    event: StageEvent
+    event: MessageEvent
 
 
 class Events(Struct, frozen=True):
-    """An answer of `/events`. Ask with `after=last` for what follows; events are missing if `oldest`, the first number
-    that is kept, is greater than `last` + 1 by then."""
+    """An answer of `/events`. Ask with `after=last` for what follows. `oldest` is the first number that is still kept:
+    if it is above `after` + 1, the reader has missed events."""
 
     oldest: int
     last: int
-    events: list[Heard]
+    events: list[IndexedEvent]
 
 
 class Totals(Struct, frozen=True):
-    """The answer of `/totals`: what became of messages in the whole hub since a moment (epoch seconds).
+    """The answer of `/totals`: counts of the whole hub from `since` (epoch seconds) on.
 
-    `counters`: by outcome and label, "" where it has none; `latency`: deliveries up to each bound in seconds."""
+    `counters` are by action and label ("" if it has none). `latency` counts deliveries up to each bound in seconds."""
 
     since: float
     counters: dict[str, dict[str, float]]
     latency: dict[str, float]
 
 
-def ask(
-    watch: WatchConfig,
-    page: str,
-    answer: type[_T],
-    query: Query | None = None,
-    patience_seconds: float = TIMEOUT_SECONDS,
-) -> _T:
-    """A page of the watch at `watch.host`:`watch.port`. Raises LogsError when it does not answer."""
-    address = host_and_port(watch.host, watch.port)
-    url = f"http://{address}/{page}?{urlencode(msgspec.to_builtins(query or Query()), doseq=True)}"
-    try:
-        with opener().open(url, timeout=patience_seconds + (query.wait if query else 0.0)) as found:
-            return msgspec.json.decode(found.read(), type=answer)
-    except (OSError, HTTPException, msgspec.MsgspecError) as error:
-        raise LogsError(f"`hubex watch` does not answer at {address} ({getattr(error, 'reason', error)})") from None
+class WatchClient:
+    """Asks `hubex watch`. Every method blocks, is thread-safe, and raises EventsError if the watch does not answer."""
+
+    def __init__(self, watch: WatchConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
+        self._address, self._timeout_seconds = host_and_port(watch.host, watch.port), timeout_seconds
+
+    def find(self, ids: Collection[str]) -> list[MessageEvent]:
+        """Return every event that has or references one of `ids`."""
+        wanted = sorted(filter(None, ids))
+        found: dict[int, MessageEvent] = {}
+        for at in range(0, len(wanted), IDS_AT_ONCE):
+            found |= {each.number: each.event for each in self.events(Query(id=wanted[at : at + IDS_AT_ONCE])).events}
+        return list(found.values())
+
+    def following(self, after: int, wait_seconds: float = WAIT_SECONDS_MAX) -> Events:
+        """Return the events after a number, oldest first. Wait for the first one, but at most `wait_seconds`."""
+        return self.events(Query(after=after, wait=wait_seconds))
+
+    def events(self, query: Query) -> Events:
+        return self._get(f"events?{urlencode(msgspec.to_builtins(query), doseq=True)}", Events, query.wait)
+
+    def totals(self) -> Totals:
+        return self._get("totals", Totals)
+
+    def _get(self, page: str, shape: type[_T], wait_seconds: float = 0.0) -> _T:
+        try:
+            with opener().open(f"http://{self._address}/{page}", timeout=self._timeout_seconds + wait_seconds) as found:
+                return msgspec.json.decode(found.read(), type=shape)
+        except (OSError, HTTPException, msgspec.MsgspecError) as error:
+            why = getattr(error, "reason", error)
+            raise EventsError(f"`hubex watch` does not answer at {self._address} ({why})") from None

@@ -4,12 +4,15 @@ It is called for each message, so metrics are looked up once at the start. No va
 ids, the parties and the use case.
 """
 
+import time
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
+from functools import lru_cache
 from hashlib import sha256
-from typing import Any
+from typing import Any, Final
 
 from router import names
+from router.cause import Cause
 from router.core.clients import Client
 from router.core.decisions import Convert, Decision, Discard, Forward, Park, Refuse, Relay, Retry, Wait
 from router.core.delivery import Delivery, Role
@@ -20,14 +23,18 @@ from router.core.outcomes import Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.observe import events
 from router.observe.crash_output import traceback_of
+from router.observe.events import ACTIONS, MESSAGES, Action
 from router.observe.logs import EventLog
 from router.observe.message_metrics import MessageMetrics
 from router.observe.metrics import Cell, Counts
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
+_RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
+_FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
+
 
 class Recorder:
-    """For one vhost in one worker. Belongs to the event loop's thread."""
+    """Records the messages of one vhost in one worker. Belongs to the event loop's thread."""
 
     def __init__(self, log: EventLog, counts: Counts, worker: int, vhost: str, clients: Iterable[Client] = ()) -> None:
         self._write: Callable[[events.Event], None] = log.event
@@ -46,11 +53,10 @@ class Recorder:
             for outcome in Outcome
         }
         self._bind_rare()
-        self._at_seconds = 0.0
-        self._at = datetime.now(UTC)
+        self._at_seconds = time.time()
 
     def _bind_rare(self) -> None:
-        """Series that alerts use begin at 0, because `increase` ignores the first value of a series."""
+        """Start the series that alerts use at 0, because `increase` ignores the first value of a series."""
         for code in Code:
             self._counts.cell("hubex_messages_refused_total", self._vhost, str(int(code)))
         for delay in names.RETRY_QUEUES:
@@ -63,21 +69,21 @@ class Recorder:
         self._tallies.know(clients)
 
     def received(self, delivery: Delivery, wall: float) -> None:
-        """A delivery was decided. `wall` is seconds since 1970."""
+        """Record a delivery that was just decided. `wall` is seconds since 1970."""
         self._received.n += 1
         self._tallies.received(delivery, wall)
         if wall - self._at_seconds >= 0.001 or wall < self._at_seconds:
-            self._at_seconds, self._at = wall, datetime.fromtimestamp(wall, UTC)
+            self._at_seconds = wall
+        delivery.decided_at = self._at_seconds
         facts = delivery.decision.facts
         body = delivery.body
-        level, text, action, dataset = events.RECEIVED
         self._write(
-            events.Received(
-                self._at,
-                level,
-                text,
-                action,
-                dataset,
+            events.MessageEvent(
+                _utc(self._at_seconds),
+                "info",
+                _RECEIVED_TEXT,
+                "received",
+                MESSAGES,
                 self._worker,
                 self._vhost,
                 facts.distribution_id or _reference(delivery.decision),
@@ -93,14 +99,13 @@ class Recorder:
                 sha256(body).hexdigest(),
                 len(body),
                 delivery.attempt,
-                False,  # possible duplicates are logged when they are settled
                 delivery.redelivered,
                 delivery.replayed,
             )
         )
 
     def settled(self, delivery: Delivery, latency_seconds: float) -> None:
-        """A delivery was acknowledged, because all its outputs are done."""
+        """Record the outcome of a delivery whose outputs are all done."""
         self._delivery.observe(latency_seconds)
         decision: Decision = delivery.decision
         if not isinstance(decision, (Forward, Relay)):
@@ -120,17 +125,17 @@ class Recorder:
         if converted:
             self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
-        level, text, action, dataset = events.FORWARDED
+        text = _FORWARDED_TEXT
         for warning in decision.warnings:
             self._warned(warning)
             if warning.rule == LEFT_OUT:
                 text = events.LEFT_OUT_TEXT
-        event = events.Forwarded(
-            self._at,
-            level,
+        event = events.MessageEvent(
+            _utc(delivery.decided_at or self._at_seconds),
+            "info",
             text,
-            action,
-            dataset,
+            "forwarded",
+            MESSAGES,
             self._worker,
             self._vhost,
             facts.distribution_id,
@@ -146,6 +151,8 @@ class Recorder:
             "",
             len(delivery.body),
             0,
+            delivery.redelivered,
+            False,
             delivery.possible_duplicate,
             events.SUCCESS,
             int(latency_seconds * 1e9),
@@ -166,88 +173,78 @@ class Recorder:
             labels = self._vhost, field_of(warning), warning.expected
             self._counts.cell("hubex_nomenclature_warnings_total", *labels).n += 1
 
-    def _common(self, delivery: Delivery, decision: Refuse | Park | Discard | Retry) -> dict[str, Any]:
-        """What all events about a message that was not forwarded have."""
-        facts = decision.facts
-        return {
-            "at": self._at,
-            "worker": self._worker,
-            "vhost": self._vhost,
-            "distribution_id": facts.distribution_id or _reference(decision),
-            "message_id": facts.message_id,
-            "case_id": facts.case_id,
-            "references": facts.references,
-            "sender": facts.sender,
-            "recipient": facts.recipient,
-            "kind": facts.kind,
-            "use_case": facts.use_case,
-            "client": cut(decision.client_id),
-            "body_bytes": len(delivery.body),
-            "possible_duplicate": delivery.possible_duplicate,
-        }
-
     def _settled_otherwise(
         self, delivery: Delivery, decision: Refuse | Park | Discard | Retry, duration_ns: int
     ) -> None:
-        vhost, cell = self._vhost, self._counts.cell
-        common = self._common(delivery, decision)
         if isinstance(decision, Refuse):
-            cell("hubex_messages_refused_total", vhost, str(int(decision.code))).n += 1
-            queue = decision.client.inbox(names.INFO) if decision.client is not None else ""
-            if decision.client is None and is_error_report(delivery.body):
-                common["text"] = "error report refused: nobody gets a report about a report"
-            elif decision.client is None:
-                self._unreported.n += 1
-            if decision.rule:
-                cell("hubex_sharing_refusals_total", vhost, decision.rule).n += 1
-            reason, dead_in = decision.code.name, ""
-            if delivery.role is Role.DEAD_INBOX:
-                reason, dead_in = delivery.death()
-                self._tallies.dead_letter(dead_in)
-            self._write(
-                events.Refused(
-                    **common,
-                    queue=queue,
-                    status_code=int(decision.code),
-                    reason=cut(reason),
-                    rule=decision.rule,
-                    dead_in=cut(dead_in),
-                    duration_ns=duration_ns,
-                )
-            )
+            action, fields = Action.REFUSED, self._count_refusal(delivery, decision)
         elif isinstance(decision, Park):
-            cell("hubex_messages_parked_total", vhost, decision.reason).n += 1
-            reported = int(Code.DEAD_LETTER_QUEUED) if decision.client is not None else 0
-            self._write(
-                events.Parked(
-                    **common, queue=names.PARKED, status_code=reported, reason=decision.reason, duration_ns=duration_ns
-                )
-            )
+            self._counts.cell("hubex_messages_parked_total", self._vhost, decision.reason).n += 1
+            code = int(Code.DEAD_LETTER_QUEUED) if decision.client is not None else 0
+            action, fields = Action.PARKED, {"queue": names.PARKED, "status_code": code, "reason": decision.reason}
         elif isinstance(decision, Discard):
-            self._discarded(decision, common)
+            self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
+            if decision.reason == names.REASON_REPORT_RETRIED:
+                return  # the message itself is still parked
+            action, fields = Action.DISCARDED, {"reason": decision.reason}
+            if decision.reason == names.REASON_PARKED_EXPIRED:
+                action = Action.EXPIRED
+                self._expired.n += 1
+                self._unreported.n += decision.report is None
         else:
             delay = names.RETRY_QUEUES[min(delivery.attempt, len(names.RETRY_QUEUES) - 1)].name
-            cell("hubex_messages_retried_total", vhost, delay).n += 1
-            self._write(events.Retried(**common, queue=delay, reason=decision.reason, duration_ns=duration_ns))
+            self._counts.cell("hubex_messages_retried_total", self._vhost, delay).n += 1
+            action, fields = Action.RETRIED, {"queue": delay, "reason": decision.reason}
+        facts = decision.facts
+        self._write(
+            events.message_event(
+                action,
+                at=_utc(delivery.decided_at or self._at_seconds),
+                worker=self._worker,
+                vhost=self._vhost,
+                distribution_id=facts.distribution_id or _reference(decision),
+                message_id=facts.message_id,
+                case_id=facts.case_id,
+                references=facts.references,
+                sender=facts.sender,
+                recipient=facts.recipient,
+                kind=facts.kind,
+                use_case=facts.use_case,
+                client=cut(decision.client_id),
+                body_bytes=len(delivery.body),
+                possible_duplicate=delivery.possible_duplicate,
+                duration_ns=duration_ns,
+                **fields,
+            )
+        )
 
-    def _discarded(self, decision: Discard, common: dict[str, Any]) -> None:
-        self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
-        if decision.reason == names.REASON_REPORT_RETRIED:
-            return  # the message itself is still parked
-        if decision.reason == names.REASON_PARKED_EXPIRED:
-            self._expired.n += 1
-            self._unreported.n += decision.report is None
-            self._write(events.Expired(**common, reason=decision.reason))
-            return
-        self._write(events.Discarded(**common, reason=decision.reason))
+    def _count_refusal(self, delivery: Delivery, refusal: Refuse) -> dict[str, Any]:
+        """Count a refusal, and return the fields that only its event has."""
+        self._counts.cell("hubex_messages_refused_total", self._vhost, str(int(refusal.code))).n += 1
+        fields: dict[str, Any] = {"status_code": int(refusal.code), "reason": refusal.code.name, "rule": refusal.rule}
+        if isinstance(refusal.cause, Cause):
+            fields["cause"] = refusal.cause.logged
+        if refusal.client is not None:
+            fields["queue"] = refusal.client.inbox(names.INFO)
+        elif is_error_report(delivery.body):
+            fields["text"] = "error report refused: nobody gets a report about a report"
+        else:
+            self._unreported.n += 1
+        if refusal.rule:
+            self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
+        if delivery.role is Role.DEAD_INBOX:
+            reason, inbox = delivery.death()
+            self._tallies.dead_letter(inbox)
+            fields |= {"reason": cut(reason), "dead_in": cut(inbox)}
+        return fields
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
-        """A publish ended, after `latency_seconds`."""
+        """Count the outcome of a publish."""
         self._outcomes[kind, outcome].n += 1
         self._confirm.observe(latency_seconds)
 
     def replaced(self, output: Output, outcome: Outcome, step: Step) -> None:
-        """A publish failed. What the hub does instead is recorded by itself."""
+        """Log a failed publish if nothing else will: an undeliverable report, or full parking."""
         if step is Step.DONE_UNREPORTED:
             self._unreported.n += 1
             self.notice("warning", "report_undeliverable", "an error report has no inbox to go to", queue=output.queue)
@@ -256,8 +253,7 @@ class Recorder:
             self.notice("warning", "parking_full", text, distribution_id=output.delivery.decision.facts.distribution_id)
 
     def held(self, delivery: Delivery, reason: str) -> None:
-        """A message waits in its queue for the first time: in strict order, because its client is unknown, or because
-        neither retry nor parking has room."""
+        """Log that a message begins to wait in its queue: for strict order, an unknown client, or lack of room."""
         facts = delivery.decision.facts
         self.notice(
             "warning",
@@ -270,7 +266,7 @@ class Recorder:
         )
 
     def bug(self, delivery: Delivery, error: BaseException) -> None:
-        """A decision failed by a bug of ours."""
+        """Log that a decision raised an unexpected error."""
         self.notice(
             "error",
             "internal_error",
@@ -281,7 +277,7 @@ class Recorder:
         )
 
     def notice(self, level: events.Level, name: str, text: str, **facts: events.Fact) -> None:
-        """An operational fact of this vhost."""
+        """Log an operational fact of this vhost."""
         self._write(
             events.Notice(
                 at=datetime.now(UTC),
@@ -295,7 +291,13 @@ class Recorder:
         )
 
 
+@lru_cache(maxsize=256)
+def _utc(seconds: float) -> datetime:
+    """Convert epoch seconds. Cached, because the deliveries of one millisecond share their time."""
+    return datetime.fromtimestamp(seconds, UTC)
+
+
 def _reference(decision: Decision) -> str:
-    """The distributionID found in the bytes of an unreadable body; "" when there is none."""
+    """Return the distributionID found in the bytes of an unreadable body, or ""."""
     found = decision.reference if isinstance(decision, Refuse | Park) else ""
     return redacted(found) if found != names.NO_REFERENCE else ""

@@ -8,11 +8,11 @@ or a lost connection, a limited number of events is kept: an acknowledgement has
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, json
 
-from router.observe.events import MessageEvent
-from router.observe.stages import STAGES, encoded
+from router.observe.events import ACTIONS, MessageEvent, constants
 
+CONTENT_TYPE: Final = "application/x-ndjson"
 BATCH_EVENTS: Final = 100
 """In one publish, some 35 KB; 0.6 MB with the longest possible ids, and the broker takes 1 MiB."""
 BUFFER_MAX_BYTES: Final = 4 * 1024 * 1024
@@ -39,7 +39,8 @@ class _Sent(Struct, gc=False):
 class EventStream:
     """Call `opened` and `closed` for its channel, and `confirmed` and `returned` for the broker's answers."""
 
-    def __init__(self) -> None:
+    def __init__(self, worker: int = 0) -> None:
+        self._line_end = constants(worker)
         self.published = 0
         """Events confirmed by the broker."""
         self.dropped = 0
@@ -107,19 +108,19 @@ class EventStream:
 
     def _publish(self, events: Sequence[MessageEvent]) -> None:
         # In the order of the stages, so that no listener hears of a message's end before it hears that it was received.
-        by_stage: dict[type[MessageEvent], list[MessageEvent]] = {kind: [] for kind in STAGES}
+        by_stage: dict[str, list[MessageEvent]] = {action: [] for action in ACTIONS}
         for event in events:
-            by_stage[type(event)].append(event)
+            by_stage[event.action].append(event)
         for kind, batch in by_stage.items():
             for at in range(0, len(batch), BATCH_EVENTS):
-                self._offer_batch(STAGES[kind], batch[at : at + BATCH_EVENTS])
+                self._offer_batch(kind, batch[at : at + BATCH_EVENTS])
 
     def _offer_batch(self, stage: str, events: list[MessageEvent]) -> None:
         if self._buffered_bytes >= BUFFER_MAX_BYTES:
             self.dropped += len(events)
             return
         try:
-            body = encoded(stage, events)
+            body = self._line_end.join(json.Encoder().encode_lines(events).split(b"}\n"))
         except ValueError:  # a lone surrogate in an id; the log has all of these events
             self.dropped += len(events)
             return

@@ -14,7 +14,7 @@ from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.observe.crash_output import traceback_of
 from router.observe.events import Fact, Notice
-from router.observe.log_reader import ElasticLogs, LogsError
+from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.settings.sections import ElasticsearchConfig
 from router.settings.strict import SettingsError
 from router.status.health import Layout
@@ -73,8 +73,8 @@ class ShippedLog:
         if self._at is None:
             return
         try:
-            newest = ElasticLogs(self._settings).newest(socket.gethostname())
-        except (LogsError, SettingsError):
+            newest = newest_shipped(self._settings, socket.gethostname())
+        except (ElasticsearchError, SettingsError):
             return
         if newest is not None:
             self._at = newest.timestamp()

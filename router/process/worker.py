@@ -60,7 +60,7 @@ class Worker:
         self._config, self._index = config, index
         self._workers = supervised_workers(os.environ)
         self._replica = replica_name(os.environ)
-        self._streams = EventStreams()
+        self._streams = EventStreams(index)
         self._log = EventLog(config.log.target, worker=index, tee=self._streams.take)
         self._counts = Counts()
         self._sessions: dict[str, VhostSession] = {}

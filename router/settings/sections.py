@@ -340,12 +340,12 @@ class IhmConfig(_Section, frozen=True):
 
 
 class ElasticsearchConfig(_Section, frozen=True):
-    # Off: `hubex trace` reads the local log.
+    # Off: nothing checks whether the log is shipped.
     url: Annotated[
         str,
         Meta(
             pattern=r"^(https?://[^/\s@]+(/[^\s?#]*)?)?$",
-            description="Where `hubex trace` looks for log lines instead of in the log; without credentials.",
+            description="Where the log is shipped to; the hub checks that it arrives. Without credentials.",
         ),
     ] = ""
     # The daily indices that deploy/elk ships to.

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from router.observe.log_reader import ElasticLogs, LogsError
+from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config, load_config
 from router.settings.directory_file import read_directory_file
@@ -98,8 +98,8 @@ def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> P
     if not config.elasticsearch.url:
         return Part(PartKind.LOG, name, Health.UP, "no line was lost lately")
     try:
-        newest = ElasticLogs(config.elasticsearch, PATIENCE_SECONDS).newest(host)
-    except (LogsError, SettingsError) as error:
+        newest = newest_shipped(config.elasticsearch, host, PATIENCE_SECONDS)
+    except (ElasticsearchError, SettingsError) as error:
         return Part(PartKind.LOG, name, Health.DEGRADED, str(error))
     if newest is None:
         return Part(PartKind.LOG, name, Health.DEGRADED, "elasticsearch has no line of this machine")

@@ -15,8 +15,7 @@ from prometheus_client import CollectorRegistry
 from router.broker.management import ManagementError
 from router.broker.monitor import Connection, Monitor, QueueDepth
 from router.names import CASES, DIRECTORY, HUB_PREFIXES, PROBE
-from router.observe.hub_index import Totals, ask
-from router.observe.log_reader import LogsError
+from router.observe.hub_index import EventsError, WatchClient
 from router.settings.config import Config
 from router.settings.directory_file import listed_content
 from router.status.health import HealthReport
@@ -104,9 +103,9 @@ class Overview:
 
     def _now(self) -> Figures:
         try:
-            totals = ask(self._watch, "totals", Totals, patience_seconds=PATIENCE_SECONDS)
+            totals = WatchClient(self._watch, PATIENCE_SECONDS).totals()
             counters, latency, since = totals.counters, totals.latency, totals.since
-        except LogsError:
+        except EventsError:
             (counters, latency), since = counted(self._registry), None
         if (began := time.monotonic()) >= self._broker_due_at:
             self._broker = self._of_broker()

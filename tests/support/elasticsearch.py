@@ -83,8 +83,8 @@ class Elasticsearch:
         return {"took": 1, "errors": False, "items": items}
 
     def _search(self, index: str, query: Any) -> Any:
-        """`bool` of `should` of `terms`, sorted by @timestamp."""
-        terms = [next(iter(clause["terms"].items())) for clause in query["query"]["bool"]["should"]]
+        """Answer a `terms` query, sorted by @timestamp."""
+        terms = query["query"]["terms"].items()
         hits = [
             {"_id": str(number), "_index": where, "_source": document}
             for number, (where, document) in enumerate(self.documents)

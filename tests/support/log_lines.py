@@ -6,7 +6,9 @@ import orjson
 
 from router.observe import events
 
-_NAMES = {events.field_name(name): name for kind in [events.Notice, events.Refused] for name in kind.__struct_fields__}
+_NAMES = {
+    events.field_name(name): name for kind in [events.Notice, events.MessageEvent] for name in kind.__struct_fields__
+}
 
 
 def plain(line: bytes) -> dict[str, Any]:

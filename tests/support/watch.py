@@ -20,7 +20,7 @@ class Watch:
         self.port = load_config(hub.config, {}).watch.port
         self.process: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> None:
+    def spawn(self) -> None:
         with self._hub.output.open("ab") as output:
             self.process = subprocess.Popen(
                 [*HUBEX, "watch", "--config", str(self._hub.config)],
@@ -29,6 +29,9 @@ class Watch:
                 stdout=output,
                 stderr=output,
             )
+
+    def start(self) -> None:
+        self.spawn()
         wait_until("the watch hears", lambda: self.page().get("vhosts", {}).get(self._hub.vhost, {}).get("hears"))
 
     def kill(self) -> None:

@@ -9,7 +9,8 @@ from pamqp import commands
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
-from router.observe.stages import CONTENT_TYPE, decoded
+from router.observe.events import decode_events
+from router.observe.stream import CONTENT_TYPE
 from tests.support.amqp import Amqp, Arrived, Closed
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 
@@ -53,7 +54,7 @@ def take(amqp: Amqp, wanted: int) -> tuple[list[Arrived], list[Any]]:
         amqp.ack(found)
         if found.body:
             arrived.append(found)
-            events += decoded(found.body)
+            events += decode_events(found.body)
     return arrived, events
 
 
@@ -70,15 +71,15 @@ def test_a_listener_sees_each_stage_of_each_message(hub: Hub, listener: Amqp) ->
     arrived, events = take(listener, 6)
     assert {found.properties.content_type for found in arrived} == {CONTENT_TYPE}
     assert {found.properties.delivery_mode for found in arrived} == {1}
-    assert all(found.key == event.stage for found in arrived for event in decoded(found.body))
+    assert all(found.key == event.action for found in arrived for event in decode_events(found.body))
     sent, wrong = json.loads(payload), json.loads(refused)
-    by_id = {(event.stage, event.distribution_id): event for event in events}
+    by_id = {(event.action, event.distribution_id): event for event in events}
     assert len(by_id) == 6 and all(event.vhost == VHOST for event in events)
     forwarded = by_id["forwarded", sent["distributionID"]]
     assert (forwarded.sender, forwarded.recipient, forwarded.kind) == (A, S, "Report")
-    assert forwarded.queue == s.inbox("message") and forwarded.use_case and forwarded.duration_ms > 0
+    assert forwarded.queue == s.inbox("message") and forwarded.use_case and forwarded.duration_ns > 0
     assert ("received", sent["distributionID"]) in by_id
-    assert by_id["refused", wrong["distributionID"]].code == 400
+    assert by_id["refused", wrong["distributionID"]].status_code == 400
     assert by_id["forwarded", ack["distributionID"]].references == sent["distributionID"]
 
 

@@ -1,7 +1,6 @@
 """Where is my message: any of a thousand is found with its acknowledgement."""
 
 import json
-import signal
 from collections.abc import Iterator
 from typing import Any
 
@@ -11,8 +10,7 @@ from admin.trace.inboxes import DRAINED
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
 from tests.support.collector import Collector
-from tests.support.elasticsearch import Elasticsearch
-from tests.support.hub import FENCE, PATIENCE_SECONDS, A, Hub, S, started, wait_until
+from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.log_lines import read
 from tests.support.messages import inner
 
@@ -80,9 +78,10 @@ def test_a_refused_message_and_an_id_that_nobody_knows(hub: Hub, sent: None) -> 
     (message,) = traced(hub, f"{S}_{MESSAGES + 1}")
     assert message["state"] == "refused 300 INVALID_MESSAGE"
     assert message["stages"][-1]["queue"] == hub.party(S).inbox("info")
+    assert "createCase.qualification: required field missing" in message["cause"]
     unknown = hub.hubex("trace", "fr.health.nobody_1", "--config", str(hub.config))
     alone, nothing = unknown.stderr.splitlines()
-    assert (unknown.returncode, nothing) == (1, "hubex: no log line has fr.health.nobody_1")
+    assert (unknown.returncode, nothing) == (1, "hubex: no event has fr.health.nobody_1")
     assert alone.startswith("hubex: this machine only: `hubex watch` does not answer at ")
 
 
@@ -102,57 +101,9 @@ def test_expired_in_its_inbox(hub: Hub, sent: None) -> None:
     ]
 
 
-def test_following_goes_on_with_what_the_event_stream_tells(hub: Hub, sent: None) -> None:
-    a, s = hub.party(A), hub.party(S)
-    payload = s.send(s.message(a))
-    a.receives(payload)
-    identifier = json.loads(payload)["distributionID"]
-    hub.wait_event("forwarded", distribution_id=identifier)
-    with started("trace", identifier, "--follow", "--json", "--config", str(hub.config)) as command:
-        assert command.stdout is not None and command.stderr is not None
-        assert "this machine only" in command.stderr.readline()
-        assert command.stderr.readline() == f"hubex: following {identifier}\n"
-        assert json.loads(command.stdout.readline())["state"] == "in inbox, nothing has shown that it was read"
-        hub.wait_metric("hubex_events_listened", 2)
-        stranger = s.send(s.message(a))
-        a.receives(stranger)
-        ack = json.loads(a.send(a.message(s, "Ack", about=identifier)))["distributionID"]
-        s.take("ack")
-        taken, forwarded = (json.loads(command.stdout.readline()) for _ in range(2))
-        assert (taken["distribution_id"], taken["what"]) == (ack, "received and checked")
-        assert (forwarded["distribution_id"], forwarded["queue"]) == (ack, s.inbox("ack"))
-        assert forwarded["duration_ms"] > 0 and "/worker-" in forwarded["replica"]
-        queues = [queue["name"] for queue in hub.management.get("queues", hub.vhost)]
-        assert [name for name in queues if name.startswith("hub.events.trace.")]
-        command.send_signal(signal.SIGINT)
-        assert command.wait(PATIENCE_SECONDS) == 130
-        assert command.stdout.read() == "" and "Traceback" not in command.stderr.read()
-
-
-def test_following_is_refused_in_words_when_nothing_can_be_heard(hub: Hub, sent: None) -> None:
-    config = ("--config", str(hub.config))
-    done = hub.hubex("trace", f"{S}_1", "--follow", *config, HUBEX_WATCH__PASSWORD_FILE="", HUBEX_WATCH__PASSWORD="no")
-    assert done.returncode == 2 and done.stdout == ""
-    assert "\nhubex: trace: the broker at " in done.stderr and "refuses the login" in done.stderr
-
-
-def test_the_same_from_elasticsearch(hub: Hub, sent: None, tmp_path: Any) -> None:
-    local = traced(hub, f"{S}_7")
-    store = Elasticsearch()
-    lines = [json.loads(line) for line in hub.log.read_bytes().splitlines()]
-    store.documents += [("hubex-logs-2026.01.02", line) for line in lines]
-    store.start()
-    try:
-        done = hub.hubex(
-            "trace", f"{S}_7", "--json", "--config", str(hub.config),
-            HUBEX_ELASTICSEARCH__URL=store.url, HUBEX_ELASTICSEARCH__API_KEY="the-key", **LOG_ALONE,
-        )  # fmt: skip
-    finally:
-        store.stop()
-    assert [json.loads(line) for line in done.stdout.splitlines()] == local, done.stderr
-    assert store.headers["authorization"] == "ApiKey the-key"
-    away = hub.hubex("trace", "x", "--config", str(hub.config), HUBEX_ELASTICSEARCH__URL=store.url)
-    assert away.returncode == 2 and away.stderr.startswith("hubex: elasticsearch: no answer")
+def test_following_needs_the_watch(hub: Hub, sent: None) -> None:
+    done = hub.hubex("trace", f"{S}_1", "--follow", "--config", str(hub.config))
+    assert done.returncode == 2 and done.stdout == "" and "`hubex watch` does not answer" in done.stderr
 
 
 def test_the_trace_context_of_a_client_is_passed_on_and_its_message_is_a_span(

@@ -10,7 +10,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
-from tests.support.hub import CHECKOUT, FENCE, HUBEX, A, Hub, S, wait_until
+from tests.support.hub import CHECKOUT, FENCE, HUBEX, A, Hub, S, started, wait_until
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
 
@@ -93,6 +93,42 @@ def test_a_long_absence_is_no_lateness(hub: Hub, watch: Watch) -> None:
     watch.start()
     wait_until("nothing waits", lambda: all(not pair["in_inbox"] for pair in watch.page()["pairs"]))
     assert f'hubex_watch_forgotten_total{{vhost="{hub.vhost}"}} 1.0' in watch.get("/metrics")
+
+
+def test_a_message_that_was_rejected_and_is_sent_again_waits(hub: Hub, watch: Watch) -> None:
+    a, fence = hub.party(A), hub.party(FENCE)
+    body = fence.message(a)
+    fence.send(body)
+    a.take("message", settle="reject")
+    fence.reported(500, body["distributionID"])
+    a.receives(fence.send(body), marked=True)
+
+    def stages() -> int:
+        done = hub.hubex("trace", body["distributionID"], "--json", "--config", str(hub.config))
+        return len(json.loads(done.stdout)["stages"]) if done.stdout and not done.stderr else 0
+
+    wait_until("the watch has all its events", lambda: stages() == 6)
+    assert [pair["in_inbox"] for pair in watch.page()["pairs"] if pair["sender"] == FENCE] == [1]
+
+
+def test_trace_follows_through_the_watch_even_with_elasticsearch_set(hub: Hub, watch: Watch) -> None:
+    identifier = deliver(hub)
+    wait_until("the watch has it", lambda: '"forwarded"' in watch.get(f"/events?id={identifier}"))
+    arguments = ("trace", identifier, "--follow", "--json", "--config", str(hub.config))
+    with pytest.MonkeyPatch.context() as environment:
+        environment.setenv("HUBEX_ELASTICSEARCH__URL", "http://127.0.0.1:1")
+        with started(*arguments) as command:
+            assert command.stdout is not None and command.stderr is not None
+            assert command.stderr.readline() == f"hubex: following {identifier}\n"
+            assert json.loads(command.stdout.readline())["outcome"] == "delivered"
+            deliver(hub)  # a stranger, which is not shown
+            acknowledge(hub, identifier)
+            taken, forwarded = (json.loads(command.stdout.readline()) for _ in range(2))
+            assert (taken["what"], forwarded["queue"]) == ("received and checked", hub.party(A).inbox("ack"))
+            assert forwarded["duration_ms"] > 0 and "/worker-" in forwarded["replica"]
+            command.send_signal(signal.SIGINT)
+            assert command.wait(PATIENCE_SECONDS) == 130
+            assert command.stdout.read() == "" and "Traceback" not in command.stderr.read()
 
 
 def test_it_ends_when_told(watch: Watch) -> None:

@@ -9,12 +9,11 @@ from typing import Any
 
 import pytest
 
-from admin.watch.reading import IndexLogs
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HubexProcess
 from router.core.clients import Client, Format
-from router.observe.hub_index import Heard
+from router.observe.hub_index import IndexedEvent, WatchClient
 from router.settings.config import load_config
 from tests.support.amqp import Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until
@@ -88,13 +87,13 @@ def logged(hub: Hub, second: Replica) -> list[dict[str, Any]]:
     return [line for line in lines if line["event"] not in ("notice", "")]
 
 
-def marks(events: list[Heard]) -> Counter[tuple[str, str]]:
-    return Counter((heard.event.stage, heard.event.distribution_id) for heard in events)
+def marks(events: list[IndexedEvent]) -> Counter[tuple[str, str]]:
+    return Counter((heard.event.action, heard.event.distribution_id) for heard in events)
 
 
-def everything(index: IndexLogs) -> list[Heard]:
+def everything(index: WatchClient) -> list[IndexedEvent]:
     """As a program does that follows the hub from the beginning."""
-    found: list[Heard] = []
+    found: list[IndexedEvent] = []
     after = 0
     while (answer := index.following(after, 0)).events:
         found += answer.events
@@ -104,7 +103,7 @@ def everything(index: IndexLogs) -> list[Heard]:
 
 def same_as_the_logs(hub: Hub, second: Replica) -> Counter[tuple[str, str]]:
     """Once the index has what both logs have: each event once."""
-    index = IndexLogs(load_config(hub.config, {}).watch)
+    index = WatchClient(load_config(hub.config, {}).watch)
 
     def is_same() -> bool:
         lines = Counter((line["event"], line.get("distribution_id", "")) for line in logged(hub, second))

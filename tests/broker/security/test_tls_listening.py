@@ -5,6 +5,8 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from deploy.local import LocalCluster
 from tests.support.hub import A2, A, Hub, S, removed_afterwards, wait_until
 from tests.support.watch import Watch
@@ -36,11 +38,12 @@ def test_the_watch_listens_by_its_own_certificate_and_nobody_by_a_clients(
                 "the broker's statistics tell of its connection", lambda: connection_of_the_watch(hub)
             )
             assert listening["ssl"] and listening["auth_mechanism"] == "EXTERNAL"
-            # A client's certificate is not one to listen with.
             certificates = tls_cluster.certificates
             assert certificates is not None
-            other = {"HUBEX_WATCH__CERTIFICATE_FILE": str(certificates.client(A2))}
-            done = hub.hubex("trace", "x", "--follow", "--config", str(hub.config), **other)
-            assert done.returncode == 2 and "does not let" in done.stderr, done.stderr
+            watch.kill()
+            with pytest.MonkeyPatch.context() as environment:
+                environment.setenv("HUBEX_WATCH__CERTIFICATE_FILE", str(certificates.client(A2)))
+                watch.spawn()
+            wait_until("a client's certificate is refused", lambda: "does not let" in watch.get("/livez"))
         finally:
             watch.kill()

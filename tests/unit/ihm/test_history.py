@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
@@ -10,7 +11,7 @@ from msgspec.structs import replace
 from admin.trace.state import State
 from ihm import history as history_module
 from ihm.history import KEPT_SECONDS, PAGE_ROWS, History, Message
-from router.observe.log_reader import LogLine
+from router.observe.events import MessageEvent
 
 SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
 
@@ -26,10 +27,15 @@ def written(identifier: str, at: float, publisher: str = SENDER) -> Message:
     return Message("v", identifier, 0, at, publisher, RECIPIENT, publisher)
 
 
-def line(identifier: str, action: str, client: str = SENDER, at: float = 1.0, **more: str) -> LogLine:
+def line(identifier: str, action: str, client: str = SENDER, at: float = 1.0, **more: Any) -> MessageEvent:
     """What the hub tells; its `sender` is what the body says."""
     facts = {"vhost": "v", "distribution_id": identifier, "sender": SENDER, "recipient": RECIPIENT} | more
-    return LogLine(at=datetime.fromtimestamp(at, UTC), action=action, client=client, **facts)  # type: ignore[arg-type]
+    return MessageEvent(at=datetime.fromtimestamp(at, UTC), action=action, client=client, **facts)
+
+
+def actions(history: History, message: Message) -> list[str]:
+    status = history.status(message)
+    return [event.action for event in status.events] if status else []
 
 
 @pytest.mark.parametrize("at_once", [7, PAGE_ROWS + 3])
@@ -57,11 +63,11 @@ def test_whoever_writes_anothers_id_gets_nothing_of_that_message(history: Histor
 
     own, attempt = (history.message("v", client, stolen) for client in (SENDER, STRANGER))
     assert own is not None and (own.recipient, own.state) == (RECIPIENT, State.ACKNOWLEDGED)
-    assert [told.action for told in history.lines(own)] == ["forwarded"]
+    assert actions(history, own) == ["forwarded"]
     assert history.body(own, SENDER) == b"the owner's"
     assert [message.id for message in history.answers(own, SENDER)] == [answer]
     assert attempt is not None and attempt.state == State.REFUSED
-    assert [told.action for told in history.lines(attempt)] == ["refused"]
+    assert actions(history, attempt) == ["refused"]
     assert history.body(attempt, STRANGER) == b"the stranger's"
     assert history.answers(attempt, STRANGER) == []
     assert [message.id for message in history.messages("v", STRANGER)] == [stolen]
@@ -70,7 +76,7 @@ def test_whoever_writes_anothers_id_gets_nothing_of_that_message(history: Histor
 def test_what_the_hub_could_not_read_stays_as_the_body_says_it(history: History) -> None:
     identifier = f"{SENDER}_1"
     history.keep_body(replace(written(identifier, 1.0), use_case="createCase", kind="Report"), SENDER, b"{}")
-    history.take([line(identifier, "refused", status_code="300")])
+    history.take([line(identifier, "refused", status_code=300)])
     found = history.message("v", SENDER, identifier)
     assert found is not None and (found.state, found.use_case, found.kind) == (State.REFUSED, "createCase", "Report")
 
@@ -88,7 +94,7 @@ def test_the_oldest_go_when_there_are_too_many_bytes(
     history: History, monkeypatch: pytest.MonkeyPatch, with_bodies: bool
 ) -> None:
     """Also where there are states alone, of clients with software of their own."""
-    monkeypatch.setattr(history_module, "MAX_BYTES", 300_000)
+    monkeypatch.setattr(history_module, "MAX_BYTES", 600_000)
     ids = [f"{SENDER}_{number}" for number in range(1000)]
     history.take([line(identifier, "forwarded", at=float(number)) for number, identifier in enumerate(ids)])
     for number, identifier in enumerate(ids if with_bodies else ()):

@@ -7,8 +7,7 @@ from typing import Any
 
 import msgspec
 
-from router.observe.events import Event, Forwarded, MessageEvent, Received
-from router.observe.log_reader import LogLine, in_order
+from router.observe.events import Event, MessageEvent, message_event
 from router.observe.logs import EventLog
 from tests.support.waiting import wait_until
 
@@ -42,8 +41,8 @@ def passed(identifier: str, seconds: float = 0.0, **more: Any) -> list[MessageEv
     facts = common(identifier, **more)
     inbox = f"{facts['recipient']}.in.{'ack' if facts['kind'] == 'Ack' else 'message'}"
     return [
-        Received(at=at(seconds), queue="dispatch.01", body_sha256="0" * 64, body_bytes=3300, **facts),
-        Forwarded(at=at(seconds), queue=inbox, body_bytes=3300, duration_ns=2_500_000, **facts),
+        message_event("received", at=at(seconds), queue="dispatch.01", body_sha256="0" * 64, body_bytes=3300, **facts),
+        message_event("forwarded", at=at(seconds), queue=inbox, body_bytes=3300, duration_ns=2_500_000, **facts),
     ]
 
 
@@ -56,12 +55,9 @@ class Remembered:
     """Log lines in memory; counts the searches."""
 
     def __init__(self, *events: MessageEvent) -> None:
-        ends = b',"dataset":"hubex.message","host.name":"hub-1"}'
-        self._lines = in_order(
-            [msgspec.json.decode(msgspec.json.encode(event)[:-1] + ends, type=LogLine) for event in events]
-        )
+        self._lines = [msgspec.structs.replace(event, host="hub-1") for event in events]
         self.searches = 0
 
-    def find(self, ids: Collection[str]) -> list[LogLine]:
+    def find(self, ids: Collection[str]) -> list[MessageEvent]:
         self.searches += 1
-        return [line for line in self._lines if line.has(ids)]
+        return [line for line in self._lines if not line.ids.isdisjoint(ids)]

@@ -8,8 +8,8 @@ import pytest
 
 from admin.trace import files
 from admin.trace.files import LocalLogs, files_of
-from admin.trace.story import gathered, told
-from router.observe.log_reader import LogsError
+from admin.trace.story import describe_messages, find_related_events
+from router.observe.hub_index import EventsError
 from tests.support.scale import Scale
 from tests.unit.admin.trace.making import acknowledged, common, passed, write
 
@@ -113,7 +113,7 @@ def test_a_line_of_somebody_else_is_passed_over(tmp_path: Path) -> None:
 
 
 def test_no_log_is_an_error(tmp_path: Path) -> None:
-    with pytest.raises(LogsError, match="no log at"):
+    with pytest.raises(EventsError, match="no log at"):
         LocalLogs(tmp_path / "hub.log").find({"a_1"})
 
 
@@ -123,5 +123,5 @@ def test_a_message_is_found_among_many(tmp_path: Path, scale: Scale) -> None:
     write(log, (event for n in range(lines // 2) for event in passed(f"fr.fire.nexsis.sdis-50_{n:036d}", case_id="x")))
     write(log, acknowledged("fr.fire.nexsis.sdis-50_first"))
     for wanted in ("fr.fire.nexsis.sdis-50_first", "the-case"):
-        messages = told(gathered(LocalLogs(log), wanted))
+        messages = describe_messages(find_related_events(LocalLogs(log).find, wanted))
         assert [len(message.stages) for message in messages] == [2, 2] and "acknowledged" in messages[0].state

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from admin.trace.inboxes import DRAINED, FIGURES_OLD, with_inboxes
-from admin.trace.story import IN_INBOX, gathered, told
+from admin.trace.story import IN_INBOX, describe_messages, find_related_events
 from router.broker.management import Management, Unreachable
 from router.names import DEAD_INBOX
 from tests.unit.admin.trace.making import BEGAN, SAMU, Remembered, acknowledged, passed
@@ -44,21 +44,23 @@ class Api(Management):
     ],
 )
 def test_an_inbox_that_was_emptied_has_been_read(depths: dict[str, int | None], after: Any, state: str) -> None:
-    messages = told(gathered(Remembered(*passed("a_1")), "a_1"))
+    messages = describe_messages(find_related_events(Remembered(*passed("a_1")).find, "a_1"))
     assert [message.state for message in with_inboxes(messages, Api(depths), after)] == [state]
 
 
 def test_an_inbox_is_asked_once_and_not_for_what_is_known() -> None:
     lines = [line for number in range(5) for line in passed(f"a_{number}", case_id="c")]
     api = Api({INBOX: 0, DEAD_INBOX: 0})
-    found = with_inboxes(told(gathered(Remembered(*lines), "c")), api, LATER)
+    found = with_inboxes(describe_messages(find_related_events(Remembered(*lines).find, "c")), api, LATER)
     assert {message.state for message in found} == {DRAINED} and api.asked == 2
-    answered = told(gathered(Remembered(*passed("a_1"), *acknowledged("a_1")), "a_1"))
+    answered = describe_messages(find_related_events(Remembered(*passed("a_1"), *acknowledged("a_1")).find, "a_1"))
     away = Api({})
     assert with_inboxes(answered[:1], away, LATER) == answered[:1] and away.asked == 0
 
 
 def test_the_inbox_of_a_converted_message_is_looked_for_in_its_recipients_vhost() -> None:
     received, forwarded = passed("a_1", vhost="w")
-    messages = told(gathered(Remembered(received, replace(forwarded, inbox_vhost="v")), "a_1"))
+    messages = describe_messages(
+        find_related_events(Remembered(received, replace(forwarded, inbox_vhost="v")).find, "a_1")
+    )
     assert with_inboxes(messages, Api({INBOX: 0, DEAD_INBOX: 0}), LATER)[0].state == DRAINED

@@ -6,16 +6,16 @@ import msgspec
 import pytest
 
 from admin.trace.live import Following
-from admin.trace.story import Message, gathered, message_text, told
+from admin.trace.story import Message, describe_messages, find_related_events, message_text
 from router.core.message_ids import redacted as as_told
-from router.observe.events import Discarded, Expired, MessageEvent, Parked, Received, Refused, Retried
+from router.observe.events import MessageEvent, message_event
 from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
 
 INBOX = f"{SAMU}.in.message"
 
 
 def story(identifier: str, *events: MessageEvent) -> list[Message]:
-    return told(gathered(Remembered(*events), identifier))
+    return describe_messages(find_related_events(Remembered(*events).find, identifier))
 
 
 def only(*events: MessageEvent) -> Message:
@@ -76,7 +76,7 @@ def test_an_answer_of_somebody_else_or_one_that_was_refused_proves_nothing() -> 
     stranger = passed("x_1", 1.0, sender="fr.health.samu770", kind="Ack", references="a_1")
     taken, _ = acknowledged("a_1")
     facts = common("ack-of-a_1", SAMU, SDIS, kind="Ack", references="a_1")
-    refused = Refused(at=at(1), status_code=300, reason="INVALID_MESSAGE", **facts)
+    refused = message_event("refused", at=at(1), status_code=300, reason="INVALID_MESSAGE", **facts)
     elsewhere = passed("x_2", 1.0, sender=SAMU, recipient="fr.health.samu770", kind="Ack", references="a_1")
     other_vhost = passed("x_3", 1.0, sender=SAMU, recipient=SDIS, kind="Ack", references="a_1", vhost="w")
     for answer in (stranger, [taken, refused], elsewhere, other_vhost):
@@ -99,7 +99,7 @@ def test_by_any_id_the_whole_life_is_found() -> None:
     for wanted in ("a_1", "m_1", "c_1", "ack-of-a_1"):
         assert [message.distribution_id for message in story(wanted, *lines)] == ["a_1", "ack-of-a_1"], wanted
     logs = Remembered(*lines)
-    gathered(logs, "a_1")
+    find_related_events(logs.find, "a_1")
     assert logs.searches == 1, "a day's log is not read twice for what one look has found"
 
 
@@ -108,15 +108,16 @@ def test_a_sentence_for_an_id_is_found_by_its_stand_in() -> None:
     lines = [*passed(as_told(sentence)), *passed("a_2", 2.0), *acknowledged(as_told(sentence))]
     assert [message.kind for message in story(sentence, *lines)] == ["Report", "Ack"]
     following = Following(sentence, [])
-    assert [line.kind for line in Remembered(*lines).find({"a_2", as_told(sentence)}) if following.new(line)] == [
+    assert [line.kind for line in Remembered(*lines).find({"a_2", as_told(sentence)}) if following.accept(line)] == [
         "Report", "Report", "Ack", "Ack",
     ]  # fmt: skip
 
 
 def test_what_the_broker_gave_back() -> None:
-    back = Received(at=at(60), queue="hub.dead.inbox", **common("a_1"))
-    told_500 = Refused(at=at(60), status_code=500, reason="expired", dead_in=INBOX, queue=f"{SDIS}.in.info",
-                       **common("a_1"))  # fmt: skip
+    back = message_event("received", at=at(60), queue="hub.dead.inbox", **common("a_1"))
+    told_500 = message_event(
+        "refused", at=at(60), status_code=500, reason="expired", dead_in=INBOX, queue=f"{SDIS}.in.info", **common("a_1")
+    )
     message = only(*passed("a_1"), back, told_500)
     assert message.state == f"not delivered: expired in {INBOX}, its sender was told (500)"
     assert [stage.what for stage in message.stages[2:]] == ["came back from its inbox", "refused, report confirmed"]
@@ -125,10 +126,12 @@ def test_what_the_broker_gave_back() -> None:
 
 def test_retries_parking_and_replay() -> None:
     facts = common("a_1")
-    up = [Retried(at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
-          Received(at=at(1), queue="dispatch.01", **facts | {"attempt": 1})]  # fmt: skip
-    park = Parked(at=at(1), queue="hub.parked", reason="publish_nacked", status_code=500, **facts | {"attempt": 1})
-    again = Received(at=at(90), queue="dispatch.01", replayed=True, **facts)
+    up = [message_event("retried", at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
+          message_event("received", at=at(1), queue="dispatch.01", **facts | {"attempt": 1})]  # fmt: skip
+    park = message_event(
+        "parked", at=at(1), queue="hub.parked", reason="publish_nacked", status_code=500, **facts | {"attempt": 1}
+    )
+    again = message_event("received", at=at(90), queue="dispatch.01", replayed=True, **facts)
     first, done = passed("a_1")
     assert only(first, up[0]).state == "waits for another try (publish_nacked)"
     assert only(first, *up).state == "in the router's hands"
@@ -145,9 +148,15 @@ def test_retries_parking_and_replay() -> None:
 @pytest.mark.parametrize(
     ("last", "state"),
     [
-        (Refused(at=at(1), status_code=300, reason="INVALID_MESSAGE", **common("a_1")), "refused 300 INVALID_MESSAGE"),
-        (Discarded(at=at(1), reason="dead_report", **common("a_1")), "discarded (dead_report)"),
-        (Expired(at=at(1), reason="parked_expired", distribution_id="a_1"), "expired while it was parked"),
+        (
+            message_event("refused", at=at(1), status_code=300, reason="INVALID_MESSAGE", **common("a_1")),
+            "refused 300 INVALID_MESSAGE",
+        ),
+        (message_event("discarded", at=at(1), reason="dead_report", **common("a_1")), "discarded (dead_report)"),
+        (
+            message_event("expired", at=at(1), reason="parked_expired", distribution_id="a_1", client=SDIS),
+            "expired while it was parked",
+        ),
     ],
 )
 def test_other_ends(last: MessageEvent, state: str) -> None:
@@ -159,3 +168,11 @@ def test_a_text_has_every_stage_and_no_control_character() -> None:
     text = message_text(only(*passed("a_1", case_id="c\x1b[2J\n1")))
     assert "\x1b" not in text and len(text.splitlines()) == 3 + 2
     assert f"{SDIS} → {SAMU}" in text and "2.5 ms" in text and "2026-01-02 03:04:05.002Z" in text
+
+
+def test_the_cause_of_a_refusal_is_shown_in_english() -> None:
+    refused = message_event(
+        "refused", at=at(1), status_code=300, cause="$.a : absent. / $.a: missing.", **common("a_1")
+    )
+    assert message_text(only(refused)).splitlines()[2] == "  $.a: missing."
+    assert only(refused, *passed("a_1", 2.0)).cause == "", "it was corrected and sent again"

@@ -14,7 +14,7 @@ from admin.watch.listening import Listener
 from admin.watch.store import Store
 from client.connect import Login
 from router.observe.catalogue import METRICS, Home
-from router.observe.stages import StageEvent
+from router.observe.events import message_event
 
 
 @pytest.fixture
@@ -30,7 +30,9 @@ def pages(tally: Tally, tmp_path: Path) -> WatchPages:
     old = datetime.fromtimestamp(time.time() - 400, UTC)
     store = Store(file)
     Index(store.database).create(time.time())
-    store.take("v", [StageEvent("forwarded", old, 0, "v", "a_1", sender="a", recipient="b", kind="Report")])
+    store.take(
+        [message_event("forwarded", at=old, vhost="v", distribution_id="a_1", sender="a", recipient="b", kind="Report")]
+    )
     return WatchPages({"v": tally}, lambda: Store(file), News())
 
 

@@ -14,19 +14,19 @@ from admin.watch.event_pages import EventPages, News
 from admin.watch.index import KEPT_SECONDS, Index
 from admin.watch.listening import PREFETCH, Batch
 from admin.watch.store import Store
-from router.observe.hub_index import Events, Heard, Query, Totals
-from router.observe.stages import StageEvent
+from router.observe.events import MessageEvent
+from router.observe.hub_index import Events, IndexedEvent, Query, Totals
 
 T0 = 1_800_000_000.0
 A, B = "fr.health.a", "fr.fire.b"
 
 
-def event(number: int, stage: str = "forwarded", sender: str = A, recipient: str = B, **more: object) -> StageEvent:
-    made = StageEvent(stage, datetime.fromtimestamp(T0, UTC), vhost="v", distribution_id=f"{sender}_{number}")
+def event(number: int, stage: str = "forwarded", sender: str = A, recipient: str = B, **more: object) -> MessageEvent:
+    made = MessageEvent(datetime.fromtimestamp(T0, UTC), action=stage, vhost="v", distribution_id=f"{sender}_{number}")
     return msgspec.structs.replace(made, sender=sender, recipient=recipient, **more)
 
 
-def batch(*events: StageEvent, again: bool = False) -> Batch:
+def batch(*events: MessageEvent, again: bool = False) -> Batch:
     return Batch(list(events), msgspec.json.Encoder().encode_lines(events), again)
 
 
@@ -41,12 +41,12 @@ def ids(events: Events) -> list[str]:
     return [heard.event.distribution_id for heard in events.events]
 
 
-def numbered(heard: Iterable[Heard]) -> list[int]:
+def numbered(heard: Iterable[IndexedEvent]) -> list[int]:
     return [each.number for each in heard]
 
 
 def test_events_come_back_as_they_were_with_numbers_without_holes(index: Index) -> None:
-    first, second = event(1, "received"), event(1, duration_ms=2.5)
+    first, second = event(1, "received"), event(1, duration_ns=2_500_000)
     assert index.take("v", [batch(first), batch(second)], T0) == [first, second]
     index.take("w", [batch(event(2))], T0)
     found = index.following(0, 10)
@@ -87,7 +87,7 @@ def test_any_id_finds_its_message_and_what_refers_to_it(index: Index, monkeypatc
 
 
 def test_the_newest_first_by_who_what_and_when(index: Index) -> None:
-    index.take("v", [batch(event(1), event(2, "refused", code=300)), batch(event(3, sender=B, recipient=A))], T0)
+    index.take("v", [batch(event(1), event(2, "refused", status_code=300)), batch(event(3, sender=B, recipient=A))], T0)
     index.take("v", [batch(event(4, sender="x", client=A))], T0 + 100)
 
     def newest(**query: object) -> list[str]:
@@ -129,7 +129,8 @@ def test_a_reader_of_an_older_file_sees_the_gap(index: Index, tmp_path: Path) ->
 
 def test_totals_are_by_the_labels_of_the_hubs_own_counters(index: Index) -> None:
     stages = [
-        event(1, "received"), event(1, duration_ms=3.0), event(2, "refused", code=300, duration_ms=0.4),
+        event(1, "received"), event(1, duration_ns=3_000_000),
+        event(2, "refused", status_code=300, duration_ns=400_000),
         event(3, "retried", queue="hub.retry.1s", reason="nacked"), event(3, "parked", reason="poison"),
         event(4, "expired", reason="parked_expired"),
     ]  # fmt: skip

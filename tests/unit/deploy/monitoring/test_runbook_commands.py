@@ -21,11 +21,17 @@ LINES: dict[str, events.Event] = {
     "HubWorkerRestarts": events.Notice(at=COMMON["at"], action="worker_hangs"),
     "HubShardStalled": events.Notice(at=COMMON["at"], action="held"),
     "HubPoison": events.Notice(at=COMMON["at"], action="internal_error"),
-    "HubRetryLadder": events.Retried(**COMMON, reason="nacked"),
-    "HubDeadLetters": events.Refused(**COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE),
+    "HubRetryLadder": events.message_event("retried", **COMMON, reason="nacked"),
+    "HubDeadLetters": events.message_event(
+        "refused", **COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE
+    ),
     "HubReportsUndeliverable": events.Notice(at=COMMON["at"], action="report_undeliverable"),
-    "HubRefusals": events.Refused(**COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name),
-    "HubSenderRefused": events.Refused(**COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name),
+    "HubRefusals": events.message_event(
+        "refused", **COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name
+    ),
+    "HubSenderRefused": events.message_event(
+        "refused", **COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name
+    ),
 }
 """Alert -> a line that its first look must find."""
 LOOKS = {
@@ -55,9 +61,9 @@ def test_every_look_into_the_log_has_its_line() -> None:
 @pytest.mark.parametrize("alert", LINES)
 def test_a_look_into_the_log_finds_its_line_and_no_other(alert: str, tmp_path: Path) -> None:
     command = ["bash", "-o", "pipefail", "-c", LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)]
-    written(tmp_path / "hub.log", events.Forwarded(**COMMON), LINES[alert])
+    written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON), LINES[alert])
     found = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20)
     assert found.returncode == 0 and found.stdout.strip() and not found.stderr, found
     (tmp_path / "hub.log").unlink()
-    written(tmp_path / "hub.log", events.Forwarded(**COMMON))
+    written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON))
     assert subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20).stdout == ""

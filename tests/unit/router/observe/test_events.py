@@ -7,22 +7,10 @@ import msgspec
 import pytest
 
 from router.core.error_codes import MAX_ID_CHARACTERS, cut
-from router.observe.events import (
-    Discarded,
-    Event,
-    Expired,
-    Forwarded,
-    MessageEvent,
-    Notice,
-    Parked,
-    Received,
-    Refused,
-    Retried,
-)
+from router.observe.events import ACTIONS, Event, MessageEvent, Notice, message_event, read_line
 from router.observe.logs import EventLog
 
 AT = datetime(2026, 1, 2, 3, 4, 5, 678, tzinfo=UTC)
-KINDS: list[type[MessageEvent]] = [Received, Forwarded, Refused, Retried, Parked, Discarded, Expired]
 HOST = socket.gethostname()
 ENDS = {
     "ecs.version": "8.11.0",
@@ -42,7 +30,9 @@ def written(folder: Path, event: Event) -> bytes:
 
 
 def test_a_line_says_what_is_known_and_nothing_else(tmp_path: Path) -> None:
-    event = Forwarded(at=AT, worker=1, vhost="v", distribution_id="a_1", body_bytes=3300, duration_ns=2_500_000)
+    event = message_event(
+        "forwarded", at=AT, worker=1, vhost="v", distribution_id="a_1", body_bytes=3300, duration_ns=2_500_000
+    )
     line = written(tmp_path, event)
     assert line.endswith(b"}\n") and line.count(b"\n") == 1
     assert msgspec.json.decode(line) == {
@@ -51,13 +41,14 @@ def test_a_line_says_what_is_known_and_nothing_else(tmp_path: Path) -> None:
         "event.duration": 2_500_000, "hubex.worker": 1, "hubex.vhost": "v", "hubex.distribution_id": "a_1",
         "hubex.body_bytes": 3300,
     } | ENDS  # fmt: skip
+    assert read_line(line) == msgspec.structs.replace(event, host=HOST)
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_each_kind_has_what_ecs_logging_asks_for_in_its_order(kind: type[MessageEvent], tmp_path: Path) -> None:
-    line = msgspec.json.decode(written(tmp_path, kind(at=AT)))
+@pytest.mark.parametrize("action", ACTIONS)
+def test_each_kind_has_what_ecs_logging_asks_for_in_its_order(action: str, tmp_path: Path) -> None:
+    line = msgspec.json.decode(written(tmp_path, message_event(action, at=AT)))
     assert list(line)[:3] == ["@timestamp", "log.level", "message"] and line["message"]
-    assert line["event.action"] == kind.__name__.lower() and line["ecs.version"] == "8.11.0"
+    assert line["event.action"] == action and line["ecs.version"] == "8.11.0"
 
 
 def test_a_notice_carries_facts(tmp_path: Path) -> None:
@@ -70,7 +61,7 @@ def test_a_notice_carries_facts(tmp_path: Path) -> None:
 
 
 def test_no_event_has_room_for_a_body() -> None:
-    for kind in [*KINDS, Notice]:
+    for kind in (MessageEvent, Notice):
         names = {field.name for field in msgspec.structs.fields(kind)}
         assert not names & {"body", "payload", "content", "headers"}
         assert issubclass(kind, Event)

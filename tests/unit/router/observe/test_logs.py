@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from router.observe import logs
-from router.observe.events import Event, Notice, Received
+from router.observe.events import Event, Notice, message_event
 from router.observe.logs import EventLog
 from tests.support import log_lines
 from tests.support.waiting import wait_until
@@ -18,8 +18,8 @@ AT = datetime(2026, 1, 2, tzinfo=UTC)
 ROOT = Path(__file__).parents[4]
 
 
-def received(number: int, padding: str = "") -> Received:
-    return Received(at=AT, worker=0, distribution_id=f"a_{number}", client=padding)
+def received(number: int, padding: str = "") -> Event:
+    return message_event("received", at=AT, worker=0, distribution_id=f"a_{number}", client=padding)
 
 
 def read(path: Path) -> list[dict[str, Any]]:
@@ -157,11 +157,12 @@ def test_events_after_close_are_lost_and_counted(tmp_path: Path) -> None:
 WRITER = """
 import sys, time
 from datetime import UTC, datetime
-from router.observe.events import Received
+from router.observe.events import message_event
 from router.observe.logs import EventLog
 log = EventLog(sys.argv[1], gather_seconds=0.0)
 for n in range(4000):
-    log.event(Received(at=datetime.now(UTC), worker=int(sys.argv[2]), distribution_id=str(n), client="k" * (n % 250)))
+    facts = {"worker": int(sys.argv[2]), "distribution_id": str(n), "client": "k" * (n % 250)}
+    log.event(message_event("received", at=datetime.now(UTC), **facts))
     if n % 10 == 0:
         log.flush()
         time.sleep(0.0001)
@@ -206,7 +207,7 @@ def test_the_log_follows_a_rotation(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 BUSY_LOOP = """
 import os, sys, time
 from datetime import UTC, datetime
-from router.observe.events import Received
+from router.observe.events import message_event
 from router.observe.logs import EventLog
 log = EventLog(sys.argv[1])
 assert sys.getswitchinterval() <= 0.001  # what it is for shows only now and then: up to a second of starvation
@@ -217,8 +218,8 @@ while lines < 20_000:  # batches of 20 messages with 100 µs of work each, never
         done = time.perf_counter() + 100e-6
         while time.perf_counter() < done:
             pass
-        log.event(Received(at=at, distribution_id="i" * 100, client="k" * 200))
-        log.event(Received(at=at, distribution_id="i" * 100, client="k" * 200))
+        log.event(message_event("received", at=at, distribution_id="i" * 100, client="k" * 200))
+        log.event(message_event("received", at=at, distribution_id="i" * 100, client="k" * 200))
         lines += 2
     log.flush()
     os.sched_yield()

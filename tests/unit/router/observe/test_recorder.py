@@ -14,7 +14,6 @@ from router.observe.events import MessageEvent
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
-from router.observe.stages import decoded, encoded
 from tests.support.counting import added_up
 from tests.unit.router.conversions.making import whole
 from tests.unit.router.core.making import (
@@ -59,7 +58,7 @@ def test_what_an_acknowledgement_says_is_in_its_line_and_in_its_event(tmp_path: 
     refused, plain = map(msgspec.json.decode, (tmp_path / "log").read_bytes().splitlines())
     assert (refused["hubex.ack_refused"], refused["hubex.ack_step"]) == (True, "ERREUR")
     assert not {"hubex.ack_refused", "hubex.ack_step"} & plain.keys()
-    assert [(event.ack_refused, event.ack_step) for event in decoded(encoded("forwarded", told))] == [
+    assert [(event.ack_refused, event.ack_step) for event in told] == [
         (True, "ERREUR"),
         (False, ""),
     ]

@@ -5,13 +5,16 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+import pytest
 
 from router.core.decide import decide
+from router.core.error_codes import cause, cause_of
 from router.names import REASON_UNKNOWN_KEY
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, error, rules, when
+from validators import Fault
 
 
 def routes_of(tmp_path: Path, tell: Callable[[Recorder], None]) -> tuple[list[dict[str, Any]], Counts]:
@@ -49,3 +52,43 @@ def test_a_message_that_waits_names_its_client(tmp_path: Path) -> None:
     ((line,), _) = routes_of(tmp_path, tell)
     assert (line["event.action"], line["log.level"]) == ("held", "warning")
     assert (line["labels"]["client"], line["labels"]["reason"]) == ("fr.health.new", REASON_UNKNOWN_KEY)
+
+
+def test_a_refusal_has_its_cause_and_the_time_of_its_delivery(tmp_path: Path) -> None:
+    def tell(recorder: Recorder) -> None:
+        first, later = (delivery(body(Dupont="Jean", distributionStatus="Durand"), SAMU.publish_keys[0]) for _ in "12")
+        for seconds, taken in enumerate((first, later)):
+            taken.decision = decide(taken, rules(), NOW)
+            recorder.received(taken, NOW + seconds)
+        assert "Dupont" in first.decision.cause, "its sender may read it"
+        recorder.settled(first, 2.0)
+
+    (received, _, refused), _ = routes_of(tmp_path, tell)
+    assert refused["@timestamp"] == received["@timestamp"]
+    assert "$.distributionStatus: code outside" in refused["hubex.cause"] and "$.…: unknown" in refused["hubex.cause"]
+    assert not [word for word in ("Dupont", "Jean", "Durand") if word in str(refused)]
+
+
+@pytest.mark.parametrize(
+    ("path", "rule", "logged"),
+    [
+        ("$.a[0].b", "required", "$.a[0].b"),
+        ("$.a[0].Dupont", "unknown", "$.a[0].…"),
+        ('$.a["M. Dupont/Jean"]', "unknown", "$.a.…"),
+        ("/a/b[1]/Dupont[2]", "unknown", "/a/b[1]/…"),
+        ('/a/"Dupont.Jean"', "unknown", "/a/…"),
+        ('/a/@"{urn:x/Dupont}b"', "attribute", "/a/…"),
+        ("$.free.Dupont.b", "repeated", "$.…"),
+        ("/free/Dupont/b", "torn", "/…"),
+        ("$", "doctype", "$"),
+    ],
+)
+def test_a_logged_path_has_no_name_that_the_sender_chose(path: str, rule: str, logged: str) -> None:
+    found = cause_of([Fault(path, rule, "", "")] * 5)
+    assert found.startswith(f"{path} : ") and found.logged.startswith(f"{logged} : ")
+    assert "Dupont" not in found.logged and found.logged.endswith("Further faults not listed: 2.")
+
+
+def test_a_logged_sentence_has_no_party_that_the_sender_wrote() -> None:
+    found = cause("sharing", rule="r1", use_case="RC-EDA", sender="M. Dupont", recipient="Mme Dupont")
+    assert "Dupont" in found and "Dupont" not in found.logged and "rule r1" in found.logged

@@ -1,14 +1,11 @@
 """The event stream without a broker: asked for, batched, bounded, counted."""
 
-import socket
 from datetime import UTC, datetime
 
 import pytest
 
 from router.observe import stream as stream_module
-from router.observe.events import Discarded, Expired, Forwarded, MessageEvent, Parked, Received, Refused, Retried
-from router.observe.log_reader import LogLine
-from router.observe.stages import STAGES, decoded, encoded
+from router.observe.events import MessageEvent, decode_events, message_event
 from router.observe.stream import ASK_SECONDS, BATCH_EVENTS, QUESTION, EventStream
 
 AT = datetime(2026, 1, 2, tzinfo=UTC)
@@ -24,8 +21,8 @@ class Channel:
         self.published.append((key, body, mandatory))
 
 
-def forwarded(number: int) -> Forwarded:
-    return Forwarded(at=AT, worker=1, vhost="v", distribution_id=f"a_{number}", queue="b.in.message")
+def forwarded(number: int) -> MessageEvent:
+    return message_event("forwarded", at=AT, worker=1, vhost="v", distribution_id=f"a_{number}", queue="b.in.message")
 
 
 def opened(*, listened: bool = True) -> tuple[EventStream, Channel]:
@@ -42,7 +39,7 @@ def opened(*, listened: bool = True) -> tuple[EventStream, Channel]:
 
 def told(channel: Channel) -> list[str]:
     """The ids of the events published, in their order."""
-    return [event.distribution_id for _, body, _ in channel.published for event in decoded(body)]
+    return [event.distribution_id for _, body, _ in channel.published for event in decode_events(body)]
 
 
 def test_it_asks_whether_somebody_listens_one_question_at_a_time() -> None:
@@ -63,20 +60,13 @@ def test_it_asks_whether_somebody_listens_one_question_at_a_time() -> None:
     assert not stream.listened
 
 
-def test_while_nobody_listens_nothing_is_encoded_or_lost(monkeypatch: pytest.MonkeyPatch) -> None:
-    stream, channel = opened(listened=False)
-    monkeypatch.setattr(stream_module, "encoded", lambda *_: pytest.fail("encoded for nobody"))
-    stream.offer([forwarded(1)])
-    assert not channel.published and not stream.dropped and not stream.published
-
-
 def test_batches_have_one_stage_each_and_received_comes_first() -> None:
     stream, channel = opened()
-    stream.offer([forwarded(1), Received(at=AT, vhost="v", distribution_id="a_2"), forwarded(3)])
+    stream.offer([forwarded(1), message_event("received", at=AT, vhost="v", distribution_id="a_2"), forwarded(3)])
     assert [(key, mandatory) for key, _, mandatory in channel.published] == [("received", False), ("forwarded", False)]
-    assert [event.distribution_id for event in decoded(channel.published[1][1])] == ["a_1", "a_3"]
+    assert [event.distribution_id for event in decode_events(channel.published[1][1])] == ["a_1", "a_3"]
     stream.offer([forwarded(number) for number in range(BATCH_EVENTS + 1)])
-    assert [len(decoded(body)) for _, body, _ in channel.published[2:]] == [BATCH_EVENTS, 1]
+    assert [len(decode_events(body)) for _, body, _ in channel.published[2:]] == [BATCH_EVENTS, 1]
 
 
 def test_what_the_broker_took_and_what_it_refused_is_counted() -> None:
@@ -143,43 +133,10 @@ def test_a_worker_that_has_just_started_keeps_its_events_until_it_knows_who_list
 
 def test_an_id_that_cannot_be_written_costs_its_batch_only() -> None:
     stream, channel = opened()
-    stream.offer([Forwarded(at=AT, vhost="v", distribution_id="bad \ud800"), Received(at=AT, vhost="v")])
-    assert stream.dropped == 1 and [key for key, _, _ in channel.published] == ["received"]
-
-
-SETTLED: list[MessageEvent] = [
-    Refused(at=AT, vhost="v", status_code=300, reason="INVALID_MESSAGE", duration_ns=1_500_000),
-    Retried(at=AT, vhost="v", reason="publish_nacked", duration_ns=1_500_000),
-    Parked(at=AT, vhost="v", status_code=500, reason="poison", duration_ns=1_500_000),
-    Discarded(at=AT, vhost="v", reason="dead_report"),
-    Expired(at=AT, vhost="v", reason="parked_expired"),
-]
-
-
-def test_every_kind_of_message_event_is_a_stage() -> None:
-    assert set(STAGES) == set(MessageEvent.__subclasses__()) - {LogLine}
-    for event in (forwarded(1), Received(at=AT), *SETTLED):
-        (read,) = decoded(encoded(STAGES[type(event)], [event]))
-        assert read.stage == STAGES[type(event)] and read.at == AT
-        assert read.reason == getattr(event, "reason", "") and read.code == getattr(event, "status_code", 0)
-        assert bool(read.duration_ms) == (type(event) in (Refused, Retried, Parked))
-
-
-def test_an_event_tells_ids_parties_outcome_and_times_and_nothing_else() -> None:
-    event = Received(
-        at=AT, worker=1, vhost="v", distribution_id="a_1", sender="a", recipient="b", kind="Ack", use_case="RC-REF",
-        references="b_7", client="a", queue="dispatch.01", body_sha256="00ff", body_bytes=12, attempt=1,
-    )  # fmt: skip
-    assert (
-        encoded("received", [event])
-        == (
-            b'{"stage":"received","at":"2026-01-02T00:00:00Z","worker":1,"host":"%b","vhost":"v","distribution_id":"a_1",'
-            b'"references":"b_7","sender":"a","recipient":"b","kind":"Ack","use_case":"RC-REF","queue":"dispatch.01",'
-            b'"attempt":1}\n'
-        )
-        % socket.gethostname().encode()
+    stream.offer(
+        [
+            message_event("forwarded", at=AT, vhost="v", distribution_id="bad \ud800"),
+            message_event("received", at=AT, vhost="v"),
+        ]
     )
-
-
-def test_a_question_holds_no_event() -> None:
-    assert decoded(b"") == []
+    assert stream.dropped == 1 and [key for key, _, _ in channel.published] == ["received"]

@@ -7,7 +7,7 @@ from threading import Thread
 
 import pytest
 
-from router.observe.log_reader import ElasticLogs, LogsError
+from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.observe.spans import SpanExport
 from router.settings.config import load_config
 from router.settings.http_client import opener
@@ -36,8 +36,8 @@ def test_the_environment_names_no_proxy(environment: dict[str, str], monkeypatch
         with opener().open(request, timeout=5) as answer:
             assert answer.status == 200
         config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": collector.url, "HUBEX_ELASTICSEARCH__API_KEY": "key"})
-        with pytest.raises(LogsError):  # a collector of spans finds no lines
-            ElasticLogs(config.elasticsearch).find(["a"])
+        with pytest.raises(ElasticsearchError):  # a collector of spans finds no lines
+            newest_shipped(config.elasticsearch, "a")
         assert [path for path, _ in collector.posts] == ["/v1/traces", "/v1/traces/hubex-logs-*/_search"]
 
 
@@ -46,8 +46,8 @@ def test_a_proxy_of_the_configuration_is_used_whatever_the_environment_excepts(m
     with Collector() as proxy:
         address = proxy.url.removesuffix("/v1/traces")
         config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": AWAY, "HUBEX_ELASTICSEARCH__PROXY": address})
-        with pytest.raises(LogsError):
-            ElasticLogs(config.elasticsearch).find(["a"])
+        with pytest.raises(ElasticsearchError):
+            newest_shipped(config.elasticsearch, "a")
         export = SpanExport(f"{AWAY}/v1/traces", 0, address)
         export.add(a_span())
         export.close(30.0)

@@ -1,0 +1,46 @@
+"""A table of the recent events of each message, from which its status is computed again when an event arrives."""
+
+import sqlite3
+from collections.abc import Iterable
+from typing import Final
+from zlib import crc32
+
+import msgspec
+
+from admin.trace.state import Status, statuses
+from router.observe.events import MessageEvent, decode_event
+
+EVENTS_MAX: Final = 64
+"""For one id and one publisher. A client that repeats an id pushes out its own events only."""
+
+SCHEMA: Final = """
+CREATE TABLE IF NOT EXISTS recent (
+    id TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, checksum INTEGER NOT NULL, line BLOB NOT NULL
+);
+CREATE UNIQUE INDEX IF NOT EXISTS recent_id ON recent (id, client, at, checksum);
+"""
+"""`id` is the message that the event is about: the event's own id, or the one that it answers."""
+_DROP_SURPLUS: Final = """
+DELETE FROM recent WHERE rowid IN
+(SELECT rowid FROM recent WHERE id = ? AND client = ? ORDER BY at DESC, checksum DESC LIMIT -1 OFFSET ?)
+"""
+
+
+def add_events(database: sqlite3.Connection, events: Iterable[tuple[str, MessageEvent]]) -> dict[str, list[Status]]:
+    """Store (id, event) pairs, and return the new statuses by id. A repeated event changes nothing.
+
+    Call it inside a transaction. Raises sqlite3.Error."""
+    rows = []
+    for identifier, event in events:
+        line = msgspec.json.encode(event)
+        rows.append((identifier, event.client, event.at.timestamp(), crc32(line), line))
+    database.executemany("INSERT OR IGNORE INTO recent VALUES (?, ?, ?, ?, ?)", rows)
+    database.executemany(_DROP_SURPLUS, {(identifier, client, EVENTS_MAX) for identifier, client, *_ in rows})
+    return {identifier: read_statuses(database, identifier) for identifier in dict.fromkeys(row[0] for row in rows)}
+
+
+def read_statuses(database: sqlite3.Connection, identifier: str) -> list[Status]:
+    """Return the status of each message with this id, oldest first."""
+    rows = database.execute("SELECT line FROM recent WHERE id = ?", (identifier,))
+    found = statuses(decode_event(line) for (line,) in rows)
+    return [status for status in found if status.subject.distribution_id == identifier]

@@ -1,0 +1,133 @@
+"""The one function from events to states, and its three users: trace, the pages' history and the watch."""
+
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from admin.trace.state import State, statuses
+from admin.watch.store import Store
+from ihm.history import History
+from router.observe.events import ACTIONS, MessageEvent, message_event
+from tests.unit.admin.trace.making import SAMU, SDIS, at, common, passed
+
+OTHER = "fr.health.samu770"
+
+
+def sent(seconds: float, **more: Any) -> list[MessageEvent]:
+    return passed("a_1", seconds, **more)
+
+
+def answered(seconds: float, kind: str = "Ack", **says: Any) -> list[MessageEvent]:
+    return passed(f"b_{seconds}", seconds, sender=SAMU, recipient=SDIS, kind=kind, references="a_1", **says)
+
+
+def died(seconds: float) -> list[MessageEvent]:
+    facts = common("a_1", status_code=500, reason="rejected", dead_in=f"{SAMU}.in.message")
+    return [message_event("refused", at=at(seconds), **facts)]
+
+
+STORIES = {
+    "unanswered": (sent(0), State.DELIVERED),
+    "acknowledged": (sent(0) + answered(1), State.ACKNOWLEDGED),
+    "the answer's machine has a late clock": (sent(0) + answered(-1, "Error"), State.FAILED),
+    "rejected": (sent(0) + died(1), State.REFUSED),
+    "rejected, sent again": (sent(0) + died(1) + sent(2), State.DELIVERED),
+    "rejected twice": (sent(0) + died(1) + sent(2) + died(3), State.REFUSED),
+    "rejected, sent again, acknowledged": (sent(0) + died(1) + sent(2) + answered(3), State.ACKNOWLEDGED),
+    "received, then failed": (sent(0) + answered(1) + answered(2, ack_step="ERREUR") + answered(3), State.FAILED),
+    "failed, sent again": (
+        sent(0) + answered(1) + answered(2, "Error") + sent(3, possible_duplicate=True),
+        State.DELIVERED,
+    ),
+    "failed, sent again, acknowledged": (sent(0) + answered(1, "Error") + sent(2) + answered(3), State.ACKNOWLEDGED),
+    "failed, duplicated by the hub": (sent(0) + answered(1, "Error") + sent(2, redelivered=True), State.FAILED),
+    "acknowledged, sent again": (sent(0) + answered(1) + sent(2), State.ACKNOWLEDGED),
+    "acknowledged, a copy died": (sent(0) + answered(1) + died(2), State.ACKNOWLEDGED),
+    "a stranger used its id": (
+        [*sent(0), message_event("refused", at=at(1), status_code=200, **common("a_1", client=OTHER))],
+        State.DELIVERED,
+    ),
+}
+
+
+@pytest.mark.parametrize("backwards", [False, True])
+@pytest.mark.parametrize("name", STORIES)
+def test_trace_the_pages_and_the_watch_agree(name: str, backwards: bool, tmp_path: Path) -> None:
+    events, state = STORIES[name]
+    events = events[::-1] if backwards else events
+    own = [each for each in statuses(events) if (each.subject.distribution_id, each.subject.client) == ("a_1", SDIS)]
+    assert [each.state for each in own] == [state]
+    with closing(History(tmp_path / "history")) as history, closing(Store(tmp_path / "watch")) as store:
+        for event in events:
+            history.take([event])
+            store.take([event])
+        row = history.message("v", SDIS, "a_1")
+        assert row is not None and row.state == state
+        (pair,) = store.pairs(at(9).timestamp())
+    expected = (state is State.DELIVERED, state is State.ACKNOWLEDGED, state is State.FAILED)
+    assert (pair.in_inbox, pair.acknowledged, pair.refused) == expected
+
+
+def test_the_wait_of_a_message_that_is_sent_again_starts_again_only_after_a_failure() -> None:
+    assert statuses(sent(0) + died(1) + sent(2))[0].delivered_at == at(2)
+    assert statuses(sent(0) + sent(2))[0].delivered_at == at(0)
+
+
+def _step(action: str, seconds: int, is_answer: bool, more: dict[str, Any]) -> MessageEvent:
+    facts = common("b_1", SAMU, SDIS, kind="Ack", references="a_1") if is_answer else common("a_1")
+    return message_event(action, at=at(seconds), **facts | more)
+
+
+STEPS = st.builds(
+    _step,
+    st.sampled_from(["forwarded", "forwarded", "forwarded", *ACTIONS]),
+    st.integers(0, 3),  # few values, so that times are often equal
+    st.booleans(),
+    st.fixed_dictionaries(
+        {},
+        optional={
+            "worker": st.just(1),
+            "ack_refused": st.just(True),
+            "redelivered": st.just(True),
+            "dead_in": st.just("q"),
+            "inbox_vhost": st.just("w"),
+        },
+    ),
+)
+
+
+@st.composite
+def reordered(draw: st.DrawFn) -> tuple[list[MessageEvent], list[MessageEvent]]:
+    """Draw any events of a message and its answers, and the same in another order with repetitions."""
+    events = draw(st.lists(STEPS, min_size=1, max_size=8))
+    return events, draw(st.permutations(events + draw(st.lists(st.sampled_from(events), max_size=4))))
+
+
+@given(reordered())
+def test_any_order_and_any_repetition_give_the_same_state(both: tuple[list[MessageEvent], list[MessageEvent]]) -> None:
+    assert statuses(both[0]) == statuses(both[1])
+
+
+@settings(max_examples=40, deadline=None)
+@given(reordered())
+def test_the_stores_end_in_the_same_state_however_events_arrive(
+    both: tuple[list[MessageEvent], list[MessageEvent]],
+) -> None:
+    def stored(batches: list[list[MessageEvent]]) -> object:
+        with (
+            TemporaryDirectory() as folder,
+            closing(History(Path(folder, "history"))) as history,
+            closing(Store(Path(folder, "watch"))) as store,
+        ):
+            for batch in batches:
+                history.take(batch)
+                store.take(batch)
+            row = history.message("v", SDIS, "a_1")
+            return row and row.state, store.pairs(at(9).timestamp())
+
+    assert stored([both[0]]) == stored([[event] for event in both[1]])
