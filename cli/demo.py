@@ -119,15 +119,14 @@ def _invitation(config: Config) -> str:
 
 
 def _advice(hub: DemoHub, invitation: str) -> list[str]:
-    http = hub.config.http
     hubex, config = _command(), f"--config {quote(str(hub.config_path))}"
     console = f"{hub.cluster.management_url} ({hub.cluster.admin_user})"
     return [
         translate("Le hub reste en marche.", "The hub stays up."),
         translate("  Écrire et lire des messages :", "  Write and read messages:"),
         f"    {invitation}",
-        translate("  Ce qui passe, d'un coup d'œil :", "  The overview:"),
-        f"    http://{host_and_port(http.host, http.port)}/",
+        translate("  Puis, ce qui passe :", "  Then, the overview:"),
+        f"    {hub.config.ihm.address}/exploitation/apercu",
         "",
         translate("Dans d'autres terminaux :", "In other terminals:"),
         translate("  SAMU 50 lit et acquitte :", "  SAMU 50 reads and acknowledges:"),

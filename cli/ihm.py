@@ -30,7 +30,7 @@ def register(app: typer.Typer) -> None:
 
 
 def run(context: typer.Context, config: ConfigFile = None) -> None:
-    """The test interface: write, read and check messages as any test client, in a browser.
+    """Serve the web pages: the operators' overview and search, and the test interface.
 
     Without a further command it serves the pages until Ctrl-C. Nobody enters without an invitation."""
     context.obj = config
@@ -48,7 +48,9 @@ def invite(
     context: typer.Context,
     clients: Annotated[list[str] | None, typer.Argument(metavar="CLIENT…", help="Whom they may act as.")] = None,
     guest: Annotated[str, typer.Option("--for", help="Who is invited: a name, for the audit log.")] = "",
-    operator: Annotated[bool, typer.Option("--operator", help="Also the states of all messages.")] = False,
+    operator: Annotated[
+        bool, typer.Option("--operator", help="Also the overview and the states of all messages.")
+    ] = False,
     config: ConfigFile = None,
 ) -> None:
     """Print a link to enter by. It is valid for seven days; whoever has it may enter."""

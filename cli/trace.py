@@ -10,11 +10,11 @@ import typer
 from admin.trace.live import Following, events_after
 from admin.trace.search import by_id, by_parties, find_events
 from admin.trace.story import Message, describe_messages, list_text, message_text, stage_of, stage_text
+from admin.watch.api import EventsError, Query, WatchClient
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from client.messages import printable
-from router.observe.hub_index import EventsError, Query, WatchClient
 from router.settings.config import Config
 
 _UNIT_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86_400}

@@ -133,6 +133,7 @@ services:
       setup: {condition: service_completed_successfully}
     environment:
       <<: *environment
+      HUBEX_HTTP__HOST: router
       HUBEX_IHM__HOST: 0.0.0.0
       HUBEX_IHM__URL: http://localhost:9449
       # All clients here are there to be played with.

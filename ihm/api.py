@@ -26,7 +26,7 @@ from ihm.contents import message_of
 from ihm.event_stream import EventStream
 from ihm.history import Message
 from ihm.hub import Hub
-from ihm.operations import flows, operations
+from ihm.operations import flows, operations, overview
 from ihm.parties import Party
 from ihm.requests import COOKIE, Wrong, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import connection_steps, facts, message_steps
@@ -285,6 +285,7 @@ ROUTES: Final = [
     Route("/api/c/{client}/draft", draft),
     Route("/api/c/{client}/facts", sheet),
     Route("/api/operations", operations),
+    Route("/api/overview", overview),
     Route("/packs", packs),
     Route("/api/stories", all_stories),
     Route("/api/map", flows),

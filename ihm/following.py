@@ -12,12 +12,12 @@ from contextlib import contextmanager
 from typing import Final
 
 from admin.trace.state import STATE_AFTER, State
+from admin.watch.api import EventsError, WatchClient
 from client.connect import ClientError
 from ihm.access import Access
 from ihm.history import History
 from ihm.parties import Parties
 from router.observe.events import Action
-from router.observe.hub_index import EventsError, WatchClient
 from router.settings.strict import SettingsError
 
 AGAIN_SECONDS: Final = 2.0

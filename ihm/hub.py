@@ -6,6 +6,7 @@ from ihm.access import Access
 from ihm.following import Following
 from ihm.history import History
 from ihm.mailboxes import Mailboxes
+from ihm.overview import Overview
 from ihm.parties import Parties
 from validators import Pack
 
@@ -18,4 +19,5 @@ class Hub(Struct):
     access: Access
     mailboxes: Mailboxes
     following: Following
+    overview: Overview
     packs: dict[str, Pack]

@@ -1,7 +1,8 @@
-"""What happens on the whole hub, without any content: states for its operators, and the map."""
+"""The API of the pages about the whole hub: overview, search and map. None shows a message's content."""
 
 import asyncio
 from collections.abc import AsyncGenerator
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -12,19 +13,35 @@ from starlette.responses import Response
 from admin.trace.search import by_id, by_parties
 from admin.trace.state import State
 from admin.trace.story import Message as Traced
+from admin.watch.api import EventsError
+from client.connect import ClientError
 from ihm.event_stream import EventStream
 from ihm.hub import Hub
 from ihm.requests import Wrong, answer, guest_of, hub_of, number_of
-from router.observe.hub_index import EventsError
+from router.settings.strict import SettingsError
 
 MAP_SECONDS: Final = 0.25
+DIRECTORY_SECONDS: Final = 2.0
+
+
+def _require_operator(request: Request) -> None:
+    if not guest_of(request).is_operator:
+        raise Wrong(404, "Cette page est celle des exploitants.", "This page is for operators.")
+
+
+async def overview(request: Request) -> Response:
+    """Return the figures of the whole hub, to operators only."""
+    _require_operator(request)
+    hub = hub_of(request)
+    # The page matters most when the broker is away. Then the vhosts are those that were last read.
+    with suppress(ClientError, SettingsError, TimeoutError):
+        await asyncio.wait_for(hub.parties.directories(), DIRECTORY_SECONDS)
+    return answer(await asyncio.to_thread(hub.overview.figures, [vhost.name for vhost in hub.parties.vhosts]))
 
 
 async def operations(request: Request) -> Response:
-    """Messages of all clients, for operators, as `hubex trace` tells them: by any id, or by sender, recipient and time;
-    never a body. `notes` say what limits the answer."""
-    if not guest_of(request).is_operator:
-        raise Wrong(404, "Cette page est celle des exploitants.", "This page is for operators.")
+    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say what is missing."""
+    _require_operator(request)
     asked, config, notes = request.query_params, hub_of(request).parties.config, list[str]()
     if identifier := asked.get("id", ""):
         try:
@@ -53,7 +70,7 @@ def _with_command(message: Traced) -> dict[str, Any]:
 
 
 async def flows(request: Request) -> Response:
-    """Messages between clients as server-sent events, four times a second: sender, recipient, state, how many."""
+    """Stream the flows between clients as server-sent events, four times a second: sender, recipient, state, count."""
     guest_of(request)
     return EventStream(request, _flows(hub_of(request)))
 

@@ -1,4 +1,4 @@
-"""`hubex ihm`: the test interface as a web server, an ordinary client of the hub."""
+"""`hubex ihm`: the web server of the operators' pages and of the test interface."""
 
 import asyncio
 import sqlite3
@@ -28,18 +28,19 @@ from ihm.following import Following
 from ihm.history import History
 from ihm.hub import Hub
 from ihm.mailboxes import Mailboxes
+from ihm.overview import Overview
 from ihm.parties import Parties
 from ihm.requests import Wrong
 from ihm.specs import serving
 from ihm.specs.site import Site
 from router.broker.connection import cancelled
+from router.broker.monitor import monitor_of
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from router.settings.packs import Packs
 
 PAGES: Final = Path(str(files("ihm") / "pages"))
 VENDOR: Final = Path(str(files("ihm") / "vendor"))
-SHARED: Final = ("look.css", "icon.svg", "french.js")
 TRIM_SECONDS: Final = 60.0
 STOP_SECONDS: Final = 3
 HEADERS: Final = {
@@ -86,11 +87,6 @@ async def _page(request: Request) -> Response:
     return FileResponse(PAGES / "index.html")
 
 
-async def _shared(request: Request) -> Response:
-    """What the overview has too."""
-    return FileResponse(PAGES.parent / "overview" / request.url.path.removeprefix("/"))
-
-
 def application(config: Config) -> Starlette:
     """Raises SettingsError when the configuration, its packs or its file cannot be used."""
     access, history, parties = Access(config.ihm.file), History(config.ihm.file), Parties(config)
@@ -113,11 +109,11 @@ def application(config: Config) -> Starlette:
         routes=[
             *api.ROUTES,
             *serving.ROUTES,
-            *(Route(f"/{name}", _shared) for name in SHARED),
             Mount("/pages", StaticFiles(directory=PAGES)),
             Mount("/vendor", StaticFiles(directory=VENDOR)),
             *(Mount(f"/packs/{name}", StaticFiles(directory=folder)) for name, folder in folders.items()),
-            *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte", "/exploitation")),
+            *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte")),
+            *(Route(path, _page) for path in ("/exploitation", "/exploitation/apercu")),
         ],
         middleware=[
             Middleware(Guarded),
@@ -128,7 +124,7 @@ def application(config: Config) -> Starlette:
         lifespan=living,
     )
     app.state.specifications = Site(config, parties.vhosts)
-    app.state.hub = Hub(parties, history, access, mailboxes, following, by_name)
+    app.state.hub = Hub(parties, history, access, mailboxes, following, Overview(config, monitor_of(config)), by_name)
     return app
 
 

@@ -8,9 +8,9 @@ from typing import Final
 from admin.trace.files import LocalLogs
 from admin.trace.inboxes import with_inboxes
 from admin.trace.story import Message, describe_messages, find_related_events
+from admin.watch.api import EventsError, Query, WatchClient
 from router.broker.management import monitor_api
 from router.observe.events import MessageEvent
-from router.observe.hub_index import EventsError, Query, WatchClient
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
 

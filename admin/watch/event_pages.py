@@ -9,9 +9,9 @@ from urllib.parse import parse_qs
 
 import msgspec
 
+from admin.watch.api import Events, Query
 from admin.watch.index import Index
 from admin.watch.store import Store
-from router.observe.hub_index import Events, Query
 from router.status.http import Answer, json_answer
 
 MOST_CONNECTIONS: Final = 64

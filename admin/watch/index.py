@@ -16,11 +16,11 @@ from zlib import crc32
 
 from msgspec.structs import asdict
 
+from admin.watch.api import MOST_EVENTS, Events, IndexedEvent, Query, Totals
 from admin.watch.database import Transaction
 from admin.watch.listening import PREFETCH, Batch
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import MessageEvent, decode_event
-from router.observe.hub_index import MOST_EVENTS, Events, IndexedEvent, Query, Totals
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000

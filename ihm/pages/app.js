@@ -12,6 +12,7 @@ const PAGES = {
 /** What the address says: /c/CLIENT@VHOST/ecrire → {client, page}; `rest` follows the page. */
 function place() {
   const [first, second, third, ...rest] = location.pathname.split("/").slice(1).map(decodeURIComponent);
+  if (first === "exploitation" && second === "apercu") return { page: "overview", client: null, rest: [] };
   if (first !== "c") return { page: PAGES[first], client: null, rest: [] };
   return { page: third === "m" ? "exchanges" : PAGES[third ?? ""], client: second, rest: third === "m" ? rest : [] };
 }
@@ -20,17 +21,19 @@ const here = place();
 const of = (client, page = "") => `/c/${encodeURIComponent(client)}/${page}`;
 
 function head(guest, client) {
-  const link = (page, address, name) => html`<a href=${address} aria-current=${here.page === page ? "page" : nothing}>${text(name)}</a>`;
+  const link = (page, address, name) => html`<a href=${address} aria-current=${(here.page === "overview" ? "operations" : here.page) === page ? "page" : nothing}>${text(name)}</a>`;
   const chosen = guest?.clients.find((each) => each.name === client);
+  // Operators, and guests of a real client, see the states of real messages.
+  const isTest = chosen?.playable || here.page === "check";
   return html`
-    <p class="mode"><b>${text("test")}</b> · ${text("invented")}</p>
+    ${isTest ? html`<p class="mode"><b>${text("test")}</b> · ${text("invented")}</p>` : ""}
     <a class="brand" href="/">hubex</a>
     <nav aria-label="hubex">
       ${client ? [link("exchanges", of(client), "exchanges"), chosen?.playable ? link("write", of(client, "ecrire"), "write") : "", link("sheet", of(client, "fiche"), "sheet")] : ""}
       ${link("check", "/verifier", "check")}
       ${link("specs", "/specs/", "specs")}
       ${guest ? link("map", "/carte", "map") : ""}
-      ${guest?.is_operator ? link("operations", "/exploitation", "operations") : ""}
+      ${guest?.is_operator ? link("operations", "/exploitation/apercu", "operations") : ""}
     </nav>
     <span class="push"></span>
     ${guest?.clients.length
@@ -47,7 +50,7 @@ function invitation(main, token) {
   const enter = async () => {
     try {
       const { clients } = await post("/api/enter", token);
-      location.replace(clients.length ? of(clients[0]) : "/exploitation");
+      location.replace(clients.length ? of(clients[0]) : "/exploitation/apercu");
     } catch (error) {
       draw(error.message);
     }
@@ -66,6 +69,7 @@ function welcome(main, guest) {
       <h1>hubex</h1>
       <p>${text("enterWhat")}</p>
       ${guest ? guest.clients.map((each) => html`<p><a href=${of(each.name)}>${short(each.id)} · ${each.vhost}</a></p>`) : html`<p>${text("invitation")}</p>`}
+      ${guest?.is_operator ? html`<p><a href="/exploitation/apercu">${text("operations")}</a></p>` : ""}
       <p><a href="/verifier">${text("checkFree")}</a></p>
     </div>`, main);
 }

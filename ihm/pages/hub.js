@@ -1,6 +1,6 @@
 // What the hub tells of a message (`admin/trace`), in the page's language.
 
-import { inFrench } from "/french.js";
+import { inFrench } from "./french.js";
 import { language } from "./texts.js";
 
 const FRENCH = [

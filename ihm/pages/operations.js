@@ -1,10 +1,17 @@
 // For whoever is woken at 3 a.m.: whose message, and where is it. Rows of all clients, never a body.
 
-import { html, render } from "/vendor/lit-html.js";
+import { html, nothing, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
 import { causeOf, said } from "./hub.js";
 import { exact, short, sign } from "./names.js";
 import { text } from "./texts.js";
+
+/** Returns the title of the operators' pages and the links between them. */
+export function operatorTabs(current) {
+  const link = (name, address) => html`<a href=${address} aria-current=${name === current ? "page" : nothing}>${text(name)}</a>`;
+  return html`<h1>${text("operations")}</h1>
+    <nav aria-label=${text("operations")}>${link("overview", "/exploitation/apercu")}${link("allMessages", "/exploitation")}</nav>`;
+}
 
 export async function show(main) {
   main.className = "page stack";
@@ -37,7 +44,7 @@ export async function show(main) {
       </td></tr>` : ""}`;
 
   function draw() {
-    render(html`<h1>${text("operations")}</h1>
+    render(html`${operatorTabs("allMessages")}
       <form class="row" role="search" @submit=${search}>
         ${field("id", "anyId", "search")}${field("from", "from")}${field("to", "to")}
         <label>${text("period")}<br><select name="since">${[[600, "minutes"], [3600, "hour"], [86400, "day"]].map(([seconds, name]) => html`<option value=${seconds} ?selected=${asked.since === String(seconds)}>${text(name)}</option>`)}</select></label>

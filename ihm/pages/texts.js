@@ -22,7 +22,7 @@ const TEXTS = {
   statesOnly: ["Ce client a son propre logiciel : vous voyez ses états, pas ses messages.", "This client has software of its own: you see its states, not its messages."],
   bodyUnknown: ["Le contenu n'est pas connu ici.", "The content is not known here."],
   enterTitle: ["Vous êtes invité", "You are invited"], enter: ["Entrer", "Enter"],
-  enterWhat: ["Cette page envoie, reçoit et vérifie des messages d'essai entre services d'urgence.", "This page sends, receives and checks test messages between emergency services."],
+  enterWhat: ["Les pages du hub entre services d'urgence : messages d'essai, vérification, exploitation.", "The pages of the hub between emergency services: test messages, checks, operations."],
   invitation: ["Ouvrez le lien de votre invitation pour entrer.", "Open the link of your invitation to enter."],
   checkFree: ["Vérifier un message se fait sans invitation.", "Checking a message needs no invitation."],
   steps: ["Raccorder ce client", "Connect this client"], connected: ["connecté au broker", "connected to the broker"],
@@ -48,6 +48,23 @@ const TEXTS = {
   largest: ["Taille maximale, octets", "Largest body, bytes"],
   specs: ["Spécifications", "Specifications"], kit: ["Télécharger le tout, avec un client qui marche", "Download it all, with a client that works"],
   newOnes: ["Écrire un message", "Write a message"], hub: ["hub", "hub"], answer: ["réponse", "answer"], way: ["Trajet", "Way"],
+  // The overview.
+  overview: ["Vue d'ensemble", "Overview"], allMessages: ["Messages", "Messages"], flows: ["Ce qui passe", "What flows"],
+  latency: ["Temps de passage", "Time to pass"], failures: ["Ce qui a échoué", "What failed"], waiting: ["Ce qui attend", "What waits"],
+  whoConnected: ["Qui est connecté", "Who is connected"], parts: ["État des composants", "State of the parts"],
+  forwardedRate: ["transmis par seconde", "forwarded per second"], refusedRate: ["refusés par seconde", "refused per second"],
+  total: ["au total", "in all"], waitingInAll: ["en attente", "waiting"],
+  chart: ["Messages par seconde, cinq dernières minutes", "Messages per second, last five minutes"],
+  nothingFailed: ["Rien n'a échoué.", "Nothing failed."], nothingWaits: ["Rien n'attend.", "Nothing waits."],
+  noClient: ["Aucun client n'est connecté.", "No client is connected."], noDelivery: ["Aucun message encore.", "No message yet."],
+  brokerUnread: ["Le broker ne peut être interrogé : ", "The broker cannot be asked: "],
+  uncounted: ["Messages non comptés : ", "Messages are not counted: "], countedSince: ["messages comptés depuis le ", "messages counted since "],
+  queue: ["File", "Queue"], readers: ["lecteurs", "readers"], noReader: ["aucun lecteur", "no reader"], connections: ["connexions", "connections"],
+  what: ["Quoi", "What"], part: ["Composant", "Part"], reason: ["Raison", "Reason"], within: ["jusqu'à", "up to"], beyond: ["au-delà", "beyond"],
+  updated: ["mis à jour à ", "updated at "], UP: ["EN SERVICE", "UP"], DEGRADED: ["DÉGRADÉ", "DEGRADED"], DOWN: ["ARRÊTÉ", "DOWN"],
+  "part replica": ["réplique", "replica"], "part broker node": ["nœud du broker", "broker node"], "part balancer": ["répartiteur", "balancer"],
+  "part log": ["journal", "log"], "part file": ["fichier", "file"], "part queues": ["files", "queues"], "part policies": ["politiques", "policies"],
+  "part pack": ["modèles", "model pack"], "part link": ["liaison", "link"], "part directory": ["annuaire", "directory"],
 };
 
 let english = localStorage.getItem("language") === "en";

@@ -31,7 +31,7 @@ from validators.manifest import ModelEntry, UseCase
 
 PAGES: Final = Path(str(files("ihm.specs") / "pages"))
 SHARED: Final = (
-    *("overview/look.css", "overview/icon.svg"),
+    *("pages/look.css", "pages/icon.svg"),
     *("pages/style.css", "pages/texts.js", "pages/places.js", "vendor/lit-html.js"),
 )
 """Files of the test interface that these pages use."""

@@ -272,7 +272,7 @@ class DeliveryConfig(_Section, frozen=True):
 class HttpConfig(_Section, frozen=True):
     # Loopback: the pages have no login.
     host: Annotated[
-        str, Meta(min_length=1, description="Address of the overview page, /metrics, /health and the probes.")
+        str, Meta(min_length=1, description="Address of /metrics, /health and the probes; `hubex ihm` asks it.")
     ] = "127.0.0.1"
     # Free in Prometheus' list of exporter ports.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Its port.")] = 9419
@@ -302,7 +302,7 @@ class WatchConfig(_Section, frozen=True):
     )
     # Loopback: the pages have no login, and tell who wrote to whom.
     host: Annotated[
-        str, Meta(min_length=1, description="Address of the pages of `hubex watch`, where every replica asks it.")
+        str, Meta(min_length=1, description="Address of the pages of `hubex watch`, where `trace` and `ihm` ask it.")
     ] = "127.0.0.1"
     # Beside the router's own.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Their port.")] = 9439
@@ -314,7 +314,7 @@ class WatchConfig(_Section, frozen=True):
 
 class IhmConfig(_Section, frozen=True):
     # Loopback: without TLS of its own, it belongs behind whatever ends TLS on this machine.
-    host: Annotated[str, Meta(min_length=1, description="Address of the test interface (`hubex ihm`).")] = "127.0.0.1"
+    host: Annotated[str, Meta(min_length=1, description="Address of the pages of `hubex ihm`.")] = "127.0.0.1"
     # Beside those of the router and of the watch.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Its port.")] = 9449
     url: Annotated[

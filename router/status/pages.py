@@ -1,32 +1,16 @@
-"""The pages of `hubex run`: /metrics, the probes /livez and /readyz, /health, and the overview with its figures."""
+"""The pages of `hubex run`: /metrics, the probes /livez and /readyz, and /health."""
 
 import time
 from collections.abc import Callable, Mapping
-from importlib import resources
 from pathlib import Path
-from typing import Final
 
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
-from router.broker.monitor import monitor_of
 from router.settings.config import Config
 from router.status.health import STALE_SECONDS, Health, HubStatus, Part
 from router.status.http import Answer, Page, json_answer
-from router.status.overview import Overview
 from router.status.probe import Probe
-
-FILES: Final = {
-    "/": ("index.html", "text/html; charset=utf-8"),
-    "/look.css": ("look.css", "text/css; charset=utf-8"),
-    "/icon.svg": ("icon.svg", "image/svg+xml"),
-    "/overview.css": ("overview.css", "text/css; charset=utf-8"),
-    "/overview.js": ("overview.js", "text/javascript; charset=utf-8"),
-    "/charts.js": ("charts.js", "text/javascript; charset=utf-8"),
-    "/texts.js": ("texts.js", "text/javascript; charset=utf-8"),
-    "/french.js": ("french.js", "text/javascript; charset=utf-8"),
-}
-"""Path -> a file of ihm/overview and its type."""
 
 
 class Pages:
@@ -73,21 +57,11 @@ def hub_pages(
     status: Callable[[], HubStatus],
     broker: Callable[[], list[Part]],
 ) -> Pages:
-    """All pages. The files of the overview are read now, so that an upgrade does not mix old and new ones."""
+    """Return all pages of a router."""
     probe = Probe(config, config_file, broker, registry, status)
-    overview = Overview(config, monitor_of(config), registry, probe.report)
 
     def health(accept: str) -> Answer:
         found = probe.report()
         return json_answer(503 if found.health is Health.DOWN else 200, found)
 
-    def figures(accept: str) -> Answer:
-        return json_answer(200, overview.figures())
-
-    folder = resources.files("ihm") / "overview"
-    files = {path: _file((folder / name).read_bytes(), kind) for path, (name, kind) in FILES.items()}
-    return Pages(registry, status, {"/health": health, "/overview.json": figures, **files})
-
-
-def _file(content: bytes, kind: str) -> Page:
-    return lambda accept: (200, kind, content)
+    return Pages(registry, status, {"/health": health})

@@ -34,28 +34,3 @@ spec:
   policyTypes: [Egress]
   egress:
     - ports: [{port: 5671}, {port: 15671}]
----
-# The pages of the watch name who wrote to whom, and have no login.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: router-to-watch
-spec:
-  podSelector:
-    matchLabels: {app.kubernetes.io/name: router}
-  policyTypes: [Egress]
-  egress:
-    - to: [{podSelector: {matchLabels: {app.kubernetes.io/name: administration}}}]
-      ports: [{port: 9439}]
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: watch-from-router
-spec:
-  podSelector:
-    matchLabels: {app.kubernetes.io/name: administration}
-  policyTypes: [Ingress]
-  ingress:
-    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: router}}}]
-      ports: [{port: 9439}]

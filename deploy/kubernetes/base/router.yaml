@@ -40,8 +40,6 @@ spec:
           env:
             # One a replica: by itself the hub would start one for each core of the machine.
             - {name: HUBEX_WORKERS__COUNT, value: "1"}
-            # The index of all messages, which the overview asks.
-            - {name: HUBEX_WATCH__HOST, value: administration}
           ports:
             - {name: http, containerPort: 9419}
           # Whether the process works. Never /health, nor /readyz: a broker that is away is no reason for a restart.
@@ -106,7 +104,7 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: router}
 ---
-# The addresses of all replicas, for Prometheus and the overview's Ingress: also of those that are not ready, since the
+# The addresses of all replicas, for Prometheus and the overview: also of those that are not ready, since the
 # pages say why.
 apiVersion: v1
 kind: Service

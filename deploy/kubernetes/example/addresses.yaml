@@ -23,4 +23,4 @@ metadata:
 spec:
   ingress:
     - from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}}]
-      ports: [{port: 9419}, {port: 9449}]
+      ports: [{port: 9449}]

@@ -13,7 +13,5 @@ configMapGenerator:
 patches:
   - path: sizes.yaml
   - path: addresses.yaml
-  - path: pages.yaml
-    target: {kind: Ingress, name: overview}
   - path: test-interface.yaml
     target: {kind: Ingress, name: test-interface}

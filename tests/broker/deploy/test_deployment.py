@@ -253,8 +253,8 @@ def asked(cluster: Cluster, in_cluster: list[Container]) -> Iterator[tuple[str, 
             found = urlsplit(url)
             assert found.hostname and found.port
             yield pod, found.hostname, found.port
-        if pod == "router":
-            yield pod, config.watch.host, config.watch.port
+        if container.name.endswith("/test-interface"):
+            yield pod, config.http.host, config.http.port
     for pod, variable in (("kibana/kibana", "ELASTICSEARCH_HOSTS"), ("filebeat/filebeat", "ELASTICSEARCH_URL")):
         (container,) = (each for each in in_cluster if each.name == pod)
         found = urlsplit(container.environment[variable])
@@ -304,5 +304,4 @@ def test_every_page_of_an_ingress_has_a_service_and_a_login(cluster: Cluster) ->
         service = path["backend"]["service"]
         ports = {port["name"] for port in cluster.get("Service", service["name"])["spec"]["ports"]}
         assert service["port"]["name"] in ports and ingress["spec"]["tls"][0]["hosts"] == [rule["host"]]
-        has_login = any("auth" in name for name in ingress["metadata"].get("annotations", ()))
-        assert has_login or service["name"] == "test-interface", "it lets in by its own invitations"
+        assert service["name"] == "test-interface", "it lets in by its own invitations"

@@ -1,4 +1,4 @@
-"""The hub's health at its endpoint, by the command, and on the overview page in a real browser."""
+"""The hub's health at its endpoint and by the command."""
 
 import json
 import os
@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 from pamqp import commands
-from playwright.sync_api import expect
 
 from bench.procstat import tree
 from deploy.local import LocalCluster
@@ -24,27 +23,10 @@ from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader
 from router.status.health import Health, Layout, PartKind
 from tests.support.amqp import Properties
-from tests.support.browser import ARTEFACTS, chromium, window
 from tests.support.hub import FENCE, SHARDS, A, Hub, S, wait_until
 from tests.support.listening import free_port
-from tests.support.needs import BROWSER
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
-MESSAGES = 40
-REASONS = {
-    "not known: monitor.password is not set": "inconnu : monitor.password n'est pas renseigné",
-    "memory alarm: publishers are blocked; apart from rabbit@b": (
-        "alarme de mémoire : plus rien ne peut être publié ; séparé de rabbit@b"
-    ),
-    "dispatch.00 stands still: 1 waiting, none settled for 31 s, held by a foreign consumer (user u, connection c, "
-    "node n)": (
-        "dispatch.00 n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un consommateur étranger "
-        "(utilisateur u, connexion c, nœud n)"
-    ),
-    "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
-    "a sentence that is not known": "a sentence that is not known",
-}
-"""What /health says, and the page in French."""
 
 
 @pytest.fixture(scope="module")
@@ -245,55 +227,3 @@ def test_a_configuration_spoilt_while_the_hub_runs_is_said_and_keeps_no_worker_f
     finally:
         hub.config.write_text(right, encoding="utf-8")
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
-
-
-@pytest.mark.needs(BROWSER)
-def test_the_overview_page_in_a_browser(hub: Hub) -> None:
-    a, s = hub.party(A), hub.party(S)
-    ARTEFACTS.mkdir(parents=True, exist_ok=True)
-    with chromium() as browser, window(browser, "ERR_CONNECTION_REFUSED") as context:
-        page = context.new_page()
-        page.goto(f"http://127.0.0.1:{hub.http_port}/")
-
-        def shows(selector: str, text: str) -> None:
-            expect(page.locator(selector)).to_contain_text(text)
-
-        shows("#health", "EN SERVICE")
-        # What happens while it is open is drawn without a reload.
-        for _ in range(MESSAGES):
-            s.send(s.message(a))
-        s.send(s.message("fr.health.nobody"))
-        shows("#queues", a.inbox("message"))
-        shows("#queues", str(MESSAGES))
-        shows("#failures", "refusé 501")
-        heights = (
-            "new Set((document.querySelector('polyline.forwarded')?.getAttribute('points') ?? '')"
-            ".split(' ').map(point => point.split(',')[1])).size"
-        )
-        wait_until("a line with a peak", lambda: page.evaluate(heights) > 1)
-        shows("#clients", S)
-        shows("#rate-forwarded", f"{int(forwarded(hub))} au total")
-        shows("#queues", "aucun lecteur")
-        shows("#states", "2 workers sur 2 en service")
-        reasons = page.evaluate("async (all) => all.map((await import('/texts.js')).reason)", list(REASONS))
-        assert reasons == list(REASONS.values())
-        assert page.evaluate("document.documentElement.lang") == "fr"
-        # For those who do not see: a chart has a name, a table a caption and heads, the state is announced.
-        assert page.evaluate("document.querySelector('#flow title').textContent")
-        assert page.evaluate("[...document.querySelectorAll('table')].every(t => t.caption && t.tHead)")
-        page.screenshot(path=ARTEFACTS / "overview-fr.png", full_page=True)
-        page.locator("#language").click()
-        shows("#health", "UP")
-        shows("#queues", "no reader")
-        page.screenshot(path=ARTEFACTS / "overview-en.png", full_page=True)
-        a.take_many("message", MESSAGES)
-        s.report(501)
-        shows("#queues", "Nothing waits")
-        hub.stop()
-        shows("#health", "The hub does not answer")
-        hub.start()
-        shows("#health", "UP")
-
-
-def forwarded(hub: Hub) -> float:
-    return hub.metric("hubex_messages_forwarded_total")

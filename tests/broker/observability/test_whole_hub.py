@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from admin.watch.api import IndexedEvent, WatchClient
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HubexProcess
 from router.core.clients import Client, Format
-from router.observe.hub_index import IndexedEvent, WatchClient
 from router.settings.config import load_config
 from tests.support.amqp import Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until
@@ -21,7 +21,7 @@ from tests.support.ihm import Site
 from tests.support.listening import free_port
 from tests.support.log_lines import read
 from tests.support.messages import encoded, inner
-from tests.support.pages import Guest, page
+from tests.support.pages import Guest
 from tests.support.policies import Policies
 from tests.support.watch import Watch
 
@@ -210,11 +210,9 @@ def test_the_command_for_what_is_parked_shows_it(hub: Hub, operator: Guest, sent
     assert shown.returncode == 0 and f"{A}_parked" in shown.stdout and "unknown_key" in shown.stdout, shown
 
 
-def test_the_overview_is_the_same_on_both_machines(hub: Hub, second: Replica, sent: list[str]) -> None:
+def test_the_overview_counts_both_machines(hub: Hub, second: Replica, operator: Guest, sent: list[str]) -> None:
     same_as_the_logs(hub, second)
-    first, other = (json.loads(page(port, "/overview.json")[1]) for port in (hub.http_port, second.port))
-    assert first["hub_since"] and first["hub_since"] == other["hub_since"]
-    assert first["counters"] == other["counters"] and first["latency"] == other["latency"]
+    first = json.loads(operator.ask("/api/overview"))["totals"]
     assert first["counters"]["refused"] == {"300": REFUSED}
     assert first["counters"]["forwarded"] == {"": MESSAGES - REFUSED + 1}
 
@@ -250,4 +248,4 @@ def test_without_a_watch_each_machine_tells_what_it_knows_and_says_so(
     assert listing.value.code == 502 and "This machine only" in listing.value.read().decode()
     listed = hub.hubex("trace", "--from", A, "--config", str(hub.config))
     assert listed.returncode == 2 and "`hubex watch` does not answer" in listed.stderr
-    wait_until("the page says so", lambda: json.loads(hub.get("/overview.json")[1])["hub_since"] is None)
+    wait_until("the page says so", lambda: json.loads(operator.ask("/api/overview"))["totals"] is None)

@@ -1,19 +1,4 @@
-# The overview has no login: the site's Ingress controller must ask for one. Until the site's overlay names the
-# controller and its login, no controller takes these.
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata:
-  name: overview
-spec:
-  ingressClassName: none-yet
-  tls: [{hosts: [hub.example.org], secretName: pages}]
-  rules:
-    - host: hub.example.org
-      http:
-        paths:
-          - {path: /, pathType: Prefix, backend: {service: {name: router, port: {name: http}}}}
----
-# It lets in by its own invitations: `hubex ihm invite`.
+# It lets in by its own invitations: `hubex ihm invite`. No controller takes it until the site's overlay names one.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

@@ -1,4 +1,4 @@
-# The overview, and the test interface with the specifications, for browsers outside the cluster.
+# The operators' pages, the test interface and the specifications, for browsers outside the cluster.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [ingress.yaml, network.yaml]

@@ -9,7 +9,7 @@ import pytest
 from admin.trace import files
 from admin.trace.files import LocalLogs, files_of
 from admin.trace.story import describe_messages, find_related_events
-from router.observe.hub_index import EventsError
+from admin.watch.api import EventsError
 from tests.support.scale import Scale
 from tests.unit.admin.trace.making import acknowledged, common, passed, write
 

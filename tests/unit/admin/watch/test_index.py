@@ -10,12 +10,12 @@ import msgspec
 import pytest
 
 from admin.watch import index as index_module
+from admin.watch.api import Events, IndexedEvent, Query, Totals
 from admin.watch.event_pages import EventPages, News
 from admin.watch.index import KEPT_SECONDS, Index
 from admin.watch.listening import PREFETCH, Batch
 from admin.watch.store import Store
 from router.observe.events import MessageEvent
-from router.observe.hub_index import Events, IndexedEvent, Query, Totals
 
 T0 = 1_800_000_000.0
 A, B = "fr.health.a", "fr.fire.b"

@@ -1,0 +1,33 @@
+"""Asks a running router for its health report."""
+
+import urllib.error
+from typing import Final
+
+import msgspec
+
+from router.settings.http_client import opener
+from router.settings.sections import HttpConfig, host_and_port
+from router.status.health import Health, HealthReport, Part, PartKind, report
+
+TIMEOUT_SECONDS: Final = 10.0
+"""The router checks the balancer and Elasticsearch before it answers."""
+
+
+def fetch_health(http: HttpConfig) -> HealthReport:
+    """Return the report of the router at `http.host`, or one that says DOWN if it does not answer."""
+    # A router that listens on every address is asked on this machine's own.
+    host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(http.host, http.host)  # noqa: S104
+    url = f"http://{host_and_port(host, http.port)}/health"
+    try:
+        try:
+            with opener().open(url, timeout=TIMEOUT_SECONDS) as answer:
+                body = answer.read()
+        except urllib.error.HTTPError as error:  # the report of a hub that is down comes with 503
+            with error:
+                body = error.read()
+        return msgspec.json.decode(body, type=HealthReport)
+    except msgspec.MsgspecError:
+        why = "the answer is not from a hub"
+    except OSError as error:
+        why = str(getattr(error, "reason", error))
+    return report([Part(PartKind.HUB, "hubex", Health.DOWN, f"no answer at {url} ({why})")])
