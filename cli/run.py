@@ -22,8 +22,9 @@ from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls
 from router.status.broker_reader import PERIOD_SECONDS, TIMEOUT_SECONDS, BrokerReader
 from router.status.certificates import CertificateExpiry
-from router.status.http import HealthServer
-from router.status.pages import hub_pages
+from router.status.http import HttpServer
+from router.status.pages import router_routes
+from router.status.probe import Probe
 
 
 def register(app: typer.Typer) -> None:
@@ -64,7 +65,7 @@ def serve(settings: Config, path: Path | None) -> int:
     except OSError as error:
         fail(f"log.target: cannot write {target} ({error.strerror})")
     try:
-        health = HealthServer(host, port)
+        health = HttpServer(host, port)
     except OSError as error:
         fail(f"http: cannot listen on {host_and_port(host, port)} ({error.strerror})")
     monitor = monitor_of(settings, TIMEOUT_SECONDS)
@@ -89,7 +90,8 @@ def serve(settings: Config, path: Path | None) -> int:
             broker.samples,
         )
         registry = registry_of(metrics, supervisor.metrics)
-        health.serve(hub_pages(settings, path, registry, lambda: supervisor.status, broker.parts))
+        probe = Probe(settings, path, broker.parts, registry, lambda: supervisor.status)
+        health.serve(router_routes(registry, lambda: supervisor.status, probe.report))
         code = supervisor.run()
     finally:
         for each in checks:

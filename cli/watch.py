@@ -20,16 +20,16 @@ def run(config: ConfigFile = None) -> None:
 
     Run one for each hub. It may be killed and started again at any time."""
     # SQLite and the HTTP server are loaded for this command only.
-    from admin.watch.event_pages import MOST_CONNECTIONS, REQUEST_SECONDS
+    from admin.watch.pages import MOST_CONNECTIONS, REQUEST_SECONDS
     from admin.watch.run import watch
-    from router.status.http import HealthServer
+    from router.status.http import HttpServer
 
     with failing():
         settings = settings_of(config)
         settings.watch.secret()
         host, port = settings.watch.host, settings.watch.port
         try:
-            server = HealthServer(host, port, most_connections=MOST_CONNECTIONS, request_seconds=REQUEST_SECONDS)
+            server = HttpServer(host, port, most_connections=MOST_CONNECTIONS, request_seconds=REQUEST_SECONDS)
         except OSError as error:
             fail(f"watch: cannot listen on {host_and_port(host, port)} ({error.strerror})")
         try:

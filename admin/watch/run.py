@@ -11,35 +11,36 @@ import time
 from typing import Final
 
 from admin.watch.database import Transaction
-from admin.watch.event_pages import News
-from admin.watch.figures import Tally, WatchPages
 from admin.watch.index import Index
 from admin.watch.listening import Batch, Listener
+from admin.watch.metrics import Tally
+from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from client.connect import watch_login
 from router.broker.connection import cancelled
 from router.settings.config import Config
 from router.settings.directory_file import listed_content
-from router.status.http import HealthServer
+from router.status.http import HttpServer
 
 TRIM_SECONDS: Final = 10.0
 
 
-async def watch(config: Config, server: HealthServer) -> None:
+async def watch(config: Config, server: HttpServer) -> None:
     """Runs until SIGTERM or SIGINT. Raises SettingsError when the store cannot be used, before anything else."""
     store = Store(config.watch.file)
     try:
         Index(store.database).create(time.time())
-        news = News()
         tallies: dict[str, Tally] = {}
+        pages = WatchPages(tallies, lambda: Store(config.watch.file))
+        pages.last_number = Index(store.database).last
         tallies |= {
-            vhost.name: _tally(config, vhost.name, store, news, tallies) for vhost in listed_content(config).vhosts
+            vhost.name: _tally(config, vhost.name, store, pages, tallies) for vhost in listed_content(config).vhosts
         }
         stop = asyncio.Event()
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, stop.set)
-        server.serve(WatchPages(tallies, lambda: Store(config.watch.file), news))
+        server.serve(pages.routes())
         tasks = [loop.create_task(tally.listener.run()) for tally in tallies.values()]
         tasks.append(loop.create_task(_trim_often(store, tallies)))
         failing = [loop.create_task(stop.wait()), *tasks]
@@ -52,14 +53,14 @@ async def watch(config: Config, server: HealthServer) -> None:
         store.close()
 
 
-def _tally(config: Config, vhost: str, store: Store, news: News, tallies: dict[str, Tally]) -> Tally:
+def _tally(config: Config, vhost: str, store: Store, pages: WatchPages, tallies: dict[str, Tally]) -> Tally:
     index = Index(store.database)
 
     def take(batches: list[Batch]) -> None:
         with Transaction(store.database):
             events = index.take(vhost, batches, time.time())
             waited = store.take(events)
-        news.heard(index.last)
+        pages.last_number = index.last
         tally.events += len(events)
         for waited_in, seconds in waited:
             tallies.get(waited_in, tally).acknowledged(seconds)

@@ -197,8 +197,3 @@ def new_replica_name() -> str:
     digits."""
     machine = re.sub(r"[^A-Za-z0-9_-]", "_", socket.gethostname())[:MACHINE_MAX_CHARACTERS]
     return f"{machine}-{secrets.token_hex(4)}"
-
-
-def machine_of(worker: str) -> str:
-    """The machine in a worker's id, which is `<replica>-<index>`."""
-    return worker.rsplit("-", 2)[0]

@@ -10,7 +10,6 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.process.heartbeat import machine_of
 from router.status.health import Health, Part, PartKind
 
 REMEMBERED_SECONDS: Final = 900.0
@@ -47,6 +46,11 @@ class Replicas:
         gone = [name for name, machine in self._machines.items() if now - machine.seen_at > REMEMBERED_SECONDS]
         for name in gone:
             del self._machines[name]
+
+
+def machine_of(worker: str) -> str:
+    """Return the machine in a worker's id, which is `<machine>-<random>-<index>`."""
+    return worker.rsplit("-", 2)[0]
 
 
 def _part(name: str, workers: int, machine: _Machine, now: float) -> Part:

@@ -1,10 +1,15 @@
 """A page of a server on this machine, whatever proxy the shell names."""
 
 import urllib.error
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import Final
 from urllib.request import Request
 
+from starlette.routing import Route
+
 from router.settings.http_client import opener
+from router.status.http import HttpServer
 
 PAGE_SECONDS = 5.0
 GUEST_SECONDS: Final = 60.0
@@ -20,6 +25,17 @@ def page(port: int, path: str) -> tuple[int, str]:
             return error.code, error.read().decode()
     except OSError as error:
         return 0, str(error)
+
+
+@contextmanager
+def served(routes: Sequence[Route], request_seconds: float = GUEST_SECONDS) -> Iterator[int]:
+    """Serve routes on a free port, and yield it."""
+    server = HttpServer("127.0.0.1", 0, request_seconds=request_seconds)
+    server.serve(routes)
+    try:
+        yield server.port
+    finally:
+        server.stop()
 
 
 class Guest:

@@ -11,17 +11,18 @@ from router.observe.logs import EventLog
 from router.process.child import Supervision
 from router.process.supervisor import Supervisor
 from router.process.supervisor_metrics import SupervisorMetrics, registry_of
-from router.status.http import HealthServer
-from router.status.pages import Pages
+from router.status.health import report
+from router.status.http import HttpServer
+from router.status.pages import router_routes
 
 
 def main() -> int:
     rules = msgspec.json.decode(sys.argv[1], type=Supervision)
-    health = HealthServer("127.0.0.1", 0)
+    health = HttpServer("127.0.0.1", 0)
     log = EventLog(sys.argv[2])
     supervisor = Supervisor(rules, log)
     metrics = SupervisorMetrics(lambda: supervisor.status, lambda: log.lost_lines, "0.0")
-    health.serve(Pages(registry_of(metrics, supervisor.metrics), lambda: supervisor.status))
+    health.serve(router_routes(registry_of(metrics, supervisor.metrics), lambda: supervisor.status, lambda: report([])))
     print(health.port, flush=True)
     try:
         return supervisor.run()

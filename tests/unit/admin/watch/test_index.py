@@ -1,8 +1,8 @@
 """The events of all messages: each once, in their order, found by id, by parties and by number."""
 
 import sqlite3
-import threading
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -10,12 +10,14 @@ import msgspec
 import pytest
 
 from admin.watch import index as index_module
-from admin.watch.api import Events, IndexedEvent, Query, Totals
-from admin.watch.event_pages import EventPages, News
+from admin.watch.api import Events, IndexedEvent, Query, WatchClient
 from admin.watch.index import KEPT_SECONDS, Index
 from admin.watch.listening import PREFETCH, Batch
+from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from router.observe.events import MessageEvent
+from router.settings.sections import WatchConfig
+from tests.support.pages import page, served
 
 T0 = 1_800_000_000.0
 A, B = "fr.health.a", "fr.fire.b"
@@ -155,27 +157,19 @@ def test_a_batch_that_cannot_be_stored_leaves_nothing(index: Index) -> None:
 
 
 def test_who_waits_is_woken_by_the_next_event(tmp_path: Path, index: Index) -> None:
-    news = News()
-    pages = EventPages(lambda: Store(tmp_path / "watch.sqlite"), news)
-    answers: list[Events] = []
-    question = f"after={index.last}&wait=15"
-
-    def ask() -> None:
-        status, _, body = pages.events(question)
-        assert status == 200
-        answers.append(msgspec.json.decode(body, type=Events))
-
-    waiting = threading.Thread(target=ask)
-    waiting.start()
-    index.take("v", [batch(event(1))], T0)
-    news.heard(index.last)
-    waiting.join(10)
-    assert [ids(answer) for answer in answers] == [[f"{A}_1"]]
-    assert pages.events("after=0&wait=0")[0] == 200
-    assert msgspec.json.decode(pages.totals()[2], type=Totals).counters["forwarded"] == {"": 1}
+    pages = WatchPages({}, lambda: Store(tmp_path / "watch.sqlite"))
+    with served(pages.routes()) as port, ThreadPoolExecutor() as threads:
+        watch = WatchClient(WatchConfig(port=port), 60.0)
+        waiting = threads.submit(watch.following, index.last)
+        assert watch.following(0, 0.0).events == []
+        index.take("v", [batch(event(1))], T0)
+        pages.last_number = index.last
+        assert ids(waiting.result()) == [f"{A}_1"]
+        assert watch.totals().counters["forwarded"] == {"": 1}
+        assert watch.find([f"{A}_1", *("/" * 255 + str(number) for number in range(200))]) == [event(1)]
 
 
-@pytest.mark.parametrize("text", ["most=many", "most=0", "after=x", "form=a"])
-def test_a_question_that_is_none_is_refused(tmp_path: Path, text: str) -> None:
-    pages = EventPages(lambda: Store(tmp_path / "watch.sqlite"), News())
-    assert pages.events(text)[0] == 400
+def test_a_question_that_is_none_is_refused(tmp_path: Path) -> None:
+    with served(WatchPages({}, lambda: Store(tmp_path / "watch.sqlite")).routes()) as port:
+        for text in ("most=many", "most=0", "after=x", "form=a"):
+            assert page(port, f"/events?{text}")[0] == 400, text

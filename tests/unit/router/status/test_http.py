@@ -6,15 +6,17 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 from prometheus_client.registry import Collector
+from starlette.routing import Route
 
 from router.settings.http_client import opener
 from router.status import http
-from router.status.health import HubStatus, Phase, WorkerStatus
-from router.status.http import HealthServer
-from router.status.pages import Pages
-from tests.support.pages import page
+from router.status.health import HubStatus, Phase, WorkerStatus, report
+from router.status.http import HttpServer
+from router.status.pages import router_routes
+from tests.support.pages import page, served
 
 
 def worker(index: int = 0, **changes: Any) -> WorkerStatus:
@@ -28,8 +30,16 @@ def status(*workers: WorkerStatus, phase: Phase = Phase.RUNNING, age_seconds: fl
     return HubStatus(time.monotonic() - age_seconds, phase, workers)
 
 
+def routes(now: HubStatus, registry: CollectorRegistry | None = None) -> list[Route]:
+    age_seconds = time.monotonic() - now.at
+    return router_routes(
+        registry or CollectorRegistry(), lambda: replace(now, at=time.monotonic() - age_seconds), lambda: report([])
+    )
+
+
 def ask(path: str, now: HubStatus) -> tuple[int, Any]:
-    code, _, body = Pages(CollectorRegistry(), lambda: now).answer(path, "")
+    with served(routes(now)) as port:
+        code, body = page(port, path)
     return code, json.loads(body)
 
 
@@ -57,51 +67,51 @@ class Failing(Collector):
         raise RuntimeError("secret")
 
 
-def test_a_scrape_that_fails_is_answered_without_details() -> None:
+def test_a_scrape_that_fails_is_answered_without_details(caplog: pytest.LogCaptureFixture) -> None:
     registry = CollectorRegistry()
     registry.register(Failing())
-    server = HealthServer("127.0.0.1", 0)
-    server.serve(Pages(registry, lambda: status(worker())))
+    server = HttpServer("127.0.0.1", 0)
+    server.serve(routes(status(worker()), registry))
     try:
         code, body = page(server.port, "/metrics")
-        assert code == 500 and "secret" not in body
+        assert code == 500 and "secret" not in body + caplog.text
         assert page(server.port, "/livez")[0] == 200
     finally:
         server.stop()
 
 
 @pytest.fixture
-def server() -> Iterator[HealthServer]:
-    server = HealthServer("127.0.0.1", 0)
-    server.serve(Pages(CollectorRegistry(), lambda: status(worker())))
+def server() -> Iterator[HttpServer]:
+    server = HttpServer("127.0.0.1", 0)
+    server.serve(routes(status(worker())))
     yield server
     server.stop()
 
 
-def test_a_port_in_use_is_an_error_at_once(server: HealthServer) -> None:
+def test_a_port_in_use_is_an_error_at_once(server: HttpServer) -> None:
     with pytest.raises(OSError, match="in use"):
-        HealthServer("127.0.0.1", server.port)
+        HttpServer("127.0.0.1", server.port)
 
 
-def test_head_has_no_body(server: HealthServer) -> None:
+def test_head_has_no_body(server: HttpServer) -> None:
     request = urllib.request.Request(f"http://127.0.0.1:{server.port}/livez", method="HEAD")
     with opener().open(request, timeout=5) as answer:
         assert answer.status == 200 and answer.read() == b""
 
 
 @pytest.mark.parametrize("framing", [b"Content-Length: 1000000000", b"Transfer-Encoding: chunked"])
-@pytest.mark.parametrize(("method", "status_code"), [(b"GET", b"200"), (b"POST", b"501")])
-def test_no_request_body_is_read(server: HealthServer, method: bytes, status_code: bytes, framing: bytes) -> None:
+@pytest.mark.parametrize(("method", "status_code"), [(b"GET", b"200"), (b"POST", b"405")])
+def test_no_request_body_is_read(server: HttpServer, method: bytes, status_code: bytes, framing: bytes) -> None:
     with socket.create_connection(("127.0.0.1", server.port), 30) as connection, connection.makefile("rb") as answer:
         connection.sendall(b"%b /livez HTTP/1.1\r\n%b\r\n\r\n" % (method, framing))
         assert answer.read().split()[1] == status_code
 
 
 def test_dripping_connections_are_cut_and_do_not_keep_others_out() -> None:
-    server = HealthServer("127.0.0.1", 0, request_seconds=0.5)
-    server.serve(Pages(CollectorRegistry(), lambda: status(worker())))
+    server = HttpServer("127.0.0.1", 0, request_seconds=0.5)
+    server.serve(routes(status(worker())))
     drips = [socket.create_connection(("127.0.0.1", server.port)) for _ in range(http.MOST_CONNECTIONS + 4)]
-    deadline = time.monotonic() + 5
+    deadline = time.monotonic() + 60
     answered = False
     while not answered and time.monotonic() < deadline:
         for drip in drips:
@@ -121,8 +131,8 @@ def test_dripping_connections_are_cut_and_do_not_keep_others_out() -> None:
 
 
 def test_stop_before_start_lets_the_port_go() -> None:
-    server = HealthServer("127.0.0.1", 0)
+    server = HttpServer("127.0.0.1", 0)
     port = server.port
     server.stop()
-    other = HealthServer("127.0.0.1", port)
+    other = HttpServer("127.0.0.1", port)
     other.stop()

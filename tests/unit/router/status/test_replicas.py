@@ -1,9 +1,9 @@
 """Which other replicas there are, and which were there."""
 
-from router.process.heartbeat import machine_of, new_replica_name
+from router.process.heartbeat import new_replica_name
 from router.status import replicas
 from router.status.health import Health
-from router.status.replicas import Replicas
+from router.status.replicas import Replicas, machine_of
 
 OWN, TWIN, OTHER = "hub-1-00000001", "hub-1-00000002", "hub-2-00000003"
 

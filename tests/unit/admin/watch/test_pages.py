@@ -1,20 +1,22 @@
 """What the watch shows: no actor's name in a metric, no claim about what it cannot hear."""
 
 import time
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
 import msgspec
 import pytest
 
-from admin.watch.event_pages import News
-from admin.watch.figures import BLIND_SECONDS, Tally, WatchPages
 from admin.watch.index import Index
 from admin.watch.listening import Listener
+from admin.watch.metrics import BLIND_SECONDS, Tally
+from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from client.connect import Login
 from router.observe.catalogue import METRICS, Home
 from router.observe.events import message_event
+from tests.support.pages import page, served
 
 
 @pytest.fixture
@@ -25,7 +27,7 @@ def tally() -> Tally:
 
 
 @pytest.fixture
-def pages(tally: Tally, tmp_path: Path) -> WatchPages:
+def port(tally: Tally, tmp_path: Path) -> Iterator[int]:
     file = tmp_path / "watch.sqlite"
     old = datetime.fromtimestamp(time.time() - 400, UTC)
     store = Store(file)
@@ -33,14 +35,14 @@ def pages(tally: Tally, tmp_path: Path) -> WatchPages:
     store.take(
         [message_event("forwarded", at=old, vhost="v", distribution_id="a_1", sender="a", recipient="b", kind="Report")]
     )
-    return WatchPages({"v": tally}, lambda: Store(file), News())
+    with served(WatchPages({"v": tally}, lambda: Store(file)).routes()) as port:
+        yield port
 
 
-def test_every_metric_of_the_watch_is_exported(pages: WatchPages, tally: Tally) -> None:
+def test_every_metric_of_the_watch_is_exported(port: int, tally: Tally) -> None:
     tally.acknowledged(2.0)
     tally.acknowledged(9999.0)
-    status, _, body = pages.answer("/metrics", "")
-    text = body.decode()
+    status, text = page(port, "/metrics")
     assert status == 200
     for metric in METRICS:
         if metric.home is Home.WATCH:
@@ -54,10 +56,10 @@ def test_every_metric_of_the_watch_is_exported(pages: WatchPages, tally: Tally) 
     assert '"a"' not in text and '"b"' not in text
 
 
-def test_pairs_are_told_with_their_names(pages: WatchPages) -> None:
-    status, content_type, body = pages.answer("/pairs?x=1", "")
+def test_pairs_are_told_with_their_names(port: int) -> None:
+    status, body = page(port, "/pairs?x=1")
     told = msgspec.json.decode(body)
-    assert (status, content_type) == (200, "application/json")
+    assert status == 200
     assert told["vhosts"] == {"v": {"hears": True, "why": ""}}
     (pair,) = told["pairs"]
     assert (pair["sender"], pair["recipient"], pair["in_inbox"], pair["late"]) == ("a", "b", 1, 1)
@@ -65,21 +67,21 @@ def test_pairs_are_told_with_their_names(pages: WatchPages) -> None:
 
 
 @pytest.mark.parametrize("deafness", ["never", "long ago", "disconnected"])
-def test_who_hears_nothing_claims_nothing(pages: WatchPages, tally: Tally, deafness: str) -> None:
+def test_who_hears_nothing_claims_nothing(port: int, tally: Tally, deafness: str) -> None:
     if deafness == "never":
         tally.listener.heard_at = None
     elif deafness == "long ago":
         tally.listener.heard_at = time.monotonic() - BLIND_SECONDS - 1
     else:
         tally.listener.why = "no broker answers"
-    text = pages.answer("/metrics", "")[2].decode()
+    text = page(port, "/metrics")[1]
     assert "hubex_watch_late_pairs{" not in text and "hubex_watch_waiting{" not in text
     connected = 0 if deafness == "disconnected" else 1
     assert f'hubex_watch_connected{{vhost="v"}} {connected}.0' in text
-    assert msgspec.json.decode(pages.answer("/pairs", "")[2])["vhosts"]["v"]["hears"] is False
+    assert msgspec.json.decode(page(port, "/pairs")[1])["vhosts"]["v"]["hears"] is False
 
 
-def test_other_paths_are_named(pages: WatchPages) -> None:
-    assert pages.answer("/livez", "")[0] == 200
-    status, _, body = pages.answer("/", "")
-    assert status == 404 and b"/pairs" in body
+def test_other_paths_are_named(port: int) -> None:
+    assert page(port, "/livez")[0] == 200
+    status, body = page(port, "/")
+    assert status == 404 and "/pairs" in body

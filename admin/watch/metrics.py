@@ -1,22 +1,18 @@
-"""What `hubex watch` shows: /metrics without names of actors, /pairs and /events with them."""
+"""The metrics of `hubex watch`. None of them names a client."""
 
-import sqlite3
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Final
+from typing import Final
 
-from prometheus_client import CollectorRegistry, Metric
+from prometheus_client import Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
-from prometheus_client.exposition import choose_encoder
 from prometheus_client.registry import Collector
 
-from admin.watch.event_pages import EventPages, News
 from admin.watch.index import Index
 from admin.watch.listening import Listener
-from admin.watch.store import AGES_SECONDS, LATE_SECONDS, PAIRS_MAX, Store
+from admin.watch.store import AGES_SECONDS, Store
 from router.observe.catalogue import BY_NAME, METRICS, Home, MetricType
-from router.status.http import Answer, json_answer
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """Software acknowledges in seconds, people in minutes."""
@@ -122,51 +118,3 @@ class WatchMetrics(Collector):
                 buckets.append((f"{bound}" if bound != float("inf") else "+Inf", so_far))
             family.add_metric((vhost,), buckets, tally.waited_seconds)
         return family
-
-
-class WatchPages:
-    """/metrics, /pairs, /events, /totals and /livez."""
-
-    def __init__(self, tallies: Mapping[str, Tally], open_store: Callable[[], Store], news: News) -> None:
-        self._tallies, self._open_store = tallies, open_store
-        self._events = EventPages(open_store, news)
-        self._registry = CollectorRegistry()
-        self._registry.register(WatchMetrics(tallies, open_store))
-
-    def answer(self, path: str, accept: str) -> Answer:
-        """Status, content type and body for a path."""
-        page, _, query = path.partition("?")
-        match page:
-            case "/metrics":
-                return self._metrics(accept)
-            case "/pairs":
-                return self._pairs()
-            case "/events":
-                return self._events.events(query)
-            case "/totals":
-                return self._events.totals()
-            case "/livez":
-                why = {vhost: tally.listener.why for vhost, tally in self._tallies.items() if tally.listener.why}
-                return json_answer(200, {"alive": True, "why": why})
-        return json_answer(404, {"paths": ["/metrics", "/pairs", "/events", "/totals", "/livez"]})
-
-    def _metrics(self, accept: str) -> Answer:
-        encode, content_type = choose_encoder(accept)
-        try:
-            return 200, content_type, encode(self._registry)
-        except sqlite3.Error:
-            return json_answer(500, {"error": "watch.file cannot be read"})
-
-    def _pairs(self) -> Answer:
-        store = self._open_store()
-        try:
-            pairs = store.pairs(time.time())
-        except sqlite3.Error:
-            return json_answer(500, {"error": "watch.file cannot be read"})
-        finally:
-            store.close()
-        vhosts: dict[str, Any] = {
-            vhost: {"hears": tally.hears, "why": tally.listener.why} for vhost, tally in self._tallies.items()
-        }
-        body = {"late_after_seconds": LATE_SECONDS, "most": PAIRS_MAX, "vhosts": vhosts, "pairs": pairs}
-        return json_answer(200, body)

@@ -1,0 +1,79 @@
+"""The pages of `hubex watch`. /events and /pairs name clients; /metrics does not."""
+
+import asyncio
+import time
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from typing import Final, TypeVar
+
+import msgspec
+from prometheus_client import CollectorRegistry
+from starlette.concurrency import run_in_threadpool
+from starlette.requests import Request
+from starlette.responses import Response
+from starlette.routing import Route
+
+from admin.watch.api import WAIT_SECONDS_MAX, Events, Query
+from admin.watch.index import Index
+from admin.watch.metrics import Tally, WatchMetrics
+from admin.watch.store import LATE_SECONDS, PAIRS_MAX, Store
+from router.status.http import json_response, metrics_route
+
+MOST_CONNECTIONS: Final = 64
+REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
+POLL_SECONDS: Final = 0.02
+
+_T = TypeVar("_T")
+
+
+class WatchPages:
+    """Runs in the server's threads. Each request opens the store by itself."""
+
+    def __init__(self, tallies: Mapping[str, Tally], open_store: Callable[[], Store]) -> None:
+        self._tallies, self._open_store = tallies, open_store
+        self.last_number = 0
+        """The number of the newest stored event. The watch sets it, and requests that wait for an event poll it."""
+
+    def routes(self) -> list[Route]:
+        registry = CollectorRegistry()
+        registry.register(WatchMetrics(self._tallies, self._open_store))
+        return [
+            metrics_route(registry),
+            Route("/pairs", self._pairs),
+            Route("/events", self._events),
+            Route("/totals", self._totals),
+            Route("/livez", self._livez),
+        ]
+
+    async def _events(self, request: Request) -> Response:
+        asked = request.query_params
+        try:
+            query = msgspec.convert({**asked, "id": asked.getlist("id")}, Query, strict=False)
+        except msgspec.ValidationError as error:
+            return json_response({"error": str(error)}, 400)
+        deadline = time.monotonic() + min(query.wait, WAIT_SECONDS_MAX)
+        while query.after is not None and self.last_number <= query.after and time.monotonic() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(POLL_SECONDS)
+        return json_response(await run_in_threadpool(self._read, lambda store: _search(Index(store.database), query)))
+
+    def _totals(self, request: Request) -> Response:
+        return json_response(self._read(lambda store: Index(store.database).totals()))
+
+    def _pairs(self, request: Request) -> Response:
+        pairs = self._read(lambda store: store.pairs(time.time()))
+        vhosts = {vhost: {"hears": tally.hears, "why": tally.listener.why} for vhost, tally in self._tallies.items()}
+        return json_response({"late_after_seconds": LATE_SECONDS, "most": PAIRS_MAX, "vhosts": vhosts, "pairs": pairs})
+
+    async def _livez(self, request: Request) -> Response:
+        why = {vhost: tally.listener.why for vhost, tally in self._tallies.items() if tally.listener.why}
+        return json_response({"alive": True, "why": why})
+
+    def _read(self, read: Callable[[Store], _T]) -> _T:
+        with closing(self._open_store()) as store:
+            return read(store)
+
+
+def _search(index: Index, query: Query) -> Events:
+    if query.after is not None:
+        return index.following(query.after, query.most)
+    return index.find(set(query.id)) if query.id else index.newest(query, time.time())
