@@ -52,8 +52,10 @@ class Tally:
 class WatchMetrics(Collector):
     """The metrics of the catalogue that `hubex watch` serves."""
 
-    def __init__(self, tallies: Mapping[str, Tally], open_store: Callable[[], Store]) -> None:
-        self._tallies, self._open_store = tallies, open_store
+    def __init__(
+        self, tallies: Mapping[str, Tally], open_store: Callable[[], Store], lost_spans: Callable[[], int]
+    ) -> None:
+        self._tallies, self._open_store, self._lost_spans = tallies, open_store, lost_spans
 
     def collect(self) -> Iterator[Metric]:
         """The families, in the order of the catalogue."""
@@ -79,6 +81,7 @@ class WatchMetrics(Collector):
             "hubex_watch_events_total": [((vhost,), tally.events) for vhost, tally in of_vhosts],
             "hubex_watch_unreadable_total": [((vhost,), tally.listener.unreadable) for vhost, tally in of_vhosts],
             "hubex_watch_forgotten_total": [((vhost,), tally.forgotten) for vhost, tally in of_vhosts],
+            "hubex_watch_spans_lost_total": [((), self._lost_spans())],
             "hubex_watch_waiting": [],
             "hubex_watch_waiting_older": [],
             "hubex_watch_oldest_waiting_seconds": [],

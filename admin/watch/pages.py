@@ -29,14 +29,16 @@ _T = TypeVar("_T")
 class WatchPages:
     """Runs in the server's threads. Each request opens the store by itself."""
 
-    def __init__(self, tallies: Mapping[str, Tally], open_store: Callable[[], Store]) -> None:
-        self._tallies, self._open_store = tallies, open_store
+    def __init__(
+        self, tallies: Mapping[str, Tally], open_store: Callable[[], Store], lost_spans: Callable[[], int] = int
+    ) -> None:
+        self._tallies, self._open_store, self._lost_spans = tallies, open_store, lost_spans
         self.last_number = 0
         """The number of the newest stored event. The watch sets it, and requests that wait for an event poll it."""
 
     def routes(self) -> list[Route]:
         registry = CollectorRegistry()
-        registry.register(WatchMetrics(self._tallies, self._open_store))
+        registry.register(WatchMetrics(self._tallies, self._open_store, self._lost_spans))
         return [
             metrics_route(registry),
             Route("/pairs", self._pairs),

@@ -8,7 +8,7 @@ import signal
 import sqlite3
 import sys
 import time
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from admin.watch.database import Transaction
 from admin.watch.index import Index
@@ -20,21 +20,28 @@ from client.connect import watch_login
 from router.broker.connection import cancelled
 from router.settings.config import Config
 from router.settings.directory_file import listed_content
+from router.settings.sections import OtlpConfig
+from router.settings.strict import SettingsError, SettingsFault
 from router.status.http import HttpServer
+
+if TYPE_CHECKING:
+    from admin.watch.spans import Spans
 
 TRIM_SECONDS: Final = 10.0
 
 
 async def watch(config: Config, server: HttpServer) -> None:
     """Runs until SIGTERM or SIGINT. Raises SettingsError when the store cannot be used, before anything else."""
+    spans = _spans(config.otlp)
     store = Store(config.watch.file)
     try:
         Index(store.database).create(time.time())
         tallies: dict[str, Tally] = {}
-        pages = WatchPages(tallies, lambda: Store(config.watch.file))
+        pages = WatchPages(tallies, lambda: Store(config.watch.file), lambda: spans.lost_spans if spans else 0)
         pages.last_number = Index(store.database).last
         tallies |= {
-            vhost.name: _tally(config, vhost.name, store, pages, tallies) for vhost in listed_content(config).vhosts
+            vhost.name: _tally(config, vhost.name, store, pages, tallies, spans)
+            for vhost in listed_content(config).vhosts
         }
         stop = asyncio.Event()
         loop = asyncio.get_running_loop()
@@ -51,9 +58,25 @@ async def watch(config: Config, server: HttpServer) -> None:
             raise error
     finally:
         store.close()
+        if spans is not None:
+            spans.close()
 
 
-def _tally(config: Config, vhost: str, store: Store, pages: WatchPages, tallies: dict[str, Tally]) -> Tally:
+def _spans(settings: OtlpConfig) -> "Spans | None":
+    """Start the export of spans if `otlp.url` is set. Raises SettingsError if the SDK is not installed."""
+    if not settings.url:
+        return None
+    try:
+        from admin.watch.spans import Spans
+    except ImportError:
+        fault = SettingsFault("otlp.url", "needs the OpenTelemetry SDK", "no value, or install requirements-otel.lock")
+        raise SettingsError(fault) from None
+    return Spans(settings)
+
+
+def _tally(
+    config: Config, vhost: str, store: Store, pages: WatchPages, tallies: dict[str, Tally], spans: "Spans | None"
+) -> Tally:
     index = Index(store.database)
 
     def take(batches: list[Batch]) -> None:
@@ -61,6 +84,8 @@ def _tally(config: Config, vhost: str, store: Store, pages: WatchPages, tallies:
             events = index.take(vhost, batches, time.time())
             waited = store.take(events)
         pages.last_number = index.last
+        if spans is not None:
+            spans.add(events)
         tally.events += len(events)
         for waited_in, seconds in waited:
             tallies.get(waited_in, tally).acknowledged(seconds)

@@ -144,7 +144,6 @@ METRICS: Final = (
     Metric(
         "hubex_log_written_seconds", _G, (), "When a worker last wrote a log line, seconds since 1970", merge="max",
     ),
-    Metric("hubex_spans_lost_total", _C, (), "Spans that the collector of `otlp.url` did not take"),
     Metric("hubex_workers_wanted", _G, (), "Workers configured", _SUPERVISOR),
     Metric("hubex_workers_live", _G, (), "Workers running whose event loop beats", _SUPERVISOR),
     Metric("hubex_workers_ready", _G, (), "Workers that report ready", _SUPERVISOR),
@@ -196,6 +195,7 @@ METRICS: Final = (
     Metric("hubex_watch_connected", _G, ("vhost",), "1 while the watch hears the event stream", _WATCH),
     Metric("hubex_watch_heard_age_seconds", _G, ("vhost",), "Time since the last word of a worker", _WATCH),
     Metric("hubex_watch_events_total", _C, ("vhost",), "Events heard", _WATCH),
+    Metric("hubex_watch_spans_lost_total", _C, (), "Spans that the collector of `otlp.url` did not take", _WATCH),
     Metric("hubex_watch_events_kept", _G, (), "Events that the watch keeps, of 24 hours at most", _WATCH),
     Metric("hubex_watch_events_early_total", _C, (), "Events that went for room before their 24 hours", _WATCH),
     Metric("hubex_watch_unreadable_total", _C, ("vhost",), "Batches that were no events", _WATCH),

@@ -110,7 +110,7 @@ class MessageEvent(Event):
     An outcome has the time of its `received` event, and `duration_ns` runs from the delivery to the last confirm. So
     an event always has a later time than the event that caused it.
 
-    The recorder passes the fields up to `inbox_vhost` by position, for speed: keep their order.
+    The recorder passes the fields up to `traceparent` by position, for speed: keep their order.
     """
 
     distribution_id: str = ""
@@ -152,6 +152,8 @@ class MessageEvent(Event):
     """What an acknowledgement says of the message that it references: RECU, ERREUR, INTEGRE, CONSULTE or SUPPRIME."""
     inbox_vhost: str = ""
     """The recipient's vhost, if it is another one. The answer and a dead letter are logged there."""
+    traceparent: str = ""
+    """The sender's W3C trace context, if it is well-formed."""
     status_code: int = 0
     """The code of the error report to its sender."""
     reason: str = ""

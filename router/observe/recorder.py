@@ -4,6 +4,7 @@ It is called for each message, so metrics are looked up once at the start. No va
 ids, the parties and the use case.
 """
 
+import re
 import time
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
@@ -29,6 +30,8 @@ from router.observe.message_metrics import MessageMetrics
 from router.observe.metrics import Cell, Counts
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
+_TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
+"""W3C Trace Context, version 00, as an entry of the AMQP headers table."""
 _RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
 _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 
@@ -164,6 +167,7 @@ class Recorder:
             facts.ack_refused,
             facts.ack_step,
             inbox_vhost,
+            _traceparent(delivery),
         )
         self._write(event)
 
@@ -214,6 +218,7 @@ class Recorder:
                 body_bytes=len(delivery.body),
                 possible_duplicate=delivery.possible_duplicate,
                 duration_ns=duration_ns,
+                traceparent=_traceparent(delivery),
                 **fields,
             )
         )
@@ -295,6 +300,13 @@ class Recorder:
 def _utc(seconds: float) -> datetime:
     """Convert epoch seconds. Cached, because the deliveries of one millisecond share their time."""
     return datetime.fromtimestamp(seconds, UTC)
+
+
+def _traceparent(delivery: Delivery) -> str:
+    """Return the header `traceparent`, or "" if it is missing or malformed: then it could hold any text."""
+    entry = delivery.properties.headers.texts.get("traceparent") if delivery.properties is not None else None
+    found = _TRACEPARENT.match(entry) if entry else None
+    return found[1].decode() if found else ""
 
 
 def _reference(decision: Decision) -> str:

@@ -13,7 +13,6 @@ import signal
 import sys
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -34,7 +33,6 @@ from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
-from router.observe.spans import SpanExport, TracingRecorder
 from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import AFTER_CRASH_VARIABLE, SupervisorLink, refuse, replica_name, supervised_workers
 from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
@@ -73,8 +71,6 @@ class Worker:
         self._stop = asyncio.Event()
         self._drain_seconds = config.workers.drain_seconds
         self._stop_now = asyncio.Event()
-        self._spans = SpanExport(config.otlp.url, index, config.otlp.proxy) if config.otlp.url else None
-        self._new_recorder = partial(TracingRecorder, self._spans) if self._spans is not None else Recorder
         self._recorders: dict[str, Recorder] = {}
         self._tls = broker_tls(config.broker, self._certificates_read)
         self._directory = DirectoryFollower(config, self._replace_rules, self._report_state, self._notice)
@@ -111,8 +107,6 @@ class Worker:
         await self._streams.stop()
         self._link.finish(self._counts.changes())
         self._log.close(2.0)
-        if self._spans is not None:
-            self._spans.close()
         failed = any(not task.cancelled() and task.exception() is not None for task in (*tasks, following))
         return 1 if failed else 0
 
@@ -135,7 +129,7 @@ class Worker:
                 self._counts.cell("hubex_pack_info", vhost, before.name, before.version).n = 0
                 collect_everything()
         for vhost in [name for name in rules if name not in self._sessions]:
-            self._recorders[vhost] = self._new_recorder(self._log, self._counts, self._index, vhost)
+            self._recorders[vhost] = Recorder(self._log, self._counts, self._index, vhost)
             self._why[vhost] = STARTING
             if is_running:
                 self._joining.add(vhost)
@@ -290,8 +284,6 @@ class Worker:
             cell("hubex_hand_overs_total", vhost).n = session.hand_overs
         cell("hubex_log_lines_lost_total").n = self._log.lost_lines
         cell("hubex_log_written_seconds").n = self._log.written_at
-        if self._spans is not None:
-            cell("hubex_spans_lost_total").n = self._spans.lost_spans
         self._counts.cell("hubex_loop_lag_seconds").n = self._link.lag_seconds
         self._streams.count(self._counts)
 

@@ -361,12 +361,12 @@ class ElasticsearchConfig(_Section, frozen=True):
 
 
 class OtlpConfig(_Section, frozen=True):
-    # Off: a span costs some 10 µs for each message.
+    # Off: it needs the extra `otel`.
     url: Annotated[
         str,
         Meta(
             pattern=r"^(https?://[^/\s@]+(/[^\s?#]*)?)?$",
-            description="Where spans go, OTLP over HTTP as JSON (http://collector:4318/v1/traces).",
+            description="Where `hubex watch` sends spans, by OTLP over HTTP (http://collector:4318/v1/traces).",
         ),
     ] = ""
     # Direct, as all requests of the hub.

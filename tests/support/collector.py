@@ -1,26 +1,26 @@
-"""A collector of OpenTelemetry's, as far as a test looks: OTLP over HTTP as JSON, on loopback."""
+"""A collector of OpenTelemetry's, as far as a test looks: OTLP over HTTP, on loopback."""
 
-import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any
+
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+from opentelemetry.proto.trace.v1.trace_pb2 import Span
 
 
 class Collector:
     """Keeps what is posted. Leave it by `with`."""
 
     def __init__(self) -> None:
-        self.posts: list[tuple[str, Any]] = []
+        self.posts: list[tuple[str, bytes]] = []
         collector = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
-                body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+                body = self.rfile.read(int(self.headers["Content-Length"]))
                 collector.posts.append((self.path, body))
                 self.send_response(200)
-                self.send_header("Content-Length", "2")
+                self.send_header("Content-Length", "0")
                 self.end_headers()
-                self.wfile.write(b"{}")
 
             def log_message(self, format: str, *args: object) -> None: ...
 
@@ -40,13 +40,13 @@ class Collector:
     def url(self) -> str:
         return f"http://127.0.0.1:{self._server.server_address[1]}/v1/traces"
 
-    def spans(self) -> list[dict[str, Any]]:
+    def spans(self) -> list[Span]:
         """Every span so far."""
         return [
             span
             for path, body in list(self.posts)
             if path == "/v1/traces"
-            for resource in body["resourceSpans"]
-            for scope in resource["scopeSpans"]
-            for span in scope["spans"]
+            for resource in ExportTraceServiceRequest.FromString(body).resource_spans
+            for scope in resource.scope_spans
+            for span in scope.spans
         ]

@@ -119,7 +119,7 @@ def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
         assert load_config(config, {}).broker.certificate_file, "TLS is the default"
         invitation, overview = (
             re.search(rf"{name}:\n\s+(http://127\.0\.0\.1:(\d+)/\S*)", said)
-            for name in ("Write and read messages", "The overview")
+            for name in ("Write and read messages", "the overview")
         )
         assert invitation is not None and overview is not None, said
         assert (

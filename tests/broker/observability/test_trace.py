@@ -9,7 +9,6 @@ import pytest
 from admin.trace.inboxes import DRAINED
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
-from tests.support.collector import Collector
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.log_lines import read
 from tests.support.messages import inner
@@ -21,15 +20,9 @@ CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
 
 @pytest.fixture(scope="module")
-def collector() -> Iterator[Collector]:
-    with Collector() as running:
-        yield running
-
-
-@pytest.fixture(scope="module")
-def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collector: Collector) -> Iterator[Hub]:
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     folder = tmp_path_factory.mktemp("hub")
-    with Hub(cluster, folder, CLIENTS, vhost="trace", otlp={"url": collector.url}) as running:
+    with Hub(cluster, folder, CLIENTS, vhost="trace") as running:
         running.apply()
         running.start()
         yield running
@@ -104,30 +97,6 @@ def test_expired_in_its_inbox(hub: Hub, sent: None) -> None:
 def test_following_needs_the_watch(hub: Hub, sent: None) -> None:
     done = hub.hubex("trace", f"{S}_1", "--follow", "--config", str(hub.config))
     assert done.returncode == 2 and done.stdout == "" and "`hubex watch` does not answer" in done.stderr
-
-
-def test_the_trace_context_of_a_client_is_passed_on_and_its_message_is_a_span(
-    hub: Hub, sent: None, collector: Collector
-) -> None:
-    a, s = hub.party(A), hub.party(S)
-    trace_id, parent_id = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
-    context = {"traceparent": f"00-{trace_id}-{parent_id}-01", "tracestate": "editor=00f067aa0ba902b7"}
-    body = s.message(a)
-    payload = s.send(body, headers=context)
-    assert context.items() <= a.receives(payload).headers.items()
-
-    def exported() -> list[dict[str, Any]]:
-        return [span for span in collector.spans() if span["traceId"] == trace_id]
-
-    (span,) = wait_until("its span", exported)
-    assert (span["name"], span["parentSpanId"], span["status"]) == ("hub forward", parent_id, {"code": 1})
-    facts = {fact["key"]: fact["value"]["stringValue"] for fact in span["attributes"]}
-    assert facts["messaging.message.id"] == body["distributionID"] and facts["hubex.recipient"] == A
-    assert 0 < int(span["endTimeUnixNano"]) - int(span["startTimeUnixNano"]) < 60e9
-
-
-def test_spans_that_are_lost_would_be_told(hub: Hub) -> None:
-    assert "\nhubex_spans_lost_total 0.0\n" in hub.get("/metrics")[1]
 
 
 def test_no_value_of_a_payload_is_in_a_line(hub: Hub, sent: None) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
+from tests.support.collector import Collector
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, A, Hub, S, started, wait_until
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
@@ -18,8 +19,14 @@ CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
 
 @pytest.fixture(scope="module")
-def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="watched") as running:
+def collector() -> Iterator[Collector]:
+    with Collector() as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collector: Collector) -> Iterator[Hub]:
+    with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="watched", otlp={"url": collector.url}) as running:
         running.apply()
         running.start()
         yield running
@@ -129,6 +136,16 @@ def test_trace_follows_through_the_watch_even_with_elasticsearch_set(hub: Hub, w
             command.send_signal(signal.SIGINT)
             assert command.wait(PATIENCE_SECONDS) == 130
             assert command.stdout.read() == "" and "Traceback" not in command.stderr.read()
+
+
+def test_a_trace_context_is_passed_on_and_its_message_is_a_span(hub: Hub, watch: Watch, collector: Collector) -> None:
+    a, s = hub.party(A), hub.party(S)
+    trace_id, parent_id = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+    context = {"traceparent": f"00-{trace_id}-{parent_id}-01", "tracestate": "editor=00f067aa0ba902b7"}
+    assert context.items() <= a.receives(s.send(s.message(a), headers=context)).headers.items()
+    (span,) = wait_until("its span", lambda: [span for span in collector.spans() if span.trace_id.hex() == trace_id])
+    assert (span.name, span.parent_span_id.hex()) == ("hub forwarded", parent_id)
+    assert "\nhubex_watch_spans_lost_total 0.0\n" in watch.get("/metrics")
 
 
 def test_it_ends_when_told(watch: Watch) -> None:

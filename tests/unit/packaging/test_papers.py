@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[3]
-LOCKS = ("requirements.lock", "requirements-build.lock", "requirements-dev.lock")
+LOCKS = ("requirements.lock", "requirements-build.lock", "requirements-otel.lock", "requirements-dev.lock")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 
 
@@ -41,6 +41,7 @@ def test_the_lock_files_agree() -> None:
 def test_everything_that_the_project_asks_for_is_locked() -> None:
     assert _names(PROJECT["dependencies"]) <= set(_entries("requirements.lock"))
     assert _names(PROJECT["optional-dependencies"]["dev"]) <= set(_entries("requirements-dev.lock"))
+    assert _names(PROJECT["optional-dependencies"]["otel"]) <= set(_entries("requirements-otel.lock"))
     assert _names(PROJECT["optional-dependencies"]["fuzz"]) == set(_entries("requirements-fuzz.lock"))
     assert _names(PROJECT["optional-dependencies"]["broker"]) == set(_entries("requirements-broker.lock"))
 

@@ -89,6 +89,19 @@ def test_a_logged_path_has_no_name_that_the_sender_chose(path: str, rule: str, l
     assert "Dupont" not in found.logged and found.logged.endswith("Further faults not listed: 2.")
 
 
+def test_only_a_well_formed_trace_context_is_logged(tmp_path: Path) -> None:
+    context = f"00-{'a' * 32}-{'b' * 16}-01"
+
+    def tell(recorder: Recorder) -> None:
+        for text in (context, "M. Dupont".ljust(len(context)), f"{context} Dupont"):
+            taken = delivery(body(), SAMU.publish_keys[0], headers={"traceparent": text})
+            taken.decision = decide(taken, rules(EasyPack()), NOW)
+            recorder.settled(taken, 0.001)
+
+    lines, _ = routes_of(tmp_path, tell)
+    assert [line.get("hubex.traceparent") for line in lines] == [context, None, None]
+
+
 def test_a_logged_sentence_has_no_party_that_the_sender_wrote() -> None:
     found = cause("sharing", rule="r1", use_case="RC-EDA", sender="M. Dupont", recipient="Mme Dupont")
     assert "Dupont" in found and "Dupont" not in found.logged and "rule r1" in found.logged

@@ -16,8 +16,6 @@ from msgspec.structs import replace
 from router.broker.directory_reader import UNREADABLE
 from router.core.clients import Client
 from router.core.version import Version
-from router.observe.recorder import Recorder
-from router.observe.spans import TracingRecorder
 from router.process.worker import Worker
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
@@ -274,15 +272,3 @@ def test_an_error_of_our_own_is_told_and_the_old_rules_stay(stage: Stage, monkey
 
     stage.play(play)
     assert stage.notices("directory_refused") == ["internal error: ZeroDivisionError"]
-
-
-@pytest.mark.parametrize(("url", "recorder"), [("", Recorder), ("http://127.0.0.1:1/v1/traces", TracingRecorder)])
-def test_without_a_collector_nothing_of_it_is_in_the_data_path(tmp_path: Path, url: str, recorder: type) -> None:
-    stage = Stage(tmp_path, HUBEX_OTLP__URL=url)
-    stage.play(lambda: stage.comes(version(A)))
-    worker = stage.worker
-    assert {type(each) for each in worker._recorders.values()} == {recorder}
-    assert (worker._spans is not None) == bool(url)
-    if worker._spans is not None:
-        worker._spans.close()
-    worker._log.close()

@@ -8,12 +8,10 @@ from threading import Thread
 import pytest
 
 from router.observe.shipping import ElasticsearchError, newest_shipped
-from router.observe.spans import SpanExport
 from router.settings.config import load_config
 from router.settings.http_client import opener
 from router.settings.sections import ConfigError
 from tests.support.collector import Collector
-from tests.support.spans import a_span
 
 NOWHERE = "http://127.0.0.1:9"
 AWAY = "http://logs.example.invalid"
@@ -48,11 +46,7 @@ def test_a_proxy_of_the_configuration_is_used_whatever_the_environment_excepts(m
         config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": AWAY, "HUBEX_ELASTICSEARCH__PROXY": address})
         with pytest.raises(ElasticsearchError):
             newest_shipped(config.elasticsearch, "a")
-        export = SpanExport(f"{AWAY}/v1/traces", 0, address)
-        export.add(a_span())
-        export.close(30.0)
-        assert export.lost_spans == 0
-        assert [path for path, _ in proxy.posts] == [f"{AWAY}/hubex-logs-*/_search", f"{AWAY}/v1/traces"]
+        assert [path for path, _ in proxy.posts] == [f"{AWAY}/hubex-logs-*/_search"]
 
 
 @pytest.mark.parametrize("proxy", ["proxy:3128", "https://proxy:3128", "http://user:password@proxy:3128", "http://"])

@@ -1,0 +1,63 @@
+"""Spans from events: children of their senders' spans, bounded, and counted when they are lost."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from admin.watch import spans as spans_module
+from admin.watch.spans import Spans
+from router.observe.events import message_event
+from router.settings.sections import OtlpConfig
+from tests.support.collector import Collector
+from tests.support.listening import free_port
+from tests.support.shell import Shell
+from tests.unit.admin.trace.making import BEGAN, common, passed
+
+TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+AWAY = "http://127.0.0.1:1"
+
+
+def test_each_outcome_is_a_span_unless_its_sender_does_not_sample(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("http_proxy", AWAY)
+    monkeypatch.setenv("no_proxy", "")
+    with Collector() as collector:
+        spans = Spans(OtlpConfig(url=collector.url))
+        spans.add(passed("a_1", traceparent=f"00-{TRACE}-{PARENT}-01"))
+        spans.add(passed("a_2", traceparent=f"00-{TRACE}-{PARENT}-00"))
+        spans.add([message_event("refused", at=BEGAN, status_code=300, **common("a_3"))])
+        spans.close()
+        child, root = collector.spans()
+    assert (child.name, child.trace_id.hex(), child.parent_span_id.hex()) == ("hub forwarded", TRACE, PARENT)
+    assert child.start_time_unix_nano == BEGAN.timestamp() * 10**9 == child.end_time_unix_nano - 2_500_000
+    assert (root.parent_span_id, root.status.code) == (b"", root.status.STATUS_CODE_ERROR)
+    facts = {fact.key: fact.value.string_value for fact in root.attributes}
+    assert (facts["messaging.message.id"], facts["hubex.status_code"], spans.lost_spans) == ("a_3", "300", 0)
+
+
+def test_the_proxy_of_the_configuration_is_used(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("no_proxy", "*")
+    with Collector() as proxy:
+        spans = Spans(OtlpConfig(url=f"{AWAY}/v1/traces", proxy=proxy.url.removesuffix("/v1/traces")))
+        spans.add(passed("a_1"))
+        spans.close()
+        assert [path for path, _ in proxy.posts] == [f"{AWAY}/v1/traces"]
+
+
+def test_spans_that_no_collector_takes_are_counted(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(spans_module, "TIMEOUT_SECONDS", 0.1)
+    monkeypatch.setattr(spans_module, "MOST_SPANS", 512)
+    spans = Spans(OtlpConfig(url=f"{AWAY}/v1/traces"))
+    spans.add(passed("a_1") * 1000)
+    spans.close()
+    assert spans.lost_spans == 1000
+
+
+def test_without_the_sdk_the_watch_says_what_to_install(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setitem(sys.modules, "admin.watch.spans", None)
+    config = tmp_path / "hubex.toml"
+    config.write_text(f'[otlp]\nurl = "{AWAY}"\n[watch]\nport = {free_port()}\n')
+    code, _, error = Shell(tmp_path, capsys)("watch", "--config", str(config))
+    assert code == 2 and "requirements-otel.lock" in error
