@@ -148,10 +148,10 @@ def router_login(config: Config, vhost: str, name: str) -> Login:
     return _login(config, vhost, config.broker.user, config.broker.secret(), name, broker_tls(config.broker))
 
 
-def watch_login(config: Config, vhost: str, tell: Tell = nobody) -> Login:
-    """Return the login that reads the event stream. `tell` is passed to `TlsFiles`. Raises SettingsError."""
+def watch_login(config: Config, tell: Tell = nobody) -> Login:
+    """Return the login of `hubex watch`. `tell` is that of `TlsFiles`. Raises SettingsError."""
     user, password = config.watch.user, config.watch.secret()
-    return _login(config, vhost, user, password, "hubex watch", watch_tls(config, tell))
+    return _login(config, config.hub.vhost, user, password, "hubex watch", watch_tls(config, tell))
 
 
 def _login(config: Config, vhost: str, user: str, password: str, name: str, tls: TlsFiles | None) -> Login:

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 # ---- the hub itself ------------------------------------------------------------------------------
 DEFAULT_HUB_ID: Final = "fr.health.hub"  # `hub.id`: the sender of error reports; no client may be called so
-HUB_VHOST: Final = "hubex"  # `hub.vhost`: it holds the directory; no client may enter it
+HUB_VHOST: Final = "hubex"  # `hub.vhost`: it holds the directory and the events; no client may enter it
 HEALTH_PREFIX: Final = "fr.health."  # with the dot, or `fr.healthy` would be one
 
 # ---- exchanges -----------------------------------------------------------------------------------
@@ -25,7 +25,7 @@ DEAD_PARKED: Final = "hub.dead.parked"  # fanout -> queue of the same name
 PARKED: Final = "hub.parked"  # fanout -> queue of the same name
 UNREADABLE: Final = "hub.unreadable"  # fanout -> queue of the same name, which nobody consumes
 PROBE: Final = "hub.probe"  # fanout -> queue of the same name
-EVENTS: Final = "hub.events"  # topic; routing key = stage; listeners bind queues of their own, called hub.events.…
+EVENTS: Final = "hub.events"  # fanout -> queue of the same name, in the hub's own vhost; `hubex watch` reads it
 
 # ---- queues that are not named as their exchange -------------------------------------------------
 UNKNOWN_QUEUE: Final = "dispatch.unknown"

@@ -8,7 +8,14 @@ from msgspec import Struct
 from admin.topology.links import link_shovels
 from router import names
 from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights
-from router.broker.queues import DIRECTORY_STREAM, hub_exchanges, hub_policies, hub_queues, partner_policies
+from router.broker.queues import (
+    DIRECTORY_STREAM,
+    events_policy,
+    hub_exchanges,
+    hub_policies,
+    hub_queues,
+    partner_policies,
+)
 from router.core.assignment import shard_of
 from router.core.clients import Client
 from router.core.version import Version
@@ -18,9 +25,7 @@ MONITORING: Final = "monitoring"
 """The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may enter, so it gets
 rights there that allow nothing."""
 NOTHING: Final = "^$"
-LISTENER: Final = r"^hub\.events\."
-"""Queues that listeners of the event stream declare."""
-LISTENER_READ: Final = r"^hub\.events($|\.)"
+EVENTS_ONLY: Final = names.exactly(names.EVENTS)
 EVERYTHING: Final = ".*"
 ROUTER_WRITE: Final = r"^hub\."
 ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|cases|parked))$"
@@ -49,13 +54,25 @@ def desired_vhosts(config: Config, version: Version) -> list[DesiredVhost]:
 
 
 def _own_vhost(config: Config) -> DesiredVhost:
-    """Return the vhost of the directory. No client has rights in it."""
+    """Return the vhost of the directory and of the watch's queue. No client has rights in it."""
     rights = (
         Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
-        Rights(config.broker.user, NOTHING, NOTHING, DIRECTORY_READ),
+        Rights(config.broker.user, NOTHING, EVENTS_ONLY, DIRECTORY_READ),
+        Rights(config.watch.user, NOTHING, NOTHING, EVENTS_ONLY),
         *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
     )
-    return DesiredVhost(config.hub.vhost, {}, (), (DIRECTORY_STREAM,), (), (), rights, (), ())
+    return DesiredVhost(
+        name=config.hub.vhost,
+        clients={},
+        exchanges=(Exchange(names.EVENTS, "fanout"),),
+        # Two watches would get half of the events each.
+        queues=(DIRECTORY_STREAM, Queue(names.EVENTS, single_active=True)),
+        bindings=(Binding(names.EVENTS, names.EVENTS, ""),),
+        policies=(events_policy(),),
+        rights=rights,
+        topic_rights=(),
+        shovels=(),
+    )
 
 
 def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
@@ -88,7 +105,6 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
         rights=(
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),
-            Rights(config.watch.user, LISTENER, LISTENER, LISTENER_READ),
             *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
             *(client_rights(client, *renamed[client.id]) for client in let_in),
         ),

@@ -226,7 +226,7 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
 
 def _is_stray(binding: Binding, desired: DesiredVhost) -> bool:
     """True for an unwanted binding of the hub's own exchanges. Foreign queues may be bound to `hubsante`."""
-    if binding in desired.bindings or binding.source == names.EVENTS:  # listeners bind and unbind their own queues
+    if binding in desired.bindings:
         return False
     return is_dispatching(binding) or binding.source.startswith("hub.")
 
@@ -267,5 +267,5 @@ def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
             yield f"[{desired.name}] queue {queue.name}: nobody's any more, it goes once it is empty and unread"
     known |= {queue.name for queue in unwanted}
     for queue in actual.queues:
-        if queue.name not in known and not queue.name.startswith(f"{names.EVENTS}."):
+        if queue.name not in known:
             yield f"[{desired.name}] queue {queue.name}: not the hub's"

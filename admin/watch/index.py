@@ -1,15 +1,13 @@
 """The record of `hubex watch`: the events of all messages of the last 24 hours, in SQLite.
 
-Law: each event is kept once, and numbers have no holes. A batch that the broker gives again, because its
-acknowledgement was lost, is recognised. Rows and bytes are bounded: the oldest events go first, and those that go
-before their time are counted.
+Each event is kept once, and numbers have no holes. Rows and bytes are bounded: the oldest events go first, and those
+that go before their time are counted.
 """
 
 import sqlite3
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable, Sequence
-from hashlib import blake2b
+from collections.abc import Iterable
 from itertools import accumulate
 from typing import Final
 from zlib import crc32
@@ -18,7 +16,7 @@ from msgspec.structs import asdict
 
 from admin.watch.api import MOST_EVENTS, Events, IndexedEvent, Query, Totals
 from admin.watch.database import Transaction
-from admin.watch.listening import PREFETCH, Batch
+from admin.watch.listening import Batch
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import MessageEvent, decode_event
 
@@ -27,12 +25,14 @@ EVENTS_MAX: Final = 10_000_000
 """Most messages have two."""
 BYTES_MAX: Final = 6 * 1024**3
 """An event takes about 1 KB."""
+NEW_FILE_SECONDS: Final = 60.0
+"""Within this time every running worker has sent a batch."""
 SLICE_BITS: Final = 14
 
 _SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS event (number INTEGER PRIMARY KEY, heard_at, stage, sender, recipient, client, line);
 CREATE TABLE IF NOT EXISTS term (slice, hash, number, PRIMARY KEY (slice, hash, number)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS batch (last INTEGER PRIMARY KEY, vhost, mark);
+CREATE TABLE IF NOT EXISTS stream (name PRIMARY KEY, number, heard_at) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS total (name, label, count, PRIMARY KEY (name, label)) WITHOUT ROWID;
 """
 """`term` finds events by the CRC-32 of their ids. An index over a whole day's ids would be written in a thousand places
@@ -45,12 +45,8 @@ WHERE number >= :first AND number < :before
 ORDER BY number DESC LIMIT :most
 """
 _COUNTED: Final = "INSERT INTO total VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count"
-_FORGET_BATCHES: Final = """
-DELETE FROM batch WHERE vhost = :vhost
-AND last NOT IN (SELECT last FROM batch WHERE vhost = :vhost ORDER BY last DESC LIMIT :most)
-"""
 _WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
-_SINCE, _EARLY, _LATENCY = "since", "early", "latency"
+_LAST, _SINCE, _EARLY, _LATENCY = "last", "since", "early", "latency"
 _OUTCOMES: Final = ("received", "forwarded", "refused", "retried", "parked", "discarded")
 
 
@@ -67,14 +63,12 @@ class Index:
         self._database.executescript(_SCHEMA)
         with Transaction(self._database) as database:
             database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_SINCE, now))
-            if self.last == 0:
-                database.execute("INSERT INTO batch VALUES (?, '', '')", (int(now * 1e6),))
+            database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_LAST, int(now * 1e6)))
 
     @property
     def last(self) -> int:
         """The number of the newest event, kept or not."""
-        (last,) = self._database.execute("SELECT max(last) FROM batch").fetchone()
-        return last or 0
+        return int(self._total(_LAST))
 
     @property
     def oldest(self) -> int:
@@ -93,44 +87,36 @@ class Index:
 
     # ---- writing -----------------------------------------------------------------------------------
 
-    def take(self, vhost: str, batches: Sequence[Batch], now: float) -> list[MessageEvent]:
-        """Store the batches that are new, and return their events. Raises sqlite3.Error."""
+    def advance(self, batch: Batch, now: float) -> int:
+        """Note a batch, and return by how much its stream advanced: 0 for a repetition, above 1 after a gap."""
+        found = self._database.execute("SELECT number FROM stream WHERE name = ?", (batch.stream,)).fetchone()
+        # A new file has missed the beginning of every running stream, and has lost nothing by that.
+        is_new_file = now - self._total(_SINCE) < NEW_FILE_SECONDS
+        before: int = found[0] if found else batch.number - 1 if is_new_file else 0
+        number = max(before, batch.number)
+        self._database.execute("INSERT OR REPLACE INTO stream VALUES (?, ?, ?)", (batch.stream, number, now))
+        return number - before
+
+    def add(self, batch: Batch, now: float) -> None:
+        """Store the events of a batch, all or none. Raises sqlite3.Error."""
         with Transaction(self._database) as database:
-            new = self._new(vhost, batches)
             number, heard_at = self.last, max(now, self._heard_at(self.last))
-            events, terms, counts = [], [], Counter[tuple[str, str]]()
-            for batch, mark in new:
-                for event, line in zip(batch.events, batch.body.split(b"\n"), strict=False):
-                    number += 1
-                    facts = event.action, event.sender, event.recipient, event.client
-                    events.append((number, heard_at, *facts, line))
-                    terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
-                    counts[_counted_as(event)] += 1
-                    if event.duration_ns:
-                        counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9))] += 1
-                database.execute("INSERT INTO batch VALUES (?, ?, ?)", (number, vhost, mark))
+            events, terms, counts = [], [], Counter({(_LAST, ""): len(batch.events)})
+            for event, line in zip(batch.events, batch.body.split(b"\n"), strict=False):
+                number += 1
+                events.append((number, heard_at, event.action, event.sender, event.recipient, event.client, line))
+                terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
+                counts[_counted_as(event)] += 1
+                if event.duration_ns:
+                    counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9))] += 1
             database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?)", events)
             database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
             database.executemany(_COUNTED, [(*key, count) for key, count in counts.items()])
-            database.execute(_FORGET_BATCHES, {"vhost": vhost, "most": PREFETCH})
-        return [event for batch, _ in new for event in batch.events]
-
-    def _new(self, vhost: str, batches: Sequence[Batch]) -> list[tuple[Batch, bytes]]:
-        """Return the new batches with their marks. The broker gives again what was not acknowledged: `PREFETCH`
-        batches at most, the latest ones. Two batches with the same text are two."""
-        marked = [(batch, blake2b(batch.body, digest_size=16).digest()) for batch in batches]
-        taken = Counter(mark for (mark,) in self._database.execute("SELECT mark FROM batch WHERE vhost = ?", (vhost,)))
-        new = []
-        for batch, mark in marked:
-            if batch.again and taken[mark] > 0:
-                taken[mark] -= 1
-            else:
-                new.append((batch, mark))
-        return new
 
     def trim(self, now: float) -> None:
         """Drop the events that exceed the limits of age, number or bytes. Raises sqlite3.Error."""
         with Transaction(self._database) as database:
+            database.execute("DELETE FROM stream WHERE heard_at < ?", (now - 2 * KEPT_SECONDS,))
             oldest, last = self.oldest, self.last
             in_time = self._first_since(now - KEPT_SECONDS)
             first = max(in_time, last + 1 - EVENTS_MAX)

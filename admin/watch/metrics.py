@@ -2,7 +2,10 @@
 
 import time
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from itertools import accumulate
 from typing import Final
 
 from prometheus_client import Metric
@@ -12,59 +15,33 @@ from prometheus_client.registry import Collector
 from admin.watch.index import Index
 from admin.watch.listening import Listener
 from admin.watch.store import AGES_SECONDS, Store
-from router.observe.catalogue import BY_NAME, METRICS, Home, MetricType
+from router.observe.catalogue import METRICS, Home, MetricType
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """Software acknowledges in seconds, people in minutes."""
-BLIND_SECONDS: Final = 60.0
-"""Workers publish at least once a second. After so long without anything, the figures are too old to be shown."""
 
 Sample = tuple[tuple[str, ...], float]
 
 
-class Tally:
-    """Counts of one vhost's events since the start. Written by the event loop, read by HTTP threads."""
-
-    def __init__(self, listener: Listener) -> None:
-        self.listener = listener
-        self.events = 0
-        self.forgotten = 0
-        self.buckets = [0] * (len(ACKNOWLEDGEMENT_BOUNDS_SECONDS) + 1)
-        self.waited_seconds = 0.0
-
-    def acknowledged(self, seconds: float) -> None:
-        """Counts a message that was acknowledged after so long in its inbox."""
-        self.buckets[bisect_left(ACKNOWLEDGEMENT_BOUNDS_SECONDS, seconds)] += 1
-        self.waited_seconds += seconds
-
-    def heard_age_seconds(self) -> float | None:
-        """None before the first event."""
-        heard_at = self.listener.heard_at
-        return None if heard_at is None else time.monotonic() - heard_at
-
-    @property
-    def hears(self) -> bool:
-        """Whether the figures are up to date."""
-        age = self.heard_age_seconds()
-        return not self.listener.why and age is not None and age < BLIND_SECONDS
-
-
 class WatchMetrics(Collector):
-    """The metrics of the catalogue that `hubex watch` serves."""
+    """The counts since the watch started. Its event loop writes them, and the server's threads read them."""
 
-    def __init__(
-        self, tallies: Mapping[str, Tally], open_store: Callable[[], Store], lost_spans: Callable[[], int]
-    ) -> None:
-        self._tallies, self._open_store, self._lost_spans = tallies, open_store, lost_spans
+    def __init__(self, listener: Listener, open_store: Callable[[], Store]) -> None:
+        self._listener, self._open_store = listener, open_store
+        self.events = self.forgotten = self.lost_spans = 0
+        self._buckets = defaultdict[str, list[int]](lambda: [0] * (len(ACKNOWLEDGEMENT_BOUNDS_SECONDS) + 1))
+        self._waited_seconds = defaultdict[str, float](float)
+
+    def count_acknowledgement(self, vhost: str, waited_seconds: float) -> None:
+        self._waited_seconds[vhost] += waited_seconds
+        self._buckets[vhost][bisect_left(ACKNOWLEDGEMENT_BOUNDS_SECONDS, waited_seconds)] += 1
 
     def collect(self) -> Iterator[Metric]:
-        """The families, in the order of the catalogue."""
+        """Yield the families in the order of the catalogue."""
         samples = self._samples()
-        for metric in METRICS:
-            if metric.home is not Home.WATCH:
-                continue
+        for metric in (metric for metric in METRICS if metric.home is Home.WATCH):
             if metric.kind is MetricType.HISTOGRAM:
-                yield self._acknowledgements(metric.name)
+                yield self._acknowledgements(HistogramMetricFamily(metric.name, metric.meaning, labels=metric.labels))
                 continue
             make = CounterMetricFamily if metric.kind is MetricType.COUNTER else GaugeMetricFamily
             family = make(metric.name, metric.meaning, labels=metric.labels)
@@ -73,51 +50,31 @@ class WatchMetrics(Collector):
             yield family
 
     def _samples(self) -> dict[str, list[Sample]]:
-        of_vhosts = self._tallies.items()
-        ages = [(vhost, tally.heard_age_seconds()) for vhost, tally in of_vhosts]
-        samples: dict[str, list[Sample]] = {
-            "hubex_watch_connected": [((vhost,), int(not tally.listener.why)) for vhost, tally in of_vhosts],
-            "hubex_watch_heard_age_seconds": [((vhost,), age) for vhost, age in ages if age is not None],
-            "hubex_watch_events_total": [((vhost,), tally.events) for vhost, tally in of_vhosts],
-            "hubex_watch_unreadable_total": [((vhost,), tally.listener.unreadable) for vhost, tally in of_vhosts],
-            "hubex_watch_forgotten_total": [((vhost,), tally.forgotten) for vhost, tally in of_vhosts],
-            "hubex_watch_spans_lost_total": [((), self._lost_spans())],
-            "hubex_watch_waiting": [],
-            "hubex_watch_waiting_older": [],
-            "hubex_watch_oldest_waiting_seconds": [],
-            "hubex_watch_late_pairs": [],
-            "hubex_watch_events_kept": [],
-            "hubex_watch_events_early_total": [],
-        }
-        self._add_waiting(samples)
+        with closing(self._open_store()) as store:
+            index, now = Index(store.database), time.time()
+            plain = {
+                "hubex_watch_connected": not self._listener.why,
+                "hubex_watch_heard_age_seconds": self._listener.silent_seconds,
+                "hubex_watch_events_total": self.events,
+                "hubex_watch_events_kept": index.last + 1 - index.oldest,
+                "hubex_watch_events_early_total": index.early,
+                "hubex_watch_unreadable_total": self._listener.unreadable,
+                "hubex_watch_forgotten_total": self.forgotten,
+                "hubex_watch_spans_lost_total": self.lost_spans,
+            }
+            # While no events arrive, the figures of waiting messages are out of date: leave them out.
+            waiting = {vhost: store.waiting(vhost, now) for vhost in store.vhosts() if self._listener.hears}
+        samples = defaultdict[str, list[Sample]](list, {name: [((), value)] for name, value in plain.items()})
+        for vhost, each in waiting.items():
+            samples["hubex_watch_waiting"].append(((vhost,), each.messages))
+            samples["hubex_watch_oldest_waiting_seconds"].append(((vhost,), each.oldest_seconds))
+            samples["hubex_watch_late_pairs"].append(((vhost,), each.late_pairs))
+            for age, count in zip(AGES_SECONDS, each.older, strict=True):
+                samples["hubex_watch_waiting_older"].append(((vhost, f"{age:g}"), count))
         return samples
 
-    def _add_waiting(self, samples: dict[str, list[Sample]]) -> None:
-        """Only for vhosts whose events arrive: the figures of others would be out of date."""
-        store, now = self._open_store(), time.time()
-        try:
-            index = Index(store.database)
-            samples["hubex_watch_events_kept"].append(((), index.last + 1 - index.oldest))
-            samples["hubex_watch_events_early_total"].append(((), index.early))
-            for vhost, tally in self._tallies.items():
-                if not tally.hears:
-                    continue
-                waiting = store.waiting(vhost, now)
-                samples["hubex_watch_waiting"].append(((vhost,), waiting.messages))
-                samples["hubex_watch_oldest_waiting_seconds"].append(((vhost,), waiting.oldest_seconds))
-                samples["hubex_watch_late_pairs"].append(((vhost,), waiting.late_pairs))
-                for age, count in zip(AGES_SECONDS, waiting.older, strict=True):
-                    samples["hubex_watch_waiting_older"].append(((vhost, f"{age:g}"), count))
-        finally:
-            store.close()
-
-    def _acknowledgements(self, name: str) -> HistogramMetricFamily:
-        metric = BY_NAME[name]
-        family = HistogramMetricFamily(name, metric.meaning, labels=metric.labels)
-        for vhost, tally in self._tallies.items():
-            so_far, buckets = 0, []
-            for bound, count in zip((*ACKNOWLEDGEMENT_BOUNDS_SECONDS, float("inf")), tally.buckets, strict=True):
-                so_far += count
-                buckets.append((f"{bound}" if bound != float("inf") else "+Inf", so_far))
-            family.add_metric((vhost,), buckets, tally.waited_seconds)
+    def _acknowledgements(self, family: HistogramMetricFamily) -> HistogramMetricFamily:
+        bounds = [*map(str, ACKNOWLEDGEMENT_BOUNDS_SECONDS), "+Inf"]
+        for vhost, counts in list(self._buckets.items()):
+            family.add_metric((vhost,), list(zip(bounds, accumulate(counts), strict=True)), self._waited_seconds[vhost])
         return family

@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import closing
 from typing import Final, TypeVar
 
@@ -15,7 +15,8 @@ from starlette.routing import Route
 
 from admin.watch.api import WAIT_SECONDS_MAX, Events, Query
 from admin.watch.index import Index
-from admin.watch.metrics import Tally, WatchMetrics
+from admin.watch.listening import Listener
+from admin.watch.metrics import WatchMetrics
 from admin.watch.store import LATE_SECONDS, PAIRS_MAX, Store
 from router.status.http import json_response, metrics_route
 
@@ -29,16 +30,14 @@ _T = TypeVar("_T")
 class WatchPages:
     """Runs in the server's threads. Each request opens the store by itself."""
 
-    def __init__(
-        self, tallies: Mapping[str, Tally], open_store: Callable[[], Store], lost_spans: Callable[[], int] = int
-    ) -> None:
-        self._tallies, self._open_store, self._lost_spans = tallies, open_store, lost_spans
+    def __init__(self, listener: Listener, metrics: WatchMetrics, open_store: Callable[[], Store]) -> None:
+        self._listener, self._metrics, self._open_store = listener, metrics, open_store
         self.last_number = 0
         """The number of the newest stored event. The watch sets it, and requests that wait for an event poll it."""
 
     def routes(self) -> list[Route]:
         registry = CollectorRegistry()
-        registry.register(WatchMetrics(self._tallies, self._open_store, self._lost_spans))
+        registry.register(self._metrics)
         return [
             metrics_route(registry),
             Route("/pairs", self._pairs),
@@ -63,12 +62,11 @@ class WatchPages:
 
     def _pairs(self, request: Request) -> Response:
         pairs = self._read(lambda store: store.pairs(time.time()))
-        vhosts = {vhost: {"hears": tally.hears, "why": tally.listener.why} for vhost, tally in self._tallies.items()}
+        vhosts = {self._listener.login.vhost: {"hears": self._listener.hears, "why": self._listener.why}}
         return json_response({"late_after_seconds": LATE_SECONDS, "most": PAIRS_MAX, "vhosts": vhosts, "pairs": pairs})
 
     async def _livez(self, request: Request) -> Response:
-        why = {vhost: tally.listener.why for vhost, tally in self._tallies.items() if tally.listener.why}
-        return json_response({"alive": True, "why": why})
+        return json_response({"alive": True, "why": self._listener.why})
 
     def _read(self, read: Callable[[Store], _T]) -> _T:
         with closing(self._open_store()) as store:

@@ -1,6 +1,6 @@
-"""`hubex watch` as a process: a subscription in each vhost and an HTTP server, until a signal ends it.
+"""`hubex watch` as a process: it stores the hub's events and serves its pages, until a signal ends it.
 
-It can be killed and started again at any time. A second one is refused by the broker, and its pages say so.
+It can be killed and started again at any time. A second one gets no events while the first one runs.
 """
 
 import asyncio
@@ -8,18 +8,20 @@ import signal
 import sqlite3
 import sys
 import time
+from contextlib import closing, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from admin.watch.database import Transaction
 from admin.watch.index import Index
 from admin.watch.listening import Batch, Listener
-from admin.watch.metrics import Tally
+from admin.watch.metrics import WatchMetrics
 from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from client.connect import watch_login
 from router.broker.connection import cancelled
+from router.observe.events import MessageEvent
 from router.settings.config import Config
-from router.settings.directory_file import listed_content
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
 from router.status.http import HttpServer
@@ -31,35 +33,68 @@ TRIM_SECONDS: Final = 10.0
 
 
 async def watch(config: Config, server: HttpServer) -> None:
-    """Runs until SIGTERM or SIGINT. Raises SettingsError when the store cannot be used, before anything else."""
-    spans = _spans(config.otlp)
-    store = Store(config.watch.file)
-    try:
-        Index(store.database).create(time.time())
-        tallies: dict[str, Tally] = {}
-        pages = WatchPages(tallies, lambda: Store(config.watch.file), lambda: spans.lost_spans if spans else 0)
-        pages.last_number = Index(store.database).last
-        tallies |= {
-            vhost.name: _tally(config, vhost.name, store, pages, tallies, spans)
-            for vhost in listed_content(config).vhosts
-        }
+    """Run until SIGTERM or SIGINT. Raises SettingsError at once if the store or `otlp.url` cannot be used."""
+    with closing(Store(config.watch.file)) as store:
+        await Watch(config, store).run(server)
+
+
+class Watch:
+    """Connects the queue, the store, the metrics and the pages. Belongs to the event loop's thread."""
+
+    def __init__(self, config: Config, store: Store) -> None:
+        self._store, self._index = store, Index(store.database)
+        self._index.create(time.time())
+        login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
+        open_store = partial(Store, config.watch.file)
+        self._listener = Listener(login, self.take, _say)
+        self.metrics = WatchMetrics(self._listener, open_store)
+        self._pages = WatchPages(self._listener, self.metrics, open_store)
+        self._pages.last_number = self._index.last
+        self._spans = _spans(config.otlp)
+
+    async def run(self, server: HttpServer) -> None:
         stop = asyncio.Event()
-        loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(number, stop.set)
-        server.serve(pages.routes())
-        tasks = [loop.create_task(tally.listener.run()) for tally in tallies.values()]
-        tasks.append(loop.create_task(_trim_often(store, tallies)))
-        failing = [loop.create_task(stop.wait()), *tasks]
-        await asyncio.wait(failing, return_when=asyncio.FIRST_COMPLETED)
-        crashed = [task.exception() for task in tasks if task.done()]
-        await cancelled(*failing)
-        if crashed and (error := crashed[0]) is not None:
-            raise error
-    finally:
-        store.close()
-        if spans is not None:
-            spans.close()
+            asyncio.get_running_loop().add_signal_handler(number, stop.set)
+        server.serve(self._pages.routes())
+        tasks = [asyncio.create_task(work) for work in (stop.wait(), self._listener.run(), self._trim_often())]
+        done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        await cancelled(*pending)
+        if self._spans is not None:
+            self._spans.close()
+        for task in done:
+            task.result()
+
+    def take(self, batches: list[Batch]) -> None:
+        """Store the batches that are new, all or none. Raises sqlite3.Error."""
+        events: list[MessageEvent] = []
+        waited: list[tuple[str, float]] = []
+        forgotten, now = 0, time.time()
+        with Transaction(self._store.database):
+            for batch in batches:
+                step = self._index.advance(batch, now)
+                if step > 1:
+                    _say("events were lost: messages that waited until now are no longer watched")
+                    forgotten += self._store.forget()
+                if step > 0:
+                    self._index.add(batch, now)
+                    waited += self._store.take(batch.events)
+                    events += batch.events
+        self._pages.last_number = self._index.last
+        self.metrics.events += len(events)
+        self.metrics.forgotten += forgotten
+        for vhost, seconds in waited:
+            self.metrics.count_acknowledgement(vhost, seconds)
+        if self._spans is not None:
+            self._spans.add(events)
+            self.metrics.lost_spans = self._spans.lost_spans
+
+    async def _trim_often(self) -> None:
+        while True:
+            await asyncio.sleep(TRIM_SECONDS)
+            with suppress(sqlite3.Error):  # the listener reports it, because it cannot store either
+                self.metrics.forgotten += self._store.trim(time.time())
+                self._index.trim(time.time())
 
 
 def _spans(settings: OtlpConfig) -> "Spans | None":
@@ -74,43 +109,5 @@ def _spans(settings: OtlpConfig) -> "Spans | None":
     return Spans(settings)
 
 
-def _tally(
-    config: Config, vhost: str, store: Store, pages: WatchPages, tallies: dict[str, Tally], spans: "Spans | None"
-) -> Tally:
-    index = Index(store.database)
-
-    def take(batches: list[Batch]) -> None:
-        with Transaction(store.database):
-            events = index.take(vhost, batches, time.time())
-            waited = store.take(events)
-        pages.last_number = index.last
-        if spans is not None:
-            spans.add(events)
-        tally.events += len(events)
-        for waited_in, seconds in waited:
-            tallies.get(waited_in, tally).acknowledged(seconds)
-
-    def gap() -> None:
-        tally.forgotten += store.forget(vhost)
-
-    def say(text: str) -> None:
-        print(f"hubex watch: {vhost}: {text}", file=sys.stderr, flush=True)
-
-    def tell(why: str) -> None:
-        say(why or "its certificate can be used again")
-
-    tally = Tally(Listener(watch_login(config, vhost, tell), take, gap, say))
-    return tally
-
-
-async def _trim_often(store: Store, tallies: dict[str, Tally]) -> None:
-    while True:
-        await asyncio.sleep(TRIM_SECONDS)
-        try:
-            gone = store.trim(time.time())
-            Index(store.database).trim(time.time())
-        except sqlite3.Error:
-            continue  # the listeners report it: they cannot store either
-        for vhost, messages in gone.items():
-            if vhost in tallies:  # else the configuration no longer has it
-                tallies[vhost].forgotten += messages
+def _say(text: str) -> None:
+    print(f"hubex watch: {text}", file=sys.stderr, flush=True)

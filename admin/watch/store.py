@@ -5,7 +5,6 @@ message that is dropped for room counts as forgotten.
 """
 
 import sqlite3
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
@@ -127,8 +126,8 @@ class Store:
         is_news = status.state is State.ACKNOWLEDGED and before != (State.ACKNOWLEDGED,)
         return (vhost, max(0.0, ended_at - sent_at)) if is_news else None
 
-    def trim(self, now: float) -> Counter[str]:
-        """Apply the limits. Return how many waiting messages were dropped for room, by vhost."""
+    def trim(self, now: float) -> int:
+        """Apply the limits. Return how many waiting messages were dropped for room."""
         with Transaction(self._database) as database:
             database.execute("DELETE FROM delivery WHERE ended_at < ?", (now - ENDED_SECONDS,))
             database.execute("DELETE FROM delivery WHERE ended_at IS NULL AND sent_at < ?", (now - WAITING_SECONDS,))
@@ -137,20 +136,21 @@ class Store:
             if count > self._messages_max:
                 gone = database.execute(
                     "DELETE FROM delivery WHERE (id, client, recipient) IN (SELECT id, client, recipient FROM delivery"
-                    " ORDER BY ended_at IS NULL, coalesce(ended_at, sent_at) LIMIT ?) RETURNING vhost, ended_at",
+                    " ORDER BY ended_at IS NULL, coalesce(ended_at, sent_at) LIMIT ?) RETURNING ended_at",
                     (count - self._messages_max,),
                 ).fetchall()
             database.execute(_DROP_UNUSED_EVENTS, {"before": now - ENDED_SECONDS, "most": self._messages_max})
-            return Counter(vhost for vhost, ended_at in gone if ended_at is None)
+            return gone.count((None,))
 
-    def forget(self, vhost: str) -> int:
+    def forget(self) -> int:
         """Drop all waiting messages, because their answers may have been missed. Return how many there were."""
         with Transaction(self._database) as database:
-            database.execute(
-                "DELETE FROM recent WHERE id IN (SELECT id FROM delivery WHERE vhost = ? AND ended_at IS NULL)",
-                (vhost,),
-            )
-            return database.execute("DELETE FROM delivery WHERE vhost = ? AND ended_at IS NULL", (vhost,)).rowcount
+            database.execute("DELETE FROM recent WHERE id IN (SELECT id FROM delivery WHERE ended_at IS NULL)")
+            return database.execute("DELETE FROM delivery WHERE ended_at IS NULL").rowcount
+
+    def vhosts(self) -> list[str]:
+        """Return the vhosts in which messages wait, or were answered in the last hour."""
+        return [vhost for (vhost,) in self._database.execute("SELECT DISTINCT vhost FROM delivery")]
 
     def pairs(self, now: float) -> list[Pair]:
         """Return up to 1000 pairs, the one with the oldest message first."""

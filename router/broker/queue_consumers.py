@@ -8,7 +8,7 @@ from typing import Final
 from router.broker.management import ManagementError
 from router.broker.monitor import Consumer, Monitor
 from router.core.assignment import AWAY_SECONDS, QueueConsumers, worker_of
-from router.names import EVENTS, HUB_PREFIXES
+from router.names import HUB_PREFIXES
 
 READ_TIMEOUT_SECONDS: Final = 2.0
 """Short, because a stopping worker may have to wait this long."""
@@ -60,10 +60,9 @@ def worker_behind(consumer: Consumer, router_user: str) -> str | None:
     """Return the id of the worker behind a consumer, or None if the consumer is not the hub's.
 
     Anybody can choose a worker's tag, so the user decides. While the broker does not know the user yet, the queue does:
-    clients and listeners cannot consume from the hub's own.
-    """
+    clients cannot consume from the hub's own."""
     queue, user = consumer.queue.name, consumer.channel_details.user
-    is_hubs_queue = queue.startswith(HUB_PREFIXES) and not queue.startswith(f"{EVENTS}.")
+    is_hubs_queue = queue.startswith(HUB_PREFIXES)
     return worker_of(consumer.consumer_tag) if is_hubs_queue and user in (router_user, "") else None
 
 

@@ -26,6 +26,8 @@ PROBE_MAX_BYTES: Final = MIB
 DIRECTORY_MAX_BYTES: Final = 16 * MIB
 """Some hundred versions of a directory with a thousand clients."""
 DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
+EVENTS_MAX_BYTES: Final = 128 * MIB
+"""The events of some 80 000 messages: nine minutes at 150 messages/s."""
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
 
@@ -44,7 +46,6 @@ def hub_exchanges() -> Iterable[Exchange]:
         *(delay.name for delay in names.RETRY_QUEUES),
     ):
         yield Exchange(queue, "fanout")
-    yield Exchange(names.EVENTS, "topic")
     yield Exchange(names.SHARD_EXCHANGE, "direct")
     yield Exchange(names.INBOX_EXCHANGE, "direct")
     yield Exchange(names.ENTRANCE, "topic")
@@ -91,6 +92,12 @@ def hub_policies(config: Config) -> Iterable[Policy]:
         **a_day,
     )
     yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
+
+
+def events_policy() -> Policy:
+    """Return the policy of the watch's queue. It drops the oldest events, so a hub without a watch is not held up."""
+    limits: dict[str, str | int] = {"overflow": "drop-head", "message-ttl": names.KEPT_MAX_MS}
+    return _queue_policy("events", names.exactly(names.EVENTS), EVENTS_MAX_BYTES, **limits)
 
 
 def partner_policies(config: Config, clients: Iterable[Client]) -> Iterable[Policy]:

@@ -134,10 +134,9 @@ METRICS: Final = (
         " that it hit",
     ),
     Metric("hubex_blocked_seconds_total", _C, ("vhost",), "Time a publishing connection was blocked"),
-    # The event stream (hub.events).
-    Metric("hubex_events_published_total", _C, ("vhost",), "Events that the broker took for those who listen"),
-    Metric("hubex_events_dropped_total", _C, ("vhost",), "Events that somebody listened to and that were lost"),
-    Metric("hubex_events_listened", _G, ("vhost",), "Workers to whose events somebody listens"),
+    # The events for `hubex watch` (hub.events).
+    Metric("hubex_events_published_total", _C, (), "Events that the broker stored for the watch"),
+    Metric("hubex_events_dropped_total", _C, (), "Events that a worker dropped because the broker did not take them"),
     # The workers themselves.
     Metric("hubex_loop_lag_seconds", _G, (), "Lateness of the latest event loop", merge="max"),
     Metric("hubex_log_lines_lost_total", _C, (), "Log lines that a worker could not write"),
@@ -192,15 +191,15 @@ METRICS: Final = (
     ),
     Metric("hubex_build_info", _G, ("version",), "1, labelled with the hub's version", _SUPERVISOR),
     # `hubex watch`, on its own page.
-    Metric("hubex_watch_connected", _G, ("vhost",), "1 while the watch hears the event stream", _WATCH),
-    Metric("hubex_watch_heard_age_seconds", _G, ("vhost",), "Time since the last word of a worker", _WATCH),
-    Metric("hubex_watch_events_total", _C, ("vhost",), "Events heard", _WATCH),
+    Metric("hubex_watch_connected", _G, (), "1 while the watch is subscribed to `hub.events`", _WATCH),
+    Metric("hubex_watch_heard_age_seconds", _G, (), "Time since the last batch of any worker", _WATCH),
+    Metric("hubex_watch_events_total", _C, (), "Events heard", _WATCH),
     Metric("hubex_watch_spans_lost_total", _C, (), "Spans that the collector of `otlp.url` did not take", _WATCH),
     Metric("hubex_watch_events_kept", _G, (), "Events that the watch keeps, of 24 hours at most", _WATCH),
     Metric("hubex_watch_events_early_total", _C, (), "Events that went for room before their 24 hours", _WATCH),
-    Metric("hubex_watch_unreadable_total", _C, ("vhost",), "Batches that were no events", _WATCH),
+    Metric("hubex_watch_unreadable_total", _C, (), "Batches that were no events", _WATCH),
     Metric(
-        "hubex_watch_forgotten_total", _C, ("vhost",),
+        "hubex_watch_forgotten_total", _C, (),
         "Messages given up without knowing their end, after a gap or for room", _WATCH,
     ),
     Metric("hubex_watch_waiting", _G, ("vhost",), "Messages in inboxes without functional acknowledgement", _WATCH),

@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from router.observe.events import Event, Notice, constants
+from router.observe.events import Event, MessageEvent, Notice, constants
 from router.observe.sink import Sink
 
 BACKLOG_BYTES = 8 * 1024 * 1024
@@ -40,15 +40,15 @@ def complain_on_stderr(text: str) -> None:
         pass
 
 
-def _ignore(_: Sequence[Event]) -> None: ...
+def _ignore(_: Sequence[bytes]) -> None: ...
 
 
 class EventLog:
     """The log lines of one process, to standard output ("-") or appended to a file.
 
     Any thread may call `event(struct)`; the struct may not change afterwards. One thread, that of the event loop, calls
-    `flush`. `tee` gets the events of each flush, and may neither block nor raise. Memory: `backlog_bytes`, and the
-    events since the last flush.
+    `flush`. `tee` gets the lines about messages at each flush, and may neither block nor raise. Memory:
+    `backlog_bytes`, and the events since the last flush.
     """
 
     def __init__(
@@ -59,7 +59,7 @@ class EventLog:
         backlog_bytes: int = BACKLOG_BYTES,
         gather_seconds: float = GATHER_SECONDS,
         complain: Callable[[str], None] = complain_on_stderr,
-        tee: Callable[[Sequence[Event]], None] = _ignore,
+        tee: Callable[[Sequence[bytes]], None] = _ignore,
     ) -> None:
         self._worker, self._tee = worker, tee
         self._backlog_bytes = backlog_bytes
@@ -102,15 +102,16 @@ class EventLog:
             return
         pending = self._pending.copy()
         del self._pending[: len(pending)]  # another thread may have added to them meanwhile
-        self._tee(pending)
-        chunk = self._encoded(pending)
-        size_bytes = len(chunk)
-        if self._closed or self._handed_bytes - self._done_bytes + size_bytes > self._backlog_bytes:
-            self._overflow_lines += len(pending)
+        lines = self._encoded(pending)
+        self._tee([line for line, event in zip(lines, pending, strict=True) if line and type(event) is MessageEvent])
+        chunk, count = b"".join(lines), len(lines) - lines.count(b"")
+        if self._closed or self._handed_bytes - self._done_bytes + len(chunk) > self._backlog_bytes:
+            self._overflow_lines += len(lines)
         else:
-            self._handed_bytes += size_bytes
-            self._handed_lines += len(pending)
-            self._chunks.append((chunk, len(pending)))
+            self._overflow_lines += len(lines) - count
+            self._handed_bytes += len(chunk)
+            self._handed_lines += count
+            self._chunks.append((chunk, count))
         if not self._wake.is_set():
             self._wake.set()
 
@@ -127,16 +128,14 @@ class EventLog:
         self._overflow_lines += self._handed_lines - self._done_lines
         return False
 
-    def _encoded(self, events: list[Event]) -> bytes:
-        """The lines of `events`. An event that cannot be encoded is removed and counted as lost."""
+    def _encoded(self, events: list[Event]) -> list[bytes]:
+        """Return the line of each event; an empty one if the event cannot be encoded."""
         try:
             # JSON has no raw newlines, so each `}` before a newline ends a line.
-            return self._line_end.join(self._encoder.encode_lines(events).split(b"}\n"))
+            heads, end = self._encoder.encode_lines(events).split(b"}\n"), self._line_end
+            return [head + end for head in heads[:-1]]
         except Exception:  # one bad event: encode each by itself, so that the others are kept
-            lines = [line for line in map(self._mended, events) if line]
-            self._overflow_lines += len(events) - len(lines)
-            del events[len(lines) :]
-            return b"".join(lines)
+            return [self._mended(event) for event in events]
 
     def _mended(self, event: Event) -> bytes:
         """The line of `event` with lone surrogates escaped; empty when it still cannot be encoded."""

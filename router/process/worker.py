@@ -28,11 +28,12 @@ from router.core.clients import DirectoryError
 from router.core.decisions import Rules
 from router.core.version import content_of
 from router.observe.crash_output import hide_values, report_unawaited, traceback_of
-from router.observe.event_publisher import EventStreams
+from router.observe.event_publisher import EventLink
 from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
+from router.observe.stream import EventStream
 from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import AFTER_CRASH_VARIABLE, SupervisorLink, refuse, replica_name, supervised_workers
 from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
@@ -58,8 +59,8 @@ class Worker:
         self._config, self._index = config, index
         self._workers = supervised_workers(os.environ)
         self._replica = replica_name(os.environ)
-        self._streams = EventStreams(index)
-        self._log = EventLog(config.log.target, worker=index, tee=self._streams.take)
+        self._events = EventStream()
+        self._log = EventLog(config.log.target, worker=index, tee=self._events.offer)
         self._counts = Counts()
         self._sessions: dict[str, VhostSession] = {}
         self._running: list[asyncio.Task[None]] = []
@@ -94,6 +95,8 @@ class Worker:
         following = loop.create_task(follower.run())
         following.add_done_callback(self._session_ended)
         others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often())]
+        events = EventLink(self._url(self._config.hub.vhost, "events"), self._events, lambda: next_context(self._tls))
+        publishing = loop.create_task(events.run())
         await self._stop.wait()
         tasks = self._running
         stops = [loop.create_task(session.stop(self._drain_seconds)) for session in self._sessions.values()]
@@ -104,7 +107,8 @@ class Worker:
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         await cancelled(*tasks, *others)
         self._flush()
-        await self._streams.stop()
+        await events.drain()
+        await cancelled(publishing)
         self._link.finish(self._counts.changes())
         self._log.close(2.0)
         failed = any(not task.cancelled() and task.exception() is not None for task in (*tasks, following))
@@ -190,7 +194,6 @@ class Worker:
         task = asyncio.get_running_loop().create_task(session.run())
         task.add_done_callback(self._session_ended)
         self._running.append(task)
-        self._streams.start(vhost, self._url(vhost, "events"), lambda: next_context(self._tls))
 
     def _id(self, index: int) -> str:
         """The name of a worker of this supervisor, unique on the broker."""
@@ -285,7 +288,8 @@ class Worker:
         cell("hubex_log_lines_lost_total").n = self._log.lost_lines
         cell("hubex_log_written_seconds").n = self._log.written_at
         self._counts.cell("hubex_loop_lag_seconds").n = self._link.lag_seconds
-        self._streams.count(self._counts)
+        cell("hubex_events_published_total").n = self._events.published
+        cell("hubex_events_dropped_total").n = self._events.dropped
 
     def _certificates_read(self, why: str) -> None:
         """`why` they cannot be used; "" when they can again."""

@@ -286,8 +286,8 @@ class LogConfig(_Section, frozen=True):
 
 
 class WatchConfig(_Section, frozen=True):
-    # It can only read the event stream.
-    user: Annotated[str, Meta(min_length=1, description="The broker's user that listens to the event stream.")] = (
+    # It can only read the queue of events.
+    user: Annotated[str, Meta(min_length=1, description="The broker's user that `hubex watch` logs in as.")] = (
         "hubex-watch"
     )
     # There is no default secret.

@@ -363,12 +363,6 @@ class Hub:
             )
         return self._admin
 
-    def watcher(self) -> Amqp:
-        """A connection of the user that listens to the event stream, the caller's to close."""
-        watch, cluster = load_config(self.config, {}).watch, self.cluster
-        secret = watch.secret() if cluster.certificates is None else secret_of(cluster, watch.user)
-        return Amqp(cluster.address, cluster.amqp_port, self.vhost, watch.user, secret)
-
     @property
     def management(self) -> Management:
         cluster = self.cluster

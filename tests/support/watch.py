@@ -32,7 +32,7 @@ class Watch:
 
     def start(self) -> None:
         self.spawn()
-        wait_until("the watch hears", lambda: self.page().get("vhosts", {}).get(self._hub.vhost, {}).get("hears"))
+        wait_until("the watch hears", lambda: any(each["hears"] for each in self.page().get("vhosts", {}).values()))
 
     def kill(self) -> None:
         if self.process is not None:

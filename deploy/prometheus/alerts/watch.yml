@@ -1,4 +1,4 @@
-# Who is heard and who is not: the event stream, and `hubex watch`, which listens to it.
+# `hubex watch`, and the events that the workers send to it.
 groups:
   - name: hub-watch
     rules:
@@ -22,16 +22,16 @@ groups:
           summary: 'The watch at {{ $labels.instance }} hears nothing: nobody knows what is acknowledged'
           runbook_url: '{{ $externalLabels.runbooks }}#hubwatchblind'
       - alert: HubWatchForgets
-        expr: sum by (vhost) (increase(hubex_watch_forgotten_total[15m])) > 0
+        expr: sum(increase(hubex_watch_forgotten_total[15m])) > 0
         labels: {severity: warning, team: hub}
         annotations:
           summary: >-
-            {{ $value | humanize }} messages of {{ $labels.vhost }} were given up by the watch: whether they were
+            {{ $value | humanize }} messages were given up by the watch: whether they were
             acknowledged nobody can tell
           runbook_url: '{{ $externalLabels.runbooks }}#hubwatchforgets'
       - alert: HubEventsDropped
-        expr: sum by (vhost) (increase(hubex_events_dropped_total[15m])) > 0
+        expr: sum(increase(hubex_events_dropped_total[15m])) > 0
         labels: {severity: warning, team: hub}
         annotations:
-          summary: '{{ $value | humanize }} events of {{ $labels.vhost }} were lost to those who listen: who is too slow?'
+          summary: '{{ $value | humanize }} events did not reach the queue of the watch: are the broker and its topology well?'
           runbook_url: '{{ $externalLabels.runbooks }}#hubeventsdropped'

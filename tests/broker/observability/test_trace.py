@@ -14,7 +14,7 @@ from tests.support.log_lines import read
 from tests.support.messages import inner
 
 MESSAGES = 1000
-LOG_ALONE = {"HUBEX_MANAGEMENT__PASSWORD_FILE": ""}
+LOG_ALONE = {"HUBEX_MANAGEMENT__PASSWORD_FILE": "", "HUBEX_MONITOR__PASSWORD_FILE": ""}
 """Nobody can ask the inboxes, which are emptied while the tests look: the same question has the same answer."""
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 

@@ -1,17 +1,16 @@
 """`hubex watch` beside a real hub: what waits for its acknowledgement, through kills and restarts of the watch."""
 
 import json
-import os
 import signal
-import subprocess
 from collections.abc import Iterator
 
 import pytest
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
+from router.settings.config import load_config
 from tests.support.collector import Collector
-from tests.support.hub import CHECKOUT, FENCE, HUBEX, A, Hub, S, started, wait_until
+from tests.support.hub import FENCE, A, Hub, S, started, wait_until
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
 
@@ -37,7 +36,6 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collect
 def watch(hub: Hub) -> Iterator[Watch]:
     watch = Watch(hub)
     watch.start()
-    hub.wait_metric("hubex_events_listened", 2)
     yield watch
     watch.kill()
 
@@ -75,31 +73,10 @@ def test_it_knows_what_waits_whatever_happens_to_it(hub: Hub, watch: Watch) -> N
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_its_metrics_name_nobody_and_a_second_one_hears_nothing(hub: Hub, watch: Watch) -> None:
+def test_its_metrics_name_nobody(watch: Watch) -> None:
     text = watch.get("/metrics")
-    assert f'hubex_watch_connected{{vhost="{hub.vhost}"}} 1.0' in text
+    assert "hubex_watch_connected 1.0" in text and "hubex_watch_waiting{" in text
     assert A not in text and S not in text
-    second = Watch(hub)
-    second.port = watch.port + 1
-    elsewhere = {"HUBEX_WATCH__PORT": str(second.port), "HUBEX_WATCH__FILE": str(hub.folder / "2.sqlite")}
-    command = [*HUBEX, "watch", "--config", str(hub.config)]
-    second.process = subprocess.Popen(command, cwd=CHECKOUT, env=os.environ | elsewhere, stdin=subprocess.DEVNULL)
-    try:
-        wait_until("it says why", lambda: "another `hubex watch`" in str(second.page().get("vhosts")))
-        assert not second.page()["vhosts"][hub.vhost]["hears"]
-    finally:
-        second.kill()
-
-
-def test_a_long_absence_is_no_lateness(hub: Hub, watch: Watch) -> None:
-    """Its queue is gone: what was acknowledged meanwhile nobody can tell."""
-    deliver(hub)
-    watch.wait_pair(1, 3)
-    watch.kill()
-    hub.management.delete("queues", hub.vhost, "hub.events.watch")  # as the broker does after ten minutes
-    watch.start()
-    wait_until("nothing waits", lambda: all(not pair["in_inbox"] for pair in watch.page()["pairs"]))
-    assert f'hubex_watch_forgotten_total{{vhost="{hub.vhost}"}} 1.0' in watch.get("/metrics")
 
 
 def test_a_message_that_was_rejected_and_is_sent_again_waits(hub: Hub, watch: Watch) -> None:
@@ -146,6 +123,42 @@ def test_a_trace_context_is_passed_on_and_its_message_is_a_span(hub: Hub, watch:
     (span,) = wait_until("its span", lambda: [span for span in collector.spans() if span.trace_id.hex() == trace_id])
     assert (span.name, span.parent_span_id.hex()) == ("hub forwarded", parent_id)
     assert "\nhubex_watch_spans_lost_total 0.0\n" in watch.get("/metrics")
+
+
+# A gap makes the watch forget what waits, so the tests that may cause one come last.
+
+
+def published(hub: Hub) -> None:
+    """Wait until the broker has every event of the log."""
+
+    def is_done() -> bool:
+        logged = [line for line in hub.events() if line["event"] != "notice"]
+        return hub.metric("hubex_events_published_total") == len(logged)
+
+    wait_until("all events are confirmed", is_done)
+
+
+def test_events_wait_in_the_workers_while_their_queue_is_missing(hub: Hub, watch: Watch) -> None:
+    hub.management.delete("queues", load_config(hub.config, {}).hub.vhost, "hub.events")
+    identifier = deliver(hub)
+    hub.wait_event("forwarded", distribution_id=identifier)
+    assert "hub.events" in hub.apply()
+    wait_until("the watch has it", lambda: '"forwarded"' in watch.get(f"/events?id={identifier}"))
+    assert hub.metric("hubex_events_dropped_total") == 0
+
+
+def test_after_a_gap_nothing_is_called_late(hub: Hub, watch: Watch) -> None:
+    """Whatever waited may have been acknowledged in the gap."""
+    watch.kill()
+    hub.wait_event("forwarded", distribution_id=deliver(hub))
+    published(hub)
+    queue = ("queues", load_config(hub.config, {}).hub.vhost, "hub.events")
+    hub.management.delete(*queue)  # as if it had overflowed
+    hub.apply()
+    watch.start()
+    acknowledge(hub, deliver(hub))
+    wait_until("it has noticed", lambda: "hubex_watch_forgotten_total 0.0" not in watch.get("/metrics"))
+    wait_until("nothing waits", lambda: all(not pair["in_inbox"] for pair in watch.page()["pairs"]))
 
 
 def test_it_ends_when_told(watch: Watch) -> None:

@@ -29,6 +29,8 @@ MESSAGES = 1000
 SENDERS = tuple(f"fr.health.samu{number:03d}" for number in range(1, 9))
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE), *map(Client, SENDERS))
 REFUSED, RETRIED = 50, 5
+NO_BROKER = {"HUBEX_MANAGEMENT__PASSWORD_FILE": "", "HUBEX_MONITOR__PASSWORD_FILE": ""}
+"""Otherwise a trace would say, after 15 s, that an inbox has been emptied."""
 
 
 class Replica:
@@ -64,8 +66,6 @@ def second(hub: Hub) -> Iterator[Replica]:
 def watch(hub: Hub, second: Replica) -> Iterator[Watch]:
     watch = Watch(hub)
     watch.start()
-    hub.wait_metric("hubex_events_listened", 2)
-    wait_until("the second replica knows it", lambda: second.process.gauge("hubex_events_listened") == (2,))
     yield watch
     watch.kill()
 
@@ -152,9 +152,7 @@ def sent(hub: Hub, second: Replica, watch: Watch) -> list[str]:
 
 
 def traced(hub: Hub, config: Any, identifier: str, **environment: str) -> list[dict[str, Any]]:
-    done = hub.hubex(
-        "trace", identifier, "--json", "--config", str(config), HUBEX_MANAGEMENT__PASSWORD_FILE="", **environment
-    )
+    done = hub.hubex("trace", identifier, "--json", "--config", str(config), **NO_BROKER, **environment)
     assert done.returncode == 0 and done.stderr == "", done.stderr
     return [json.loads(line) for line in done.stdout.splitlines()]
 

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from deploy.local import LocalCluster
+from router.settings.config import load_config
 from tests.support.hub import A2, A, Hub, S, removed_afterwards, wait_until
 from tests.support.watch import Watch
 
@@ -15,7 +16,14 @@ from tests.support.watch import Watch
 def connection_of_the_watch(hub: Hub) -> dict[str, Any] | None:
     """As the management API tells it, some seconds late."""
     all_of_them = hub.management.get("connections")
-    return next((each for each in all_of_them if (each["vhost"], each["user"]) == (hub.vhost, "hubex-watch")), None)
+    return next(
+        (
+            each
+            for each in all_of_them
+            if (each["vhost"], each["user"]) == (load_config(hub.config, {}).hub.vhost, "hubex-watch")
+        ),
+        None,
+    )
 
 
 def test_the_watch_listens_by_its_own_certificate_and_nobody_by_a_clients(
@@ -28,7 +36,6 @@ def test_the_watch_listens_by_its_own_certificate_and_nobody_by_a_clients(
         watch = Watch(hub)
         watch.start()
         try:
-            hub.wait_metric("hubex_events_listened", 2)
             payload = a.send(a.message(s))
             s.receives(payload)
             watch.wait_pair(1, 0)

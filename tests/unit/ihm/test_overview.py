@@ -9,7 +9,7 @@ from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
 from router.status.health import Health
 
-VHOST = Config().vhosts[0].name
+VHOST = "v"
 
 
 class Api(Management):

@@ -193,18 +193,15 @@ def test_the_router_reads_what_it_consumes_and_writes_to_what_clients_cannot(des
     assert rights.configure == "^$"
 
 
-def test_who_listens_reads_events_and_declares_its_own_queues_for_them(desired: DesiredVhost) -> None:
-    (rights,) = (rights for rights in desired.rights if rights.user == "hubex-watch")
-    objects = [e.name for e in desired.exchanges] + [q.name for q in desired.queues] + ["amq.default", "amq.topic"]
-    assert [name for name in objects if re.search(rights.read, name)] == [names.EVENTS]
-    assert not any(re.search(pattern, name) for name in objects for pattern in (rights.write, rights.configure))
-    for name, may in (("hub.events.watch", True), ("hub.eventsx", False), ("x.hub.events.watch", False)):
-        assert [bool(re.search(p, name)) for p in (rights.configure, rights.write, rights.read)] == [may] * 3
-
-
-def test_the_hubs_own_vhost_has_the_directory_and_only_the_administrator_writes_there() -> None:
-    own, _ = desired_vhosts(config_in(), version(A, B))
-    assert (own.name, [queue.name for queue in own.queues]) == (names.HUB_VHOST, [names.DIRECTORY])
-    admin, router = own.rights
-    assert (admin.user, router.user) == ("hubex-admin", "hubex-router")
-    assert (router.configure, router.write, router.read) == ("^$", "^$", names.exactly(names.DIRECTORY))
+def test_the_hubs_own_vhost_has_the_directory_and_the_events_and_least_rights() -> None:
+    own, other = desired_vhosts(config_in(), version(A, B))
+    assert (own.name, [queue.name for queue in own.queues]) == (names.HUB_VHOST, [names.DIRECTORY, names.EVENTS])
+    admin, router, watch = own.rights
+    events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY)
+    assert (admin.user, router.user, watch.user) == ("hubex-admin", "hubex-router", "hubex-watch")
+    assert (router.configure, router.write, router.read) == ("^$", events, directory)
+    assert (watch.configure, watch.write, watch.read) == ("^$", "^$", events)
+    assert watch.user not in {rights.user for rights in other.rights}
+    (policy,) = own.policies
+    assert policy.pattern == events and policy.definition["overflow"] == "drop-head"
+    assert policy.definition["max-length-bytes"]

@@ -140,17 +140,6 @@ def test_stray_bindings_of_the_hubs_exchanges_go_and_others_stay(config: Config)
     assert result.left_alone == ("[v] queue tap: not the hub's",)
 
 
-def test_who_listens_to_the_event_stream_is_left_alone_and_not_spoken_of(config: Config) -> None:
-    actual = applied(config, version(A))
-    bound = Binding(names.EVENTS, "hub.events.watch", "#")
-    more = changed(
-        actual,
-        bindings=actual.vhosts[VHOST].bindings | {bound},
-        queues=(*actual.vhosts[VHOST].queues, ActualQueue("hub.events.watch")),
-    )
-    assert repaired(config, more, A) == Plan()
-
-
 def test_an_old_policy_of_the_hub_goes_and_a_weak_foreign_one_stays(config: Config) -> None:
     actual = applied(config, version(A))
     old = Policy("hub-old", "^x$", "queues", 1, {})

@@ -20,7 +20,7 @@ def test_a_broker_that_is_away_is_told_once_and_tried_again(monkeypatch: pytest.
             said.append(text)
             told.set()
 
-        listener = Listener(Login("127.0.0.1", 1, "v", "u", "p"), lambda _: None, pytest.fail, say)
+        listener = Listener(Login("127.0.0.1", 1, "v", "u", "p"), lambda _: None, say)
         running = asyncio.create_task(listener.run())
         await told.wait()
         await asyncio.sleep(0.2)
@@ -30,4 +30,4 @@ def test_a_broker_that_is_away_is_told_once_and_tried_again(monkeypatch: pytest.
 
     listener = asyncio.run(asyncio.wait_for(try_for_a_while(), 20))
     assert said == ["no broker answers at 127.0.0.1:1, or the connection to it was lost"]
-    assert listener.why == said[0] and listener.heard_at is None
+    assert listener.why == said[0] and not listener.hears

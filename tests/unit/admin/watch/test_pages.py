@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from admin.watch.index import Index
-from admin.watch.listening import Listener
-from admin.watch.metrics import BLIND_SECONDS, Tally
+from admin.watch.listening import BLIND_SECONDS, Listener
+from admin.watch.metrics import WatchMetrics
 from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from client.connect import Login
@@ -20,14 +20,14 @@ from tests.support.pages import page, served
 
 
 @pytest.fixture
-def tally() -> Tally:
-    made = Tally(Listener(Login("127.0.0.1", 1, "v", "u", "p"), lambda _: None, lambda: None, lambda _: None))
-    made.listener.why, made.listener.heard_at = "", time.monotonic()
+def listener() -> Listener:
+    made = Listener(Login("127.0.0.1", 1, "v", "u", "p"), lambda _: None, lambda _: None)
+    made.why = ""
     return made
 
 
 @pytest.fixture
-def port(tally: Tally, tmp_path: Path) -> Iterator[int]:
+def port(listener: Listener, tmp_path: Path) -> Iterator[int]:
     file = tmp_path / "watch.sqlite"
     old = datetime.fromtimestamp(time.time() - 400, UTC)
     store = Store(file)
@@ -35,13 +35,14 @@ def port(tally: Tally, tmp_path: Path) -> Iterator[int]:
     store.take(
         [message_event("forwarded", at=old, vhost="v", distribution_id="a_1", sender="a", recipient="b", kind="Report")]
     )
-    with served(WatchPages({"v": tally}, lambda: Store(file)).routes()) as port:
+    metrics = WatchMetrics(listener, lambda: Store(file))
+    metrics.count_acknowledgement("v", 2.0)
+    metrics.count_acknowledgement("v", 9999.0)
+    with served(WatchPages(listener, metrics, lambda: Store(file)).routes()) as port:
         yield port
 
 
-def test_every_metric_of_the_watch_is_exported(port: int, tally: Tally) -> None:
-    tally.acknowledged(2.0)
-    tally.acknowledged(9999.0)
+def test_every_metric_of_the_watch_is_exported(port: int) -> None:
     status, text = page(port, "/metrics")
     assert status == 200
     for metric in METRICS:
@@ -66,18 +67,16 @@ def test_pairs_are_told_with_their_names(port: int) -> None:
     assert 400 <= pair["oldest_seconds"] < 500
 
 
-@pytest.mark.parametrize("deafness", ["never", "long ago", "disconnected"])
-def test_who_hears_nothing_claims_nothing(port: int, tally: Tally, deafness: str) -> None:
-    if deafness == "never":
-        tally.listener.heard_at = None
-    elif deafness == "long ago":
-        tally.listener.heard_at = time.monotonic() - BLIND_SECONDS - 1
+@pytest.mark.parametrize("deafness", ["long ago", "disconnected"])
+def test_who_hears_nothing_claims_nothing(port: int, listener: Listener, deafness: str) -> None:
+    if deafness == "long ago":
+        listener.heard_at = time.monotonic() - BLIND_SECONDS - 1
     else:
-        tally.listener.why = "no broker answers"
+        listener.why = "no broker answers"
     text = page(port, "/metrics")[1]
     assert "hubex_watch_late_pairs{" not in text and "hubex_watch_waiting{" not in text
     connected = 0 if deafness == "disconnected" else 1
-    assert f'hubex_watch_connected{{vhost="v"}} {connected}.0' in text
+    assert f"hubex_watch_connected {connected}.0" in text
     assert msgspec.json.decode(page(port, "/pairs")[1])["vhosts"]["v"]["hears"] is False
 
 

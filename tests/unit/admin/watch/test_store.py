@@ -160,13 +160,13 @@ def test_rows_are_bounded_and_who_goes_unended_is_counted(tmp_path: Path) -> Non
     store = Store(tmp_path / "watch.sqlite", messages_max=10)
     store.take([sent(number, number) for number in range(12)])
     store.take([about(0, 0.0)])
-    assert store.trim(T0) == {"v": 1}
+    assert store.trim(T0) == 1
     assert waiting(store) == 10
     store.take([sent(number, number) for number in range(20, 25)])
     store.take([about(number, 99.0) for number in range(20, 25)])
     assert not store.trim(T0), "what has ended goes before what waits, however old that is"
     assert waiting(store) == 10
-    assert store.forget("w") == 0 and store.forget("v") == 10
+    assert store.forget() == 10
     assert waiting(store) == 0
 
 

@@ -28,7 +28,7 @@ PUT: Final = "hubex_inbox_messages_total"
 INBOX_ONLY, OTHER_ONLY = (f'queue="fr.health.{name}.in.message"' for name in ("essai", "autre"))
 CONSUMERS: Final = "rabbitmq_detailed_queue_consumers"
 SENT: Final = "hubex_sender_messages_total"
-WATCH: Final = 'job="hubex-watch",instance="hub-1:9439",vhost="15-18"'
+WATCH: Final = 'job="hubex-watch",instance="hub-1:9439"'
 NODE: Final = 'job="rabbitmq",instance="node-1:15692"'
 GIB: Final = 1 << 30
 DAY_MINUTES: Final = 1440
@@ -271,12 +271,12 @@ MONITORING: Final = (
 )  # fmt: skip
 
 WATCHING: Final = (
-    level("HubUnacknowledged", f"hubex_watch_late_pairs{{{WATCH}}}", 0, 2),
+    level("HubUnacknowledged", f'hubex_watch_late_pairs{{{WATCH},vhost="15-18"}}', 0, 2),
     level("HubWatchBlind", f"hubex_watch_connected{{{WATCH}}}", 1, 0),
     level("HubWatchBlind", f"hubex_watch_heard_age_seconds{{{WATCH}}}", 1, 900),
     level("HubWatchBlind", 'up{job="hubex-watch",instance="hub-1:9439"}', 1, 0),
     once("HubWatchForgets", f"hubex_watch_forgotten_total{{{WATCH}}}", 40),
-    once("HubEventsDropped", f"hubex_events_dropped_total{{{VHOST}}}", 40),
+    once("HubEventsDropped", f"hubex_events_dropped_total{{{HUB}}}", 40),
 )
 
 CASES: Final = {

@@ -49,7 +49,6 @@ def test_a_workers_tag_makes_no_worker_of_another_users_consumer() -> None:
     answer = [
         consumer("x.in.info", "hubex.ghost-0.x", True, {"user": "fr.health.x"}),
         consumer("x.in.info", "hubex.ghost-1.x", True),  # it has just come: the broker does not know its user yet
-        consumer("hub.events.x", "hubex.ghost-2.x", True),
         consumer("dispatch.00", "hubex.ghost-3.dispatch.00", True, {"user": "hubex-admin"}),
         consumer("dispatch.00", "hubex.a-0.dispatch.00", False, {"user": ROUTER}),
     ]

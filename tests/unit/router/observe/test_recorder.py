@@ -10,7 +10,7 @@ from router.conversions.convert import Side
 from router.core.decide import decide
 from router.core.decisions import Convert
 from router.core.relay import convert_for_reader
-from router.observe.events import MessageEvent
+from router.observe.events import MessageEvent, decode_event
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
@@ -48,14 +48,15 @@ def test_what_alerts_are_on_is_there_before_it_happens(tmp_path: Path) -> None:
 
 def test_what_an_acknowledgement_says_is_in_its_line_and_in_its_event(tmp_path: Path) -> None:
     told: list[MessageEvent] = []
-    log = EventLog(str(tmp_path / "log"), tee=lambda events: told.extend(events))  # type: ignore[arg-type]
+    log = EventLog(str(tmp_path / "log"), tee=lambda events: told.extend(map(decode_event, events)))
     recorder = Recorder(log, Counts(), 0, "v")
     for says in ({"refused": True, "step": "ERREUR"}, {}):
         taken = delivery(body(distributionKind="Ack", content=[reference(**says)]), SAMU.publish_keys[1])
         taken.decision = decide(taken, rules(EasyPack()), NOW)
         recorder.settled(taken, 0.001)
+    recorder.notice("info", "x", "not for the watch")
     assert log.close()
-    refused, plain = map(msgspec.json.decode, (tmp_path / "log").read_bytes().splitlines())
+    refused, plain, _ = map(msgspec.json.decode, (tmp_path / "log").read_bytes().splitlines())
     assert (refused["hubex.ack_refused"], refused["hubex.ack_step"]) == (True, "ERREUR")
     assert not {"hubex.ack_refused", "hubex.ack_step"} & plain.keys()
     assert [(event.ack_refused, event.ack_step) for event in told] == [
