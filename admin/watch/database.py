@@ -11,9 +11,9 @@ BUSY_SECONDS: Final = 5.0
 
 
 def open_database(file: Path, key: str, schema: str) -> sqlite3.Connection:
-    """A connection for one thread. A new file can be read by its owner alone, for it tells who writes to whom; SQLite
-    gives its other files the same mode. Raises SettingsError about `key`, when it is no such file or cannot be written.
-    """
+    """Open a database for one thread. Raises SettingsError about `key` if it is none or cannot be written.
+
+    Only its owner can read a new file, because it says who writes to whom."""
     try:
         # Never open a file that is there: closing it again would drop the locks of this process's other connections,
         # and another process could then remove the write-ahead log that they use (sqlite.org/howtocorrupt.html, 2.2).

@@ -71,7 +71,7 @@ class Audit:
 
 
 def account() -> str:
-    """The account that runs this command."""
+    """Return the name of the account that runs this command."""
     uid = os.getuid()
     try:
         return pwd.getpwuid(uid).pw_name

@@ -17,7 +17,7 @@ MOST_FRAMES: Final = 20
 
 
 def traceback_of(error: BaseException) -> str:
-    """`function:line < function:line …` of the error's innermost frames, the innermost first."""
+    """Format an error's innermost frames as `function:line < function:line …`, innermost first."""
     found = []
     trace = error.__traceback__
     while trace is not None:

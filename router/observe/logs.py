@@ -33,7 +33,7 @@ ROTATION_CHECK_SECONDS = 1.0
 
 
 def complain_on_stderr(text: str) -> None:
-    """One line on standard error; silent when even that cannot be written."""
+    """Write one line to standard error. Ignore a failure to write it."""
     try:
         os.write(2, f"hubex: {text}\n".encode())
     except OSError:
@@ -138,7 +138,7 @@ class EventLog:
             return [self._mended(event) for event in events]
 
     def _mended(self, event: Event) -> bytes:
-        """The line of `event` with lone surrogates escaped; empty when it still cannot be encoded."""
+        """Encode an event with its lone surrogates escaped. Return no bytes if that fails too."""
         try:
             mended = {
                 name: value.encode("utf-8", "backslashreplace").decode()
@@ -227,7 +227,7 @@ class _Losses:
         self._complain_at = 0.0
 
     def report(self, lost_lines: int, failure: OSError | None) -> None:
-        """Call after each write."""
+        """Announce the start of a loss. Call it after each write."""
         if lost_lines == self._seen_lost and failure is None:
             return
         self._seen_lost = lost_lines
@@ -241,7 +241,7 @@ class _Losses:
                 self._complain(f"{self._subject}: {cause}; lines are being lost")
 
     def over(self) -> int:
-        """Call after a write without failure: the number of lost lines when a loss has just ended, else 0."""
+        """Return the number of lost lines if a loss has just ended, else 0. Call it after a successful write."""
         if not self.losing or time.monotonic() < self._lost_at + LOSS_OVER_SECONDS:
             return 0
         self.losing = False

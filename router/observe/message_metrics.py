@@ -33,8 +33,7 @@ _Cells = tuple[Cell, Cell, Cell]
 
 
 def outcome_of(decision: Decision) -> str:
-    """The `outcome` label of a settled input: the action of its log line, except for dead letters and expired
-    messages."""
+    """Return the `outcome` label of a decision: the action of its event, or `dead_letter`."""
     if isinstance(decision, Refuse) and decision.code is Code.DEAD_LETTER_QUEUED:
         return DEAD_LETTER
     if isinstance(decision, Discard) and decision.reason == REASON_PARKED_EXPIRED:
@@ -71,7 +70,7 @@ class MessageMetrics:
                 self._inbox(inbox)
 
     def received(self, delivery: Delivery, wall: float) -> None:
-        """A delivery has been decided. `wall` is epoch seconds, `received_at` CLOCK_MONOTONIC."""
+        """Measure a delivery's wait in its queue and the time to decide it. `wall` is epoch seconds."""
         self._decide.observe(time.monotonic() - delivery.received_at)
         properties = delivery.properties
         if properties is not None and properties.timestamp_seconds and delivery.exchange == ENTRANCE:
@@ -80,7 +79,7 @@ class MessageMetrics:
                 self._wait.observe(waited if waited > 0.0 else 0.0)
 
     def forwarded(self, decision: Forward | Relay) -> None:
-        """A message was confirmed in its inbox."""
+        """Count a message that was confirmed in its inbox."""
         client, facts = decision.client, decision.facts
         way = (client.id, client.editor, facts.use_case, decision.queue)
         cells = self._forwards.get(way)
@@ -95,7 +94,7 @@ class MessageMetrics:
         inbox.n += 1
 
     def ended(self, decision: Decision) -> None:
-        """An input was settled in any other way."""
+        """Count an input that was settled without being forwarded."""
         outcome = outcome_of(decision)
         said = decision.report if isinstance(decision, Discard) else decision
         client = said.client if isinstance(said, Forward | Refuse | Park) else None
@@ -105,7 +104,7 @@ class MessageMetrics:
             self._inbox(client.inbox(INFO) if client.id in self._by_id else OTHER).n += 1
 
     def dead_letter(self, inbox: str) -> None:
-        """A message expired in an inbox, or its client rejected it."""
+        """Count a message that expired or was rejected in an inbox."""
         cell = self._dead.get(inbox) or self._counts.cell("hubex_dead_letters_total", self._vhost, OTHER)
         cell.n += 1
 

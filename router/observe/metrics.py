@@ -82,7 +82,7 @@ class Counts:
         self._changed: list[Series] = []
 
     def cell(self, name: str, *labels: str) -> Cell:
-        """The cell of a counter's or gauge's series; that of `other` when the metric has `most_series` already."""
+        """Return the cell of a counter's or gauge's series, or that of `other` beyond `most_series`."""
         found = self._cells.get((name, *labels))
         if found is None:
             series = self._bounded(_checked(name, labels, MetricType.COUNTER, MetricType.GAUGE), labels)
@@ -90,7 +90,7 @@ class Counts:
         return found
 
     def latency(self, name: str, *labels: str) -> Latencies:
-        """The latencies of a histogram's series."""
+        """Return the collector of a histogram's series."""
         found = self._latencies.get((name, *labels))
         if found is None:
             series = self._bounded(_checked(name, labels, MetricType.HISTOGRAM), labels)
@@ -98,11 +98,9 @@ class Counts:
         return found
 
     def changes(self) -> Iterator[Sequence[Change]]:
-        """The changes, at most MOST_CHANGES at a time. Those taken from the iterator count as sent, the others come
-        with the next call.
+        """Yield the changes, at most MOST_CHANGES at a time. Those that are not taken come with the next call.
 
-        Call this every FLUSH_SECONDS even when nothing can be sent, because until then each latency is kept.
-        """
+        Call this every FLUSH_SECONDS even when nothing can be sent, because until then each latency is kept."""
         for latencies in self._latencies.values():
             latencies.sum_up()
         if not self._changed:  # finish the last round first, or busy series would keep the others waiting

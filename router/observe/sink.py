@@ -91,8 +91,9 @@ class Sink:
         self._can_take_back = bool(appends) and stat.S_ISREG(status.st_mode)
 
     def _lock(self, operation: int) -> bool:
-        """A POSIX lock, because it also works between processes that inherited the same standard output, and on Linux
-        for pipes and sockets too. False when there is none."""
+        """Lock or unlock the target, and return whether that worked.
+
+        A POSIX lock also works between processes that share standard output, and on Linux for pipes and sockets."""
         try:
             fcntl.lockf(self._fd, operation)
         except OSError:

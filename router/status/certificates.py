@@ -36,7 +36,7 @@ class CertificateExpiry:
         self._seen: dict[tuple[str, str], tuple[float, float]] = {}
 
     def expiries(self) -> Mapping[tuple[str, str], float]:
-        """(client or server, common name) -> when its certificate expires, seconds since 1970."""
+        """Return when each certificate expires, in epoch seconds, by (client or server, common name)."""
         return {owner: expires for owner, (expires, _) in self._seen.items()}
 
     def check(self) -> None:
@@ -57,7 +57,7 @@ def certificates_in_use(broker: BrokerConfig, monitor: Monitor | None) -> dict[O
 
 
 def _connected(monitor: Monitor | None) -> dict[Owner, float]:
-    """The certificate of each user that expires last: older connections may still have the one before."""
+    """Return each user's latest expiry: older connections may still use the previous certificate."""
     found: dict[Owner, float] = {}
     try:
         connections = monitor.connections() if monitor else []
@@ -84,7 +84,7 @@ def _own(broker: BrokerConfig) -> dict[Owner, float]:
 
 
 def _shown(broker: BrokerConfig) -> dict[Owner, float]:
-    """The certificate of the broker's node that answers."""
+    """Return the expiry of the certificate of the broker node that answers."""
     try:
         files = broker_tls(broker)
         assert files is not None

@@ -44,8 +44,7 @@ def dependency_parts(
 
 
 def balancer_part(host: str, port: int, tls: TlsFiles | None) -> Part:
-    """The address that the router connects to must answer in AMQP, over TLS if the router uses it. No login is
-    tried."""
+    """Check that the broker's address answers in AMQP, over TLS if the router uses it. Try no login."""
     name = host_and_port(host, port)
     if why := _silence(host, port, tls):
         return Part(PartKind.BALANCER, name, Health.DOWN, why)
@@ -55,7 +54,7 @@ def balancer_part(host: str, port: int, tls: TlsFiles | None) -> Part:
 
 
 def _silence(host: str, port: int, tls: TlsFiles | None) -> str:
-    """Why no broker answers; "" when one does."""
+    """Return why no broker answers, or "" if one does."""
     try:
         with socket.create_connection((host, port), PATIENCE_SECONDS) as connection:
             if tls is None:
@@ -89,8 +88,9 @@ def _no_amqp(connection: socket.socket, *, by_tls: bool) -> str:
 
 
 def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> Part:
-    """The log and its shipping. `lost_lines` were lost lately. Elasticsearch, if configured, must have the last line of
-    this machine, written at `written_at` (seconds since 1970)."""
+    """Check the log and its shipping.
+
+    Elasticsearch, if configured, must have this machine's last line, written at `written_at` (epoch seconds)."""
     target = config.log.target
     name = "standard output" if target == STDOUT_TARGET else target
     if lost_lines:
@@ -112,8 +112,7 @@ def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> P
 
 
 def file_parts(config: Config, config_file: Path | None, layout: Layout) -> Iterable[Part]:
-    """Whether a restart could read the configuration file and the model packs, and `topology apply` the clients
-    directory, if it is on this machine. A running hub keeps what it has read."""
+    """Check that a restart could read the configuration and the packs, and `topology apply` the directory's file."""
     if config_file is not None:
         yield _file(config_file, "a restart would not take it", lambda path: load_config(path, os.environ))
     if config.directory.file.exists():

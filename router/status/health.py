@@ -72,7 +72,7 @@ class HubStatus(Struct, frozen=True):
         return max((worker.layout for worker in self.workers), key=lambda layout: layout.number, default=Layout())
 
     def reasons(self) -> list[str]:
-        """Why the hub is not ready, one reason for each worker; empty when it is ready."""
+        """Return why the hub is not ready, one reason for each worker; none when it is ready."""
         if self.phase is not Phase.RUNNING:
             return ["the hub is stopping"]
         if not self.workers:
@@ -135,7 +135,7 @@ def _whole(parts: tuple[Part, ...], bad: list[Part]) -> Health:
 
 
 def hub_parts(status: HubStatus, now: float) -> list[Part]:
-    """The parts for the supervisor and its workers; `now` is monotonic seconds."""
+    """Return the parts for the supervisor and its workers. `now` is monotonic seconds."""
     replicas = [
         Part(PartKind.REPLICA, f"worker {worker.index}", Health.UP if not why else Health.DOWN, why)
         for worker in status.workers

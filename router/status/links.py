@@ -21,7 +21,7 @@ class LinkState(Struct, frozen=True):
 
 
 def link_states(links: Sequence[PartnerLink], monitor: Monitor) -> Iterable[LinkState]:
-    """The state of each link, in their order. Raises ManagementError."""
+    """Return the state of each link, in order. Raises ManagementError."""
     shovels = {vhost: monitor.shovels(vhost) for vhost in {link.vhost for link in links}}
     for link in links:
         found = [each.state for each in shovels[link.vhost] if _belongs(each.name, link.client)]

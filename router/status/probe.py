@@ -40,7 +40,7 @@ class Probe:
         self._lost: deque[tuple[float, float]] = deque()
 
     def report(self) -> HealthReport:
-        """Waits for the answers of the dependencies, each for a second at most."""
+        """Return the health report. Waits up to a second for each dependency."""
         # Imported for the first report: the validators are no part of the supervisor's start.
         from router.status.dependencies import dependency_parts
 
@@ -57,12 +57,12 @@ class Probe:
             return report([*hub_parts(self._status(), time.monotonic()), *self._broker(), *self._dependencies])
 
     def _figures(self) -> dict[str, float]:
-        """The metrics of the log."""
+        """Return the metrics of the log by name."""
         samples = (sample for family in self._registry.collect() for sample in family.samples)
         return {sample.name: sample.value for sample in samples if sample.name in (*_LOST, _WRITTEN_AT)}
 
     def _lost_lately(self, now: float, total: float) -> int:
-        """Log lines lost in the last 5 min, as far as reports were made in that time."""
+        """Return how many log lines were lost in the last 5 min, as far as earlier reports show."""
         self._lost.append((now, total))
         while self._lost[0][0] < now - LATELY_SECONDS:
             self._lost.popleft()
