@@ -122,11 +122,11 @@ def test_who_keeps_a_login_connects_with_the_certificate_of_the_day(tls_cluster:
     hub = Hub(tls_cluster, tmp_path, vhost="tls-login")
     hub.apply()
     config = load_config(hub.config, {})
-    login = watch_login(config, hub.vhost)
+    login = watch_login(config)
 
     async def shown() -> str:
         def listed() -> str | None:
-            connections = hub.management.get("vhosts", hub.vhost, "connections")
+            connections = hub.management.get("vhosts", login.vhost, "connections")
             return next(
                 (each["peer_cert_validity"] for each in connections if each.get("user") == config.watch.user), None
             )
@@ -136,7 +136,7 @@ def test_who_keeps_a_login_connects_with_the_certificate_of_the_day(tls_cluster:
 
     before = asyncio.run(shown())
     tls_cluster.certificates.authority.renew(config.watch.user)
-    wait_until("the API has forgotten it", lambda: not hub.management.get("vhosts", hub.vhost, "connections"))
+    wait_until("the API has forgotten it", lambda: not hub.management.get("vhosts", login.vhost, "connections"))
     assert asyncio.run(shown()) != before
     hub.remove()
 

@@ -1,5 +1,6 @@
 """Three nodes behind their balancer: each broken by each kind of fault, restarted in turn, and without a majority."""
 
+import json
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -22,8 +23,10 @@ from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness
 from tests.support.needs import HAPROXY, RABBITMQ, RABBITMQ_4, need, need_namespaces
+from tests.support.pages import page
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
+from tests.support.watch import Watch
 
 long = pytest.mark.covers("bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session")
 
@@ -161,6 +164,38 @@ def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
     assert verdict.delivered - verdict.delivered_unconfirmed == verdict.confirmed, verdict
     assert verdict.reported == verdict.parked == 0, verdict
     assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))
+
+
+@pytest.mark.covers("admin/watch", "router/observe")
+def test_the_watch_misses_nothing_while_it_restarts_and_each_node_dies(hub: Hub, trio: LocalCluster) -> None:
+    """One of the nodes leads the queue of events, and one has each worker's connection."""
+    trio.up()
+    watch = Watch(hub)
+    with hub.run() as router, hub.load(rate=CUT_RATE) as load:
+        router.wait_ready()
+        try:
+            load.start()
+            for node in trio.nodes:
+                watch.spawn()
+                load.wait_more(100, 120.0)
+                node.kill9()
+                load.wait_more(100, 120.0)
+                watch.kill()
+                trio.up()
+            watch.spawn()
+            assert load.finish(hub.idle).ok
+            assert router.stop() == 0
+            logged = Counter(line["event"] for line in map(plain, hub.log_lines()))
+
+            def counted() -> list[float]:
+                status, text = page(watch.port, "/totals")
+                counters = json.loads(text)["counters"] if status == 200 else {}
+                return [counters.get(action, {}).get("") for action in ("received", "forwarded")]
+
+            wait_until("it has each event once", lambda: counted() == [logged["received"], logged["forwarded"]])
+            assert "events were lost" not in hub.output.read_text()
+        finally:
+            watch.kill()
 
 
 @long

@@ -32,7 +32,7 @@ def test_a_metric_that_fails_does_not_hold_up_the_log(tmp_path: Path, monkeypatc
             await asyncio.to_thread(wait_until, line, partial(written, line))
         flusher.cancel()
 
-    monkeypatch.setattr(worker._streams, "count", fail)
+    monkeypatch.setattr(worker, "_count", fail)
     asyncio.run(live())
     worker._log.close()
     messages = [json.loads(line)["message"] for line in log.read_text().splitlines()]

@@ -103,7 +103,7 @@ def test_head_has_no_body(server: HttpServer) -> None:
 @pytest.mark.parametrize(("method", "status_code"), [(b"GET", b"200"), (b"POST", b"405")])
 def test_no_request_body_is_read(server: HttpServer, method: bytes, status_code: bytes, framing: bytes) -> None:
     with socket.create_connection(("127.0.0.1", server.port), 30) as connection, connection.makefile("rb") as answer:
-        connection.sendall(b"%b /livez HTTP/1.1\r\n%b\r\n\r\n" % (method, framing))
+        connection.sendall(b"%b /livez HTTP/1.1\r\nHost: x\r\n%b\r\n\r\n" % (method, framing))
         assert answer.read().split()[1] == status_code
 
 
