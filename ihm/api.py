@@ -13,8 +13,8 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from admin.trace.state import State
 from admin.trace.story import describe
+from admin.watch.state import State
 from client.acknowledge import RECEIVED, acknowledgement, answer_to
 from client.connect import ClientError
 from client.messages import summary

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from admin.trace.state import STATE_AFTER, State
 from admin.watch.api import EventsError, WatchClient
+from admin.watch.state import STATE_AFTER, State
 from client.connect import ClientError
 from ihm.access import Access
 from ihm.history import History

@@ -16,9 +16,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.trace.state import State, Status, is_answer
 from admin.watch import recent
 from admin.watch.database import Transaction, open_database
+from admin.watch.state import State, Status, is_answer
 from router.core.message_ids import redacted
 from router.observe.events import MessageEvent
 

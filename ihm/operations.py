@@ -11,9 +11,9 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from admin.trace.search import by_id, by_parties
-from admin.trace.state import State
 from admin.trace.story import Message as Traced
 from admin.watch.api import EventsError
+from admin.watch.state import State
 from client.connect import ClientError
 from ihm.event_stream import EventStream
 from ihm.hub import Hub

@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.trace.state import State
+from admin.watch.state import State
 from client.send import publish_key
 from ihm.hub import Hub
 from ihm.parties import Party

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.trace.state import State, Status, statuses
+from admin.watch.state import State, Status, statuses
 from client.messages import printable
 from router import names
 from router.core.message_ids import ERROR_STEP, redacted

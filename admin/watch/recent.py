@@ -7,7 +7,7 @@ from zlib import crc32
 
 import msgspec
 
-from admin.trace.state import Status, statuses
+from admin.watch.state import Status, statuses
 from router.observe.events import MessageEvent, decode_event
 
 EVENTS_MAX: Final = 64

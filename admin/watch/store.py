@@ -1,6 +1,6 @@
 """The messages that wait for their functional acknowledgement, in SQLite. Survives kill -9 and repeated events.
 
-A message waits while its state (`admin.trace.state`) is `DELIVERED`. Rows are limited by age and number. A waiting
+A message waits while its state (`admin.watch.state`) is `DELIVERED`. Rows are limited by age and number. A waiting
 message that is dropped for room counts as forgotten.
 """
 
@@ -11,9 +11,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.trace.state import State, Status, is_answer
 from admin.watch import recent
 from admin.watch.database import Transaction, open_database
+from admin.watch.state import State, Status, is_answer
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 

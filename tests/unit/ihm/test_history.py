@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from admin.trace.state import State
+from admin.watch.state import State
 from ihm import history as history_module
 from ihm.history import KEPT_SECONDS, PAGE_ROWS, History, Message
 from router.observe.events import MessageEvent

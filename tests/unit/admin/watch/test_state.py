@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from admin.trace.state import State, statuses
+from admin.watch.state import State, statuses
 from admin.watch.store import Store
 from ihm.history import History
 from router.observe.events import ACTIONS, MessageEvent, message_event
