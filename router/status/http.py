@@ -40,7 +40,14 @@ class HttpServer:
     ) -> None:
         """Open the port, or raise OSError. A connection is cut after `request_seconds`, answered or not."""
         family, _, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
-        self._socket = socket.create_server(address[:2], family=family, dualstack_ipv6=host == "::")
+        self._socket = socket.socket(family)
+        try:
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            self._socket.bind(address)
+            self._socket.listen()
+        except OSError:
+            self._socket.close()
+            raise
         self.port: int = self._socket.getsockname()[1]
         self._protocol = _limited_protocol(most_connections, request_seconds)
         self._running: tuple[uvicorn.Server, threading.Thread] | None = None

@@ -77,16 +77,17 @@ def test_an_empty_broker_gets_everything_in_a_safe_order(config: Config) -> None
     actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
     assert not result.faults and not result.lock_out and not result.take_away
-    own = [type(each).__name__ for each in result.make[:4]]
-    assert own == ["CreateVhost", "SetRights", "CreateQueue", "CreateUser"] and names.DIRECTORY in str(result.make[2])
-    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[4:]))
+    own = [type(each).__name__ for each in result.make[:10]]
+    assert own[:7] == ["CreateVhost", "SetRights", "PutPolicy", "CreateExchange", "CreateQueue", "CreateQueue", "Bind"]
+    assert own[7:] == ["CreateUser", "CreateUser", "SetRights"] and names.DIRECTORY in str(result.make[4])
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[10:]))
     assert order[:2] == ["CreateVhost", "SetRights"]  # without rights of its own the administrator declares nothing
-    assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind", "CreateUser"]
+    assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind"]
     # Before the version is written nobody publishes whom it does not name.
     assert not any(names.ENTRANCE in text and "policy" not in text for text in texts(result.make))
     assert not any(isinstance(each, CreateUser | SetRights) and A.id in str(each) for each in result.make)
     reader, *others = result.let_in
-    assert reader == SetRights(config.hub.vhost, Rights("hubex-router", "^$", "^$", DIRECTORY_READ), None)
+    assert reader == SetRights(config.hub.vhost, Rights("hubex-router", "^$", r"^hub\.events$", DIRECTORY_READ), None)
     order = list(dict.fromkeys(type(operation).__name__ for operation in others))
     assert order == ["CreateExchange", "Bind", "CreateUser", "SetTopicRights", "SetRights"]
     assert all(len(text.splitlines()) == 1 for text in texts(result.operations))

@@ -60,7 +60,6 @@ class Stage:
                 for task in self.worker._running:
                     task.cancel()
                 await asyncio.gather(*self.worker._running, return_exceptions=True)
-                await self.worker._streams.stop()
 
         asyncio.run(whole())
 
