@@ -64,7 +64,7 @@ def properties(content_type: str, delivery_mode: int, message_id: str) -> bytes:
 
 
 class _Connection:
-    """`on_lost` is called once with the reason, unless we close the connection."""
+    """A connection of the load. `on_lost` is called once with the reason, unless we close it ourselves."""
 
     def __init__(self, url: URL, on_lost: Callable[[str], None]) -> None:
         self._link = Link(url, MAX_BODY_BYTES, self._events, self._set_writable, self._lost)

@@ -45,8 +45,10 @@ class Moment(NamedTuple):
 
 
 class Drain(NamedTuple):
-    """From the first front marker to the last back marker. `run_up_left`: messages of the run-up, markers included,
-    that arrived in between."""
+    """A measured drain, from the first front marker to the last back marker.
+
+    `run_up_left` counts the run-up messages and markers that arrived in between.
+    """
 
     begin: Moment
     end: Moment

@@ -1,4 +1,4 @@
-"""`hubex health`: how the hub that runs here is, and what it stands on."""
+"""`hubex health`: show the state of the local hub and of its dependencies."""
 
 from typing import Annotated
 
@@ -21,7 +21,7 @@ def health(
     json: Annotated[bool, typer.Option("--json", help="One JSON object.")] = False,
     config: ConfigFile = None,
 ) -> None:
-    """UP, DEGRADED or DOWN, with the reason in words, of the hub and of each part around it.
+    """Show whether the hub and each of its dependencies is UP, DEGRADED or DOWN, and why.
 
     Exit code 0 when messages pass (UP, DEGRADED), 1 when they do not (DOWN): what Docker and Kubernetes want.
     """

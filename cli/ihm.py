@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
-    """Adds the commands `ihm` to `app`."""
     group = typer.Typer(invoke_without_command=True)
     group.callback()(run)
     for command in (invite, revoke, guests):
@@ -53,7 +52,7 @@ def invite(
     ] = False,
     config: ConfigFile = None,
 ) -> None:
-    """Print a link to enter by. It is valid for seven days; whoever has it may enter."""
+    """Print an invitation link. Anybody who has it may enter for seven days."""
     if not guest:
         fail("the guest has no name: give --for NAME")
     if not clients and not operator:
@@ -119,7 +118,7 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
 
 
 def guests(context: typer.Context, config: ConfigFile = None) -> None:
-    """Who is invited now, and until when."""
+    """List the current guests and when their invitations end."""
     with _access(context, config) as (_, access):
         invited = access.guests()
     for guest in invited:

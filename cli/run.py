@@ -46,8 +46,10 @@ def run(
 
 
 def check(settings: Config) -> None:
-    """What every worker will need and a moment can tell: before anything is started. (Model packs take longer: workers
-    tell of them.) Raises SettingsError, or typer.Exit after its line."""
+    """Run the quick checks of what every worker needs, before any is started. Raises SettingsError or typer.Exit.
+
+    Model packs take longer to check, so the workers report on those.
+    """
     settings.broker.secret()
     broker_tls(settings.broker)
     settings.monitor.secret()
@@ -57,8 +59,10 @@ def check(settings: Config) -> None:
 
 
 def serve(settings: Config, path: Path | None) -> int:
-    """Runs the hub with settings that were checked, from the file `path` if they are from one; its exit code. Raises
-    typer.Exit after its line, when the workers cannot use them, and SettingsError when a file has gone since."""
+    """Run the hub with checked settings, read from `path` if given, and return its exit code.
+
+    Raises typer.Exit if the workers cannot use the settings, or SettingsError if a file has disappeared since.
+    """
     host, port, target = settings.http.host, settings.http.port, settings.log.target
     try:
         check_target(target)

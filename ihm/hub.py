@@ -1,4 +1,4 @@
-"""All that the handlers of requests share."""
+"""The state that all request handlers share."""
 
 from msgspec import Struct
 

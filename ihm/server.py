@@ -52,7 +52,7 @@ HEADERS: Final = {
 
 
 class Guarded:
-    """Gives each answer its headers, and refuses what another site's page sends."""
+    """Middleware that adds security headers and refuses cross-site requests."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
@@ -70,7 +70,7 @@ class Guarded:
 
 
 def _is_foreign(request: Request) -> bool:
-    """A browser names the site that a request comes from, unless it only reads."""
+    """Return whether the request's Origin is another site. Browsers omit that header only for reads."""
     origin = request.headers.get("origin")
     return origin is not None and urlsplit(origin).netloc != request.headers.get("host")
 
@@ -83,12 +83,12 @@ async def _wrong(request: Request, error: Exception) -> Response:
 
 
 async def _page(request: Request) -> Response:
-    """Every address of a page has the same document, which draws what the address says."""
+    """Serve the single-page application, which renders whatever its URL names."""
     return FileResponse(PAGES / "index.html")
 
 
 def application(config: Config) -> Starlette:
-    """Raises SettingsError when the configuration, its packs or its file cannot be used."""
+    """Build the web application. Raises SettingsError if the configuration, its packs or its file are unusable."""
     access, history, parties = Access(config.ihm.file), History(config.ihm.file), Parties(config)
     following, mailboxes = Following(parties, history, access), Mailboxes(parties, history)
     packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
@@ -138,7 +138,7 @@ async def _trim_often(history: History) -> None:
 
 
 def serve(config: Config) -> None:
-    """Runs until SIGTERM or SIGINT. Raises SettingsError."""
+    """Serve until SIGTERM or SIGINT. Raises SettingsError."""
     options: dict[str, Any] = {"log_level": "warning", "access_log": False, "server_header": False}
     settings = uvicorn.Config(
         application(config),

@@ -79,7 +79,8 @@ KIND_OF_DISTRIBUTION: Final[dict[str, str]] = {
 
 # ---- headers of the hub's own --------------------------------------------------------------------
 RESERVED_HEADERS: Final = r"x-hub-|x-(first-|last-)?death|(B?CC|x-(delivery|acquired)-count|x-stream-offset)$"
-"""How the names of the hub's and the broker's headers begin. A client's header with such a name is never forwarded."""
+"""Matches the start of the hub's and the broker's header names. A client's header with such a name is never
+forwarded."""
 TRACE_HEADERS: Final = (
     "traceparent",
     "tracestate",
@@ -126,34 +127,33 @@ NAME_MAX_BYTES: Final = 255
 
 
 def in_out_key(client_id: str, kind: str) -> str:
-    """The key an `in-out` client publishes with."""
+    """Return the routing key that an `in-out` client publishes with."""
     return f"{client_id}.out.{kind}"
 
 
 def sender_of(key: str) -> tuple[str, str]:
-    """The client and the kind in a publish key; the kind is "" for naming `flat`. No client id ends in
-    `.out.<kind>`."""
+    """Split a routing key into its client id and kind ("" for the naming `flat`). No id ends in `.out.<kind>`."""
     client_id, _, kind = key.rpartition(".out.")
     return (client_id, kind) if client_id and kind in KINDS else (key, "")
 
 
 def in_out_inbox(client_id: str, kind: str) -> str:
-    """The queue an `in-out` client reads."""
+    """Return the queue that an `in-out` client reads."""
     return f"{client_id}.in.{kind}"
 
 
 def flat_inbox(client_id: str, kind: str) -> str:
-    """The queue a `flat` client reads. (Its publish key is its id.)"""
+    """Return the queue that a `flat` client reads."""
     return f"{client_id}.{kind}"
 
 
 def all_inboxes(client_id: str) -> tuple[str, ...]:
-    """A client's queues in both namings."""
+    """Return a client's queues under both namings."""
     return tuple(inbox(client_id, kind) for inbox in (in_out_inbox, flat_inbox) for kind in KINDS)
 
 
 def shard_queue(shard: int) -> str:
-    """The name of a dispatch queue, and its routing key on `SHARD_EXCHANGE`."""
+    """Return the name of a dispatch queue, which is also its routing key on `SHARD_EXCHANGE`."""
     return f"{SHARD_QUEUE_PREFIX}{shard:02d}"
 
 
@@ -161,7 +161,7 @@ _SPECIAL = re.compile(r"[^A-Za-z0-9_\x80-\U0010ffff-]")
 
 
 def escape(text: str) -> str:
-    """`text` as a pattern of the broker (PCRE) that matches only itself.
+    """Escape `text` for a broker pattern (PCRE).
 
     Every ASCII character except letters, digits, `_` and `-` gets a backslash. That also keeps topic permissions from
     expanding `{username}`.
@@ -170,8 +170,7 @@ def escape(text: str) -> str:
 
 
 def exactly(*texts: str) -> str:
-    """A pattern that matches each of `texts` and nothing else. Texts are written out one by one, because people read
-    these patterns."""
+    """Return a pattern that matches exactly these texts, each written out in full so that people can read it."""
     if len(texts) == 1:
         return f"^{escape(texts[0])}$"
     return f"^({'|'.join(escape(text) for text in texts)})$" if texts else "^$"

@@ -114,20 +114,22 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
 
 
 def client_rights(*namings: Client) -> Rights:
-    """A client declares nothing, publishes to `hubsante` only and reads its own inboxes only. `namings`: the client,
-    and its former forms as long as their queues exist."""
+    """Return a client's permissions: declare nothing, publish only to `hubsante`, read only its own inboxes.
+
+    `namings` are the client and its former namings whose queues still exist.
+    """
     inboxes = dict.fromkeys(inbox for client in namings for inbox in client.inboxes)
     return Rights(namings[0].id, NOTHING, CLIENT_WRITE, names.exactly(*inboxes))
 
 
 def client_topic_rights(*namings: Client) -> TopicRights:
-    """A client publishes with its own routing keys only."""
+    """Return the topic permissions that limit a client to its own routing keys."""
     keys = dict.fromkeys(key for client in namings for key in client.publish_keys)
     return TopicRights(namings[0].id, names.ENTRANCE, names.exactly(*keys), NOTHING)
 
 
 def is_clients(rights: Rights) -> bool:
-    """True for the rights of a client, whichever it is."""
+    """Return whether these are client permissions."""
     return rights.configure == NOTHING and rights.write == CLIENT_WRITE
 
 
@@ -148,8 +150,7 @@ def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
 
 
 def _inbox_bindings(clients: Iterable[Client], removed: Iterable[Client]) -> Iterable[Binding]:
-    """A removed client still gets the reports about its own messages. All other messages for it go back to their
-    senders."""
+    """Yield the inboxes' bindings. A removed client keeps only that of `info`, for reports about its own messages."""
     inboxes = (inbox for client in clients for inbox in client.inboxes)
     for inbox in (*inboxes, *(client.inbox(names.INFO) for client in removed)):
         yield Binding(names.INBOX_EXCHANGE, inbox, inbox)

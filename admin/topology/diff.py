@@ -56,14 +56,18 @@ class Plan(Struct, frozen=True):
 
 
 def has_directory(own: ActualVhost) -> bool:
-    """Return whether the hub's own vhost must have a version, because readers get their rights only after the first
-    one. To find an empty stream empty takes 30 s."""
+    """Return whether the directory has a version, judging by the read permission that is granted after the first.
+
+    Reading the stream itself would take 30 s if it is empty.
+    """
     return any(rights.read == DIRECTORY_READ for rights in own.rights)
 
 
 def plan(config: Config, version: Version, before: Version | None, actual: Actual, *, resharding: bool = False) -> Plan:
-    """`version` is the next version of the directory, `before` the one in force, None before the first. `resharding`:
-    the hub is at rest, and the bindings to its dispatch queues are gone when clients are let in."""
+    """Plan the operations that take the broker from `actual` to `version`. `before` is the current version, if any.
+
+    `resharding` means that the hub is at rest, and that its dispatch queues are unbound before clients are let in.
+    """
     desired, content = desired_vhosts(config, version), version.content
     faults = [*client_faults(config, content.clients, actual), *monitor_faults(config, actual)]
     for dropped in (each for each in content_of(before).vhosts if content.vhost(each.name) is None):
@@ -102,7 +106,7 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
 
 
 def _lets_in(operation: Operation, known: Set[str]) -> bool:
-    """True when the operation would let a client publish that is not in the directory yet."""
+    """Return whether an operation would admit a client or reader before the directory's version is written."""
     match operation:
         case operations.PutShovel():
             return True
@@ -199,7 +203,7 @@ def _uses_disk(operation: Operation) -> bool:
 
 
 def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
-    """Users with the rights of a client who are no longer clients, or are blocked."""
+    """Return a lock-out for each user with client permissions that is blocked or no longer a client."""
     let_in = {rights.user for rights in desired.rights}
     have = {rights.user for rights in actual.rights if is_clients(rights)}
     have |= {rights.user for rights in actual.topic_rights if rights.exchange == names.ENTRANCE}
@@ -215,7 +219,7 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
     for policy in actual.policies:
         if policy.name.startswith(POLICY_PREFIX) and policy.name not in wanted:
             yield operations.DeletePolicy(desired.name, policy.name)
-    # Before the queues: then a router gets back what it publishes to one, and it is not deleted with the queue.
+    # Unbind before deleting a queue, so that a publish to it is returned instead of being deleted with it.
     for binding in sorted(actual.bindings, key=lambda binding: (binding.source, binding.queue, binding.key)):
         if _is_stray(binding, desired):
             yield operations.Unbind(desired.name, binding)
@@ -225,14 +229,14 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
 
 
 def _is_stray(binding: Binding, desired: DesiredVhost) -> bool:
-    """True for an unwanted binding of the hub's own exchanges. Foreign queues may be bound to `hubsante`."""
+    """Return whether a binding is the hub's and no longer wanted. Foreign queues may be bound to `hubsante`."""
     if binding in desired.bindings:
         return False
     return is_dispatching(binding) or binding.source.startswith("hub.")
 
 
 def is_dispatching(binding: Binding) -> bool:
-    """True for a binding from `hubsante` to a dispatch queue."""
+    """Return whether a binding leads from `hubsante` to a dispatch queue."""
     return binding.source == names.ENTRANCE and binding.queue.startswith(names.SHARD_QUEUE_PREFIX)
 
 
@@ -242,7 +246,7 @@ def _unwanted_queues(desired: DesiredVhost, actual: ActualVhost) -> list[ActualQ
 
 
 def _is_replaceable(queue: str) -> bool:
-    """True for an inbox or a dispatch queue."""
+    """Return whether a queue is an inbox or a dispatch queue."""
     return re.search(INBOX_PATTERN, queue) is not None or shard_number(queue) is not None
 
 
@@ -251,7 +255,7 @@ def _in_use(queue: ActualQueue) -> bool:
 
 
 def _users_to_delete(desired: Iterable[DesiredVhost], actual: Actual, version: Version) -> Iterable[Operation]:
-    """Former clients' users, unless they have tags, or rights in other vhosts."""
+    """Return deletions for former clients' users, except those with tags or with permissions in other vhosts."""
     kept = {*actual.other_rights, *(client_id for vhost in desired for client_id in vhost.clients)}
     kept |= {rights.user for vhost in desired for rights in vhost.rights}
     had = {rights.user for vhost in actual.vhosts.values() for rights in vhost.rights if is_clients(rights)}

@@ -36,7 +36,7 @@ class Strike(Struct, frozen=True, kw_only=True):
     client_gap_seconds: float
     """The longest time in which one inbox got nothing although a message for it was due."""
     recovery_seconds: float | None
-    """From the end of the fault; None when the hub did not recover."""
+    """The time from the end of the fault until the hub recovered; None if it did not."""
     whole_by_itself: bool = True
     """Whether every node served again without being killed and started by the bench."""
 

@@ -16,11 +16,12 @@ PRIORITY: Final = 100
 """The priority of the hub's policies; only `partner_policies` have a higher one. Foreign ones need a lower one."""
 
 DELIVERY_LIMIT: Final = 20
-"""For queues that dead-letter, above the router's own limit (docs/delivery.md#poison-messages)."""
+"""The delivery limit of queues that dead-letter, above the router's own (docs/delivery.md#poison-messages)."""
 DEAD_LETTER_DELIVERY_LIMIT: Final = 2 * DELIVERY_LIMIT
-"""For the queues of dead letters, where each of the router's deliveries counts twice."""
+"""The delivery limit of the dead-letter queues, where each of the router's deliveries counts twice."""
 NO_DELIVERY_LIMIT: Final = 1_000_000
-"""For queues without a dead-letter exchange: 4.x drops messages after 20 deliveries, and browsing a queue counts."""
+"""The limit of queues without a dead-letter exchange. By default 4.x drops a message after 20 deliveries, and browsing
+a queue counts."""
 PROBE_TTL_MS: Final = 1_000
 PROBE_MAX_BYTES: Final = MIB
 DIRECTORY_MAX_BYTES: Final = 16 * MIB

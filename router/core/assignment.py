@@ -132,7 +132,7 @@ class Move(Enum):
 
 
 UNHURRIED: Final = frozenset((Move.STAND_IN, Move.HAND_OVER, Move.GIVE_UP))
-"""Only after two identical readings, so that a half-finished membership change moves no queue."""
+"""Moves that need two identical readings, so that a half-finished membership change moves no queue."""
 
 
 def move(me: str, wanted: Readers, now: QueueConsumers, held: bool) -> Move | None:

@@ -1,4 +1,4 @@
-"""One delivery, from its arrival until its input is settled: the facts that a decision reads and a log line tells.
+"""A delivery and its state, from its arrival until it is settled.
 
 Hub headers are read here, once, and only where clients cannot have written them (docs/delivery.md#hub-headers).
 """
@@ -17,11 +17,12 @@ from router.errors import MalformedProperties
 NORMAL_PRIORITY_MAX: Final = 4
 """A quorum queue delivers messages with a higher AMQP priority ahead of the others (docs/delivery.md#order)."""
 AGAIN_SECONDS: Final = 1.0
-"""Between two attempts: the first retry delay."""
+"""The pause between two attempts of a held message, equal to the first retry delay."""
 HELD_MAX_SECONDS: Final = 60.0
 """After this the message is parked, so that its followers do not wait longer."""
 AWAY_SECONDS: Final = 10.0
-"""A message for another vhost keeps its place for so long, even in a crowd: the vhost may be away with its node."""
+"""Hold a message for another vhost at least this long, even when room is short: that vhost's node may be failing
+over."""
 UNDECIDED: Final = Wait("")
 """The decision of a delivery before the first one, and after it is settled."""
 
@@ -38,7 +39,7 @@ class Role(IntEnum):
 
 
 _SHARD, _UNKNOWN = Role.SHARD, Role.UNKNOWN
-"""Looked up once: a member of an Enum costs as much as eight other names (Python 3.11)."""
+"""Aliases for the hot path: looking up an Enum member is eight times slower than a global (Python 3.11)."""
 
 
 class Delivery(Struct, eq=False):
@@ -57,7 +58,7 @@ class Delivery(Struct, eq=False):
     properties: Properties | None = None
     """None when they cannot be read."""
     believed: bool = False
-    """Whether its hub headers are the hub's own."""
+    """Whether its `x-hub-*` headers were written by the hub, and so can be trusted."""
     publish_key: str = ""
     """The routing key that its client published with; "" when the hub's copy does not say."""
     has_copies: bool = False
@@ -79,20 +80,20 @@ class Delivery(Struct, eq=False):
     """Whether its recipient may have it already, or may have got later messages of the same client before it."""
     settled: bool = False
     held: bool = False
-    """Whether it waits, undecided or for another attempt, while others pass (`strict`)."""
+    """Whether it is held unacknowledged while other messages pass (`strict`)."""
     relayed_bytes: int = 0
-    """The bodies that were made of it for another vhost, until they are answered."""
+    """The size of its converted copies for another vhost, until they are confirmed or fail."""
     sequence: "MessageSequence | None" = None
     """The messages that go out one at a time, if it is one of them (`strict`)."""
     given_up: bool = False
-    """Whether it is not tried when its turn comes, because one before it could not be delivered."""
+    """Whether to skip its attempt, because an earlier message of its sequence could not be delivered."""
     only_here: bool = False
     """True when neither retry nor parking had room: acknowledge only after the sender's error report is confirmed."""
     decided_at: float = 0.0
     """Epoch seconds: the time of its events."""
     decision: Decision = UNDECIDED
     ledger: object = None
-    """The ledger in which it is settled. If its pipeline has another one by now, its channel is gone."""
+    """The ledger of the channel that delivered it. If its pipeline now has another ledger, that channel is gone."""
 
     def __post_init__(self) -> None:
         role, exchange = self.role, self.exchange
@@ -113,9 +114,9 @@ class Delivery(Struct, eq=False):
             self._read_hub_headers()
 
     def _read_hub_headers(self) -> None:
-        """Of a delivery that did not come from a client's own publish."""
+        """Read the hub's own headers, unless the delivery came straight from a client."""
         if self.role is Role.DEAD_SHARD and self.exchange == names.DEAD_SHARD:
-            # It keeps the headers with which it came to its dispatch queue. The kept routing key tells from whom.
+            # A dead letter keeps its headers and routing key. The key tells whether the hub or a client published it.
             self.believed = self.routing_key.startswith(names.SHARD_QUEUE_PREFIX)
         else:
             self.believed = self.exchange != names.ENTRANCE
@@ -159,7 +160,8 @@ class Delivery(Struct, eq=False):
         return self.properties is not None and self.properties.value(names.HEADER_POSSIBLE_DUPLICATE) is True
 
     def left_ms(self, now: float) -> int:
-        """For how long the hub may still keep it; below 1 when that time is over. `now` is epoch seconds."""
+        """Return how many milliseconds longer the hub may keep the message (0 or less: none). `now` is epoch
+        seconds."""
         now_ms = int(now * 1000)
         return names.KEPT_MAX_MS - max(0, now_ms - (self.first_seen_ms or now_ms))
 
@@ -171,7 +173,7 @@ class Delivery(Struct, eq=False):
         return self.role is Role.DEAD_INBOX
 
     def death(self) -> tuple[str, str]:
-        """Why and in which queue it was dead-lettered. The hub's own headers tell it once the message was retried."""
+        """Return why and in which queue the message was dead-lettered. After a retry, the hub's own header says so."""
         properties = self.properties
         queue = self.routing_key.encode(errors="replace").decode()  # a dead letter's key is its queue's name
         if properties is None:
@@ -231,7 +233,7 @@ class MessageSequence:
         return self.failing_since is not None and now - self.failing_since >= AWAY_SECONDS
 
     def give_up(self, is_overdue: bool) -> None:
-        """Stop trying the head, and whoever follows it now."""
+        """Stop trying the head and its current followers."""
         self.failing_since = self.again_at = None
         self.is_overdue = is_overdue
         for follower in self.followers:

@@ -33,12 +33,14 @@ class Code(IntEnum):
 
 
 _CODES_UP_TO_501: Final = "urn:emergency:cisu:"
-"""How the base namespace of packs v1 and v2 begins."""
+"""The prefix of the base namespace of packs v1 and v2."""
 
 
 def conversion_code(pack: Pack) -> Code:
-    """The code for what the recipient's format cannot carry, as the pack's error reports know it: the model libraries
-    1.0 and 2.0 have no code above 501, and cannot read a report with one. Its cause says what was wrong."""
+    """Return the error code for a failed conversion that this pack's clients can read.
+
+    The model libraries 1.0 and 2.0 cannot parse a report with a code above 501.
+    """
     if pack.manifest.base_namespace.startswith(_CODES_UP_TO_501):
         return Code.UNROUTABLE_MESSAGE
     return Code.MESSAGE_CONVERSION_ERROR
@@ -207,5 +209,5 @@ def _without_free_names(fault: Fault) -> Fault:
 
 
 def cut(identifier: str) -> str:
-    """An id as it may be logged or repeated."""
+    """Truncate an id to `MAX_ID_CHARACTERS`, for logs and reports."""
     return identifier if len(identifier) <= MAX_ID_CHARACTERS else identifier[:MAX_ID_CHARACTERS]

@@ -67,7 +67,7 @@ ABOUT_ANOTHER: Final = frozenset(kind for kind, inbox in KIND_OF_DISTRIBUTION.it
 
 
 class Reference(Struct, frozen=True, gc=False):
-    """`about`: a distributionID. `refused` and `step` are what an acknowledgement says about that message."""
+    """The distributionID that a message is `about`. `refused` and `step` come from an acknowledgement."""
 
     about: str = ""
     refused: bool = False

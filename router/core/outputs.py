@@ -1,4 +1,4 @@
-"""From a decision to what is published: outputs with their exchange, queue, properties and body.
+"""Builds the publishes that a decision requires, with their exchange, queue, properties and body.
 
 What is retried or parked is always the input as it came, never an output.
 """
@@ -25,7 +25,7 @@ from validators import Pack
 
 _POSSIBLE_DUPLICATE: Final = entry(names.HEADER_POSSIBLE_DUPLICATE, True)
 _FIRST_SEEN: Final = entry(names.HEADER_FIRST_SEEN, 0)[:-8]
-"""All of that header but its number."""
+"""The encoded header without its 8-byte value."""
 _FORWARD: Final = OutputKind.FORWARD  # looked up once, as in `delivery`
 _NO_PROPERTIES: Final = own("application/octet-stream")
 """Stands in for properties that cannot be read, when their message is parked."""
@@ -53,12 +53,12 @@ class Output(Struct, eq=False):
     vhost: str = ""
     """Another vhost that it is published in."""
     unit: "list[Output] | None" = None
-    """All outputs of which it is one, where the input depends on several."""
+    """The outputs that must all be confirmed with this one, if the input has several."""
     answer: Outcome | None = None
-    """What became of it, while others of its unit are not answered."""
+    """Its outcome, kept until the rest of its unit is answered."""
 
     def properties(self, number: int) -> bytes:
-        """The encoded properties, once the publish has its number."""
+        """Return the encoded properties with this publish number."""
         return b"".join((self.first, pack_number(number), self.last))
 
 
@@ -122,7 +122,7 @@ def record(delivery: Delivery, body: bytes) -> Output:
 
 
 def refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> Output | None:
-    """The error report, None when nobody is left to report to."""
+    """Return the publish of an error report, or None if nobody gets one."""
     client = decision.client
     if client is None:
         return None
@@ -130,8 +130,7 @@ def refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> O
 
 
 def parking(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Output:
-    """The parked copy and, as its `then`, the report to the sender where that is known: only a confirmed copy makes it
-    true."""
+    """Return the publish of a parked copy. Its `then` is the report to the sender, due once the copy is confirmed."""
     headers = _history(delivery, decision.reason, now) + b"".join(
         (
             entry(names.HEADER_REASON, decision.reason),
@@ -149,10 +148,10 @@ def parking(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Out
 
 
 def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
-    """The input to the next retry queue (docs/delivery.md#retries); None after the last one: park it.
+    """Return the publish of the input to its next retry queue, or None to park it (docs/delivery.md#retries).
 
-    What is stored nowhere else takes the longest delay again and again. Poison is never retried: it would come back
-    without its delivery count, and be decoded.
+    A message that is stored nowhere else repeats the longest delay. Poison is never retried: it would come back without
+    its delivery count, and be decoded.
     """
     attempt = delivery.attempt
     delay = (
@@ -191,7 +190,7 @@ def report_retry(delivery: Delivery, now: float) -> Output:
 
 
 def _history(delivery: Delivery, reason: str, now: float) -> bytes:
-    """Headers of every copy of an input: who published it and how, when the hub first saw it, what happened so far."""
+    """Encode the headers of a retried or parked copy: its publisher, when it was first seen, and its history."""
     properties = delivery.properties
     origin, before = names.ORIGIN_CLIENT, ""
     if properties is not None and delivery.believed:
@@ -222,8 +221,10 @@ def publication(delivery: Delivery) -> bytes:
 
 
 def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> int | None:
-    """Until `dateTimeExpires`, where it may be read, and no longer than the hub keeps anything; None: the queue's 24 h.
-    (Beyond a century, an expiry in the year 9999, the broker would close the channel for it.)"""
+    """Return a parked copy's TTL: until `dateTimeExpires`, within the hub's 24 hours. None means the queue's TTL.
+
+    The cap also protects the channel, which the broker closes for a TTL of more than a century.
+    """
     most_ms = max(1, delivery.left_ms(now))
     form = written_in(delivery.properties, decision.client)
     if form is not None and decision.reason not in names.REASONS_UNDECODED:

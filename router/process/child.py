@@ -41,13 +41,13 @@ class Supervision(Struct, frozen=True, kw_only=True):
     must not stop a worker from starting again."""
     worker_module: str = WORKER_MODULE
     startup_seconds: float = 60.0
-    """Until the first beat: imports, schemas and the log may be slow on a busy machine."""
+    """The time allowed until the first heartbeat: imports, schemas and the log may be slow on a busy machine."""
     heartbeat_timeout_seconds: float = 10.0
     stack_seconds: float = 0.3
-    """Between asking a hung worker for its stack and killing it."""
+    """The pause between asking a hung worker for its stack and killing it."""
     drain_seconds: float = 20.0
     grace_seconds: float = 3.0
-    """After the drain, to write the log and exit."""
+    """The time that a worker has after its drain to write the log and exit."""
     close_seconds: float = 2.0
     """To exit after a second signal."""
     first_backoff_seconds: float = 0.5

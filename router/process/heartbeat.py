@@ -45,7 +45,7 @@ class Message(msgspec.Struct, omit_defaults=True):
 
 
 class SupervisorLink:
-    """Belongs to the event loop's thread. Without a descriptor (a worker run by hand, a test) it does nothing.
+    """A worker's socket to its supervisor, for the event loop's thread only. Without a descriptor it does nothing.
 
     `lag_seconds` is how late the event loop was at the last heartbeat.
     """
@@ -90,12 +90,12 @@ class SupervisorLink:
             self._send()
 
     def count(self, changes: Iterator[Sequence[Change]]) -> None:
-        """Send as many of these as the supervisor reads now; the others stay in the iterator."""
+        """Send as many metric changes as the socket accepts now; the rest stay in the iterator."""
         while self._sent_all() and (some := next(changes, None)) is not None:
             self._rest = _line(Message(changes=tuple(some)))
 
     def finish(self, changes: Iterator[Sequence[Change]]) -> None:
-        """Send all of these and close the link. Blocks until then, or until the supervisor has read nothing for 1 s."""
+        """Send all metric changes and close the link. Blocks, but gives up if the supervisor reads nothing for 1 s."""
         if self._socket is not None:
             self._socket.settimeout(LAST_METRICS_SECONDS)
         self.count(changes)
@@ -133,7 +133,7 @@ class SupervisorLink:
             self._sent_all()
 
     def _sent_all(self) -> bool:
-        """Send the rest of the last line; true when the next one can be sent."""
+        """Send the rest of the last line; return whether the next one can be sent."""
         while self._socket is not None and self._rest:
             try:
                 sent = self._socket.send(self._rest, socket.MSG_NOSIGNAL)
@@ -183,17 +183,16 @@ def refuse(environ: Mapping[str, str], why: str) -> int:
 
 
 def supervised_workers(environ: Mapping[str, str]) -> int:
-    """How many workers the hub has, this one included; 1 for a worker run by hand."""
+    """Return the number of workers under this supervisor; 1 for a worker run by hand."""
     return int(environ.get(WORKERS_VARIABLE) or "1")
 
 
 def replica_name(environ: Mapping[str, str]) -> str:
-    """The name of this worker's supervisor; a new one for a worker run by hand."""
+    """Return the name of this worker's supervisor, or a new name for a worker run by hand."""
     return environ.get(REPLICA_VARIABLE) or new_replica_name()
 
 
 def new_replica_name() -> str:
-    """The machine's name, with `_` for characters that a worker's id may not have, and eight random hexadecimal
-    digits."""
+    """Make a replica name from the sanitized host name and eight random hexadecimal digits."""
     machine = re.sub(r"[^A-Za-z0-9_-]", "_", socket.gethostname())[:MACHINE_MAX_CHARACTERS]
     return f"{machine}-{secrets.token_hex(4)}"

@@ -1,4 +1,4 @@
-"""What the supervisor checks again and again, in threads of their own, for health and for the metrics of alerts.
+"""Checks that the supervisor runs periodically in threads, for health and for the metrics of alerts.
 
 A check only reads. What it cannot read keeps its last value, so that an alert on it goes on.
 """
@@ -20,7 +20,7 @@ from router.settings.strict import SettingsError
 from router.status.health import Layout
 
 SLOW_PERIOD_SECONDS: Final = 60.0
-"""For what changes slowly, or costs the broker much."""
+"""The period of checks on what changes slowly or is expensive for the broker."""
 
 
 class PeriodicChecks:
@@ -33,11 +33,11 @@ class PeriodicChecks:
         self._thread = threading.Thread(target=self._run, name="hubex-checks", daemon=True)
 
     def start(self) -> None:
-        """Does not wait for the first checks."""
+        """Start the thread, without waiting for the first checks."""
         self._thread.start()
 
     def stop(self) -> None:
-        """Does not wait for a running check."""
+        """Stop the thread, without waiting for a running check."""
         self._stopped.set()
 
     def _run(self) -> None:
@@ -66,7 +66,7 @@ class ShippedLog:
         self._at = 0.0 if settings.url else None
 
     def at(self) -> float | None:
-        """The line's time, seconds since 1970; 0 before the first one, None without `elasticsearch.url`."""
+        """Return the epoch time of the newest shipped line: 0 before the first, None without `elasticsearch.url`."""
         return self._at
 
     def check(self) -> None:
@@ -90,7 +90,7 @@ class StuckDeadLetters:
         self._messages: dict[str, int] = {}
 
     def messages(self) -> Mapping[str, int]:
-        """Vhost -> their number in all queues; absent until the API has answered once."""
+        """Return the number of stuck dead letters by vhost. A vhost is missing until the API has answered once."""
         return self._messages
 
     def check(self) -> None:

@@ -49,12 +49,12 @@ class _Section(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
 
 
 def host_and_port(host: str, port: int) -> str:
-    """`host:port` as people and URLs write it: an IPv6 address stands in brackets."""
+    """Format `host:port`, with an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def read_secret(path: str, value: str, file: str) -> str:
-    """The secret itself: `value`, or what `file` holds without its line end. "" when neither is set.
+    """Return `value`, or the content of `file` without its line end, or "" if neither is set.
 
     Raises ConfigError naming `path` when the file cannot be read or is empty.
     """
@@ -123,7 +123,7 @@ class BrokerConfig(_Section, frozen=True):
     heartbeat_seconds: Annotated[int, Meta(ge=5, le=600, description="AMQP heartbeat.")] = 10
 
     def secret(self) -> str:
-        """The password, from wherever it is. Raises ConfigError."""
+        """Return the password, from the setting or its file. Raises ConfigError."""
         return read_secret("broker.password_file", self.password, self.password_file)
 
     @property
@@ -156,7 +156,7 @@ class ManagementConfig(_Section, frozen=True):
     ] = ""
 
     def secret(self) -> str:
-        """The password, from wherever it is. Raises ConfigError."""
+        """Return the password, from the setting or its file. Raises ConfigError."""
         return read_secret("management.password_file", self.password, self.password_file)
 
 
@@ -175,7 +175,7 @@ class MonitorConfig(_Section, frozen=True):
         return bool(self.password or self.password_file)
 
     def secret(self) -> str:
-        """The password, from wherever it is. Raises ConfigError."""
+        """Return the password, from the setting or its file. Raises ConfigError."""
         return read_secret("monitor.password_file", self.password, self.password_file)
 
 
@@ -199,8 +199,7 @@ class DirectoryConfig(_Section, frozen=True):
     ] = ""
 
     def clients_password(self) -> str:
-        """The password that new client users get, "" for none (they log in by certificate). Raises
-        ConfigError."""
+        """Return the password for new client users, or "" if they log in by certificate. Raises ConfigError."""
         return read_secret("directory.clients_password_file", "", self.clients_password_file)
 
 
@@ -258,7 +257,7 @@ class DeliveryConfig(_Section, frozen=True):
     ] = 30
     # The same as on the broker (`max_message_size`).
     max_message_bytes: Annotated[int, Meta(ge=KIB, le=128 * MIB, description="Largest body.")] = MIB
-    # None: a header that the recipient's library cannot read would keep it from its inbox.
+    # Empty by default: a header that the recipient's library cannot read would block its inbox.
     forwarded_headers: Annotated[
         tuple[Annotated[str, Meta(pattern=rf"^(?!{RESERVED_HEADERS})[A-Za-z0-9_.-]{{1,64}}$")], ...],
         Meta(description="Text headers of senders that reach recipients, beside `traceparent` and `tracestate`."),
@@ -308,7 +307,7 @@ class WatchConfig(_Section, frozen=True):
     port: Annotated[int, Meta(ge=1, le=65_535, description="Their port.")] = 9439
 
     def secret(self) -> str:
-        """The password, from wherever it is. Raises ConfigError."""
+        """Return the password, from the setting or its file. Raises ConfigError."""
         return read_secret("watch.password_file", self.password, self.password_file)
 
 
@@ -324,7 +323,7 @@ class IhmConfig(_Section, frozen=True):
             description="Where people reach it (https://hub.example), for invitations; without, host and port.",
         ),
     ] = ""
-    # None: whoever reads a client's inboxes takes its messages.
+    # Empty by default: whoever reads a client's inboxes takes its messages.
     vhosts: Annotated[
         tuple[str, ...], Meta(description="Vhosts whose clients with `test = true` may be read and played there.")
     ] = ()
@@ -335,7 +334,7 @@ class IhmConfig(_Section, frozen=True):
 
     @property
     def address(self) -> str:
-        """What a link to it begins with."""
+        """The base URL for links to the test interface."""
         return self.url or f"http://{f'[{self.host}]' if ':' in self.host else self.host}:{self.port}"
 
 
@@ -356,7 +355,7 @@ class ElasticsearchConfig(_Section, frozen=True):
     proxy: Annotated[str, _PROXY] = ""
 
     def secret(self) -> str:
-        """The API key, from wherever it is, "" for none. Raises ConfigError."""
+        """Return the API key, from the setting or its file, or "". Raises ConfigError."""
         return read_secret("elasticsearch.api_key_file", self.api_key, self.api_key_file)
 
 
@@ -394,7 +393,7 @@ class Config(_Section, frozen=True):
 
     @property
     def ids(self) -> IdRules:
-        """What the ids of clients are judged by."""
+        """The rules for client ids."""
         return IdRules(self.hub.id, self.directory.extra_ids)
 
     @property
