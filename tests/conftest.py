@@ -24,6 +24,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--since", metavar="COMMIT", help="the long tests of what has changed since this commit")
     parser.addoption("--nightly", action="store_true", help="all tests, with bigger numbers")
     parser.addoption("--install", action="store_true", help="install what a test needs and the machine lacks")
+    parser.addoption("--model-minutes", type=float, help="how long the model test tries new seeds")
+    parser.addoption("--model-seed", type=int, help="the one seed that it tries instead")
 
 
 def pytest_configure(config: pytest.Config) -> None:

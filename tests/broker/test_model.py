@@ -1,0 +1,80 @@
+"""All features together: random stories on a real hub, judged by a model (docs/contributing.md#the-model-test)."""
+
+import faulthandler
+import secrets
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from deploy.local import LocalCluster
+from tests.support.hub import MIB, Hub
+from tests.support.model.ledger import Violation
+from tests.support.model.machine import explore
+from tests.support.model.world import INBOX_MAX_BYTES, WORKERS, World
+from tests.support.shell import Shell
+
+FIXED_SEED = 0
+MakeWorld = Callable[..., World]
+
+
+@pytest.fixture
+def make_world(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[MakeWorld]:
+    """Return `make_world(sabotage="")`, to be called once."""
+    limits = {"inbox_max_bytes": INBOX_MAX_BYTES, "disk_budget_bytes": 8192 * MIB}
+    hub = Hub(cluster, tmp_path, (), vhost="model", topology=limits, workers={"count": WORKERS})
+    made: list[World] = []
+
+    def make(sabotage: str = "") -> World:
+        faulthandler.cancel_dump_traceback_later()  # a run may be long, and each of its waits has a deadline
+        made.append(World(hub, Shell(tmp_path, capsys), sabotage))
+        return made[-1]
+
+    yield make
+    for world in made:
+        world.close()
+
+
+def test_the_story_of_a_fixed_seed_with_every_rule_keeps_the_invariants(make_world: MakeWorld) -> None:
+    explore(make_world(), FIXED_SEED, tour=True)
+
+
+@pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "tests/support/model")
+def test_stories_of_new_seeds_keep_the_invariants(
+    make_world: MakeWorld, pytestconfig: pytest.Config, capsys: pytest.CaptureFixture[str], nightly: bool
+) -> None:
+    world, played = make_world(), Counter[str]()
+    minutes, given = pytestconfig.option.model_minutes or (20 if nightly else 2), pytestconfig.option.model_seed
+    deadline = time.monotonic() + 60 * minutes
+    seeds = iter(lambda: secrets.randbelow(10**6), None) if given is None else [given]
+    for seed, tour in ((seed, tour) for seed in seeds for tour in (False, True)):
+        if given is None and time.monotonic() > deadline:
+            break
+        with capsys.disabled():
+            print(f"\nseed {seed}{', each rule once' if tour else ''}", end="", flush=True)
+        played += explore(world, seed, tour=tour)
+    with capsys.disabled():
+        print(f"\nsteps: {dict(played.most_common())}\nread: {dict(world.outcomes.most_common())}")
+
+
+@pytest.mark.covers("tests/support/model")
+@pytest.mark.parametrize(
+    ("sabotage", "invariant"),
+    [
+        ("newest_vhost", "a message goes where its recipient reads"),
+        ("old_inbox", "a report goes where its sender reads"),
+        ("credulous", "nobody has what is forbidden"),
+    ],
+)
+def test_the_model_finds_a_fault_that_the_hub_once_had(
+    make_world: MakeWorld, capsys: pytest.CaptureFixture[str], sabotage: str, invariant: str
+) -> None:
+    world = make_world(sabotage)
+    with pytest.raises(Violation) as found:
+        for seed in range(20):
+            explore(world, seed, tour=True)
+    with capsys.disabled():
+        print(f"\n{found.value}")
+    assert found.value.invariant == invariant

@@ -1,0 +1,210 @@
+"""The invariants of the model test, by docs/delivery.md. The ledger hears what clients send and what they read.
+
+Law: a message may meet any version of the directory from its publish on, so each version adds to what it may become.
+What arrives is judged at once. What is missing is judged when nothing can hold it up any more. Nothing of the hub is
+imported.
+"""
+
+from collections import Counter
+from collections.abc import Collection
+from dataclasses import dataclass, field
+
+from tests.support.model.oracle import ABOUT_VEHICLES, Directory, Inbox, Message, is_health
+
+CANARY = "Canari-du-patient"
+"""Health clients write it where the models have a patient's data."""
+UNDELIVERED = 500
+
+
+class Violation(AssertionError):
+    """The hub broke an invariant. `invariant` names it, so that a shorter story can be held to the same one."""
+
+    def __init__(self, invariant: str, detail: str, *about: "Sent") -> None:
+        super().__init__("\n".join((f"{invariant}: {detail}", *map(str, about))))
+        self.invariant = invariant
+        self.messages = [sent.message for sent in about]
+
+
+@dataclass(eq=False)
+class Sent:
+    """A confirmed message, what it may become, and what it has become."""
+
+    message: Message
+    id: str
+    number: int
+    facts: tuple[str, ...]
+    """Texts that its recipient must find in it."""
+    inboxes: dict[Inbox, tuple[str, ...]] = field(default_factory=dict)
+    codes: set[int] = field(default_factory=set)
+    report_inboxes: set[Inbox] = field(default_factory=set)
+    is_excused: bool = False
+    """It may end without a word: nobody gets the report, or the broker was lost."""
+    is_held_up: bool = False
+    """It met a full inbox, or waits behind a message that did."""
+    is_resent: bool = False
+    is_done: bool = False
+    parts: dict[tuple[Inbox, int], str] = field(default_factory=dict)
+    unmarked: Counter[int] = field(default_factory=Counter)
+    unmarked_allowed: int = 1
+
+    @property
+    def places(self) -> set[Inbox]:
+        """The inboxes where it may end."""
+        return {*self.inboxes, *(self.report_inboxes if self.codes else ())}
+
+    @property
+    def fleet(self) -> tuple[object, ...] | None:
+        message = self.message
+        return (message.sender, message.to, message.case) if message.use_case in ABOUT_VEHICLES else None
+
+    def __str__(self) -> str:
+        ends = [f"{'+'.join(use_cases)} in {' '.join(inbox)}" for inbox, use_cases in self.inboxes.items()]
+        ends += [f"{sorted(self.codes)} in {' '.join(inbox)}" for inbox in self.report_inboxes if self.codes]
+        return f"{self.id} ({self.message.use_case} on {self.message.vhost}; expected {' or '.join(ends)})"
+
+
+class Ledger:
+    """The messages of one story."""
+
+    def __init__(self, directory: Directory) -> None:
+        self.directory = directory
+        self.full: set[Inbox] = set()
+        self.sent: dict[str, Sent] = {}
+        self._newest_read: dict[tuple[str, str, Inbox], int] = {}
+        self._lists_known: list[Sent] = []
+        """The RS-RI that reached a fire service since the broker was last restored."""
+
+    # ---- what happens to the hub -----------------------------------------------------------------
+
+    def confirmed(self, message: Message, identifier: str, facts: tuple[str, ...]) -> None:
+        self.sent[identifier] = sent = Sent(message, identifier, len(self.sent), facts)
+        # A list of vehicles changes what becomes of an earlier status that is retried.
+        for each in self.sent.values():
+            if each is sent or (message.use_case == "RS-RI" and each.fleet == sent.fleet):
+                self._judge(each)
+
+    def confirmed_again(self, sent: Sent, *, must_be_marked: bool) -> None:
+        """Note that a client has sent a message again: it is owed another answer."""
+        sent.is_resent, sent.is_done = True, False
+        sent.unmarked_allowed += not must_be_marked
+        sent.parts.clear()
+        self._judge(sent)
+
+    def changed(self, directory: Directory) -> None:
+        removed = self.directory.members.keys() - directory.members.keys()
+        self.directory = directory
+        for sent in self.sent.values():
+            if any(inbox.client in removed for inbox in sent.inboxes):
+                sent.codes.add(UNDELIVERED)
+            self._judge(sent)
+
+    def filled(self, inbox: Inbox) -> None:
+        self.full.add(inbox)
+        for sent in self.sent.values():
+            self._judge(sent)
+
+    def restored(self) -> None:
+        self.full.clear()
+        self._lists_known.clear()
+        for sent in self.sent.values():
+            sent.is_excused = True
+
+    def _judge(self, sent: Sent) -> None:
+        """Add what the directory in force and the full inboxes may do to a message."""
+        message = sent.message
+        verdict = self.directory.verdict(message, self._is_announced(sent))
+        sent.codes |= verdict.codes
+        if verdict.inbox is not None:
+            sent.inboxes[verdict.inbox] = verdict.use_cases
+            sent.codes |= {UNDELIVERED} if message.rejected or message.short_lived else set()
+        sent.codes |= {400} if message.short_lived else set()
+        report_inbox = self.directory.report_inbox(message)
+        if report_inbox is not None:
+            sent.report_inboxes.add(report_inbox)
+        sent.is_excused |= bool(sent.codes) and (report_inbox is None or message.kind == "Error")
+        sent.is_held_up |= bool(sent.places & self.full) or any(self._waits_for(sent, x) for x in self.sent.values())
+
+    def _waits_for(self, sent: Sent, other: Sent) -> bool:
+        """Return whether `other` may hold `sent` up: in strict order, or about the vehicles of the same case."""
+        if not other.is_held_up or (other.is_done and not other.places & self.full):
+            return False
+        message, member = sent.message, self.directory.members.get(sent.message.client)
+        if (other.message.client, other.message.vhost) != (message.client, message.vhost):
+            return False
+        return member is None or member.strict or (sent.fleet is not None and sent.fleet == other.fleet)
+
+    def _is_announced(self, status: Sent) -> bool | None:
+        """Return whether the hub knows the vehicle that an RS-SR tells of; None if that depends on timing."""
+        message = status.message
+        lists = [
+            sent
+            for sent in self.sent.values()
+            if sent.message.use_case == "RS-RI"
+            and (sent.fleet, sent.message.exercise) == (status.fleet, message.exercise)
+        ]
+        has_it = [sent.message.vehicles >= message.vehicles for sent in lists]
+        if not any(has_it):
+            return False
+        is_known = any(sent in self._lists_known and sent.message.vhost == message.vhost for sent in lists)
+        return True if is_known and all(has_it) else None
+
+    # ---- what clients read -----------------------------------------------------------------------
+
+    def read(self, sent: Sent, inbox: Inbox, part: int, use_case: str, text: str, *, is_marked: bool) -> None:
+        """Judge a message that arrived. `part` counts from 0, where one message became several. Raises Violation."""
+        if CANARY in text and not is_health(inbox.client):
+            raise Violation("no patient's data leave the health force", f"{inbox.client} read some", sent)
+        use_cases = sent.inboxes.get(inbox, ())
+        if use_cases[part : part + 1] != (use_case,):
+            invariant = "a message goes where its recipient reads" if sent.inboxes else "nobody has what is forbidden"
+            raise Violation(invariant, f"{use_case} came to {' '.join(inbox)}", sent)
+        sent.unmarked[part] += not is_marked
+        if sent.unmarked[part] > sent.unmarked_allowed:
+            raise Violation("copies are marked", "another one came without the mark", sent)
+        if not sent.is_resent and (inbox, part) not in sent.parts:
+            self._check_order(sent, inbox, is_marked)
+        sent.parts[inbox, part] = text
+        if all((inbox, each) in sent.parts for each in range(len(use_cases))):
+            self._read_whole(sent, inbox, is_late=is_marked or sent.is_resent)
+
+    def _check_order(self, sent: Sent, inbox: Inbox, is_marked: bool) -> None:
+        way = sent.message.client, sent.message.vhost, inbox
+        newest = self._newest_read.get(way, -1)
+        if sent.number < newest and not is_marked:
+            raise Violation("overtaking is marked", "it came after a later one, without the mark", sent)
+        self._newest_read[way] = max(newest, sent.number)
+
+    def _read_whole(self, sent: Sent, inbox: Inbox, *, is_late: bool) -> None:
+        text = "".join(text for (where, _), text in sent.parts.items() if where == inbox)
+        is_listed = sent.inboxes[inbox] == ("RC-RI",) and sent.message.use_case != "RC-RI"
+        missing = [fact for fact in sent.facts if fact not in text]
+        if missing and not (is_listed and is_late):  # then a newer status may stand in its place
+            raise Violation("no status of a vehicle is swallowed", f"{missing} did not arrive", sent)
+        if is_listed and sent.message.use_case == "RS-RI" and not sent.is_excused:
+            self._lists_known.append(sent)
+        sent.is_done |= not sent.message.rejected
+
+    def reported(self, sent: Sent, inbox: Inbox, code: int, cause: str) -> None:
+        """Judge a report of the hub. Raises Violation."""
+        detail = f"{code} came to {' '.join(inbox)}: {cause}"
+        if sent.message.kind == "Error":
+            raise Violation("no report is about a report", detail, sent)
+        if inbox not in sent.report_inboxes:
+            raise Violation("a report goes where its sender reads", detail, sent)
+        if code == UNDELIVERED and "parked" in cause and not sent.message.short_lived:
+            if not sent.is_held_up:
+                raise Violation("nobody is delayed by a third", detail, sent)
+        elif code in sent.codes:
+            sent.is_done |= "may still be delivered" not in cause
+        else:
+            raise Violation("a report is true", detail, sent)
+
+    # ---- what is missing -------------------------------------------------------------------------
+
+    def open(self) -> list[Sent]:
+        """Return the messages that are neither delivered nor reported for good."""
+        return [sent for sent in self.sent.values() if not (sent.is_done or sent.is_excused)]
+
+    def due(self, read: Collection[Inbox]) -> list[Sent]:
+        """Return the open messages that nothing may delay, while these inboxes are read."""
+        return [sent for sent in self.open() if not sent.is_held_up and all(place in read for place in sent.places)]

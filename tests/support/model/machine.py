@@ -1,0 +1,409 @@
+"""The state machine that chooses the steps of a story, and the search for the shortest story that fails.
+
+A new feature adds its step to `World`, a rule that chooses it here, and its effect to `oracle` or `ledger`. A rule may
+look only at the model, never at what the hub has done so far, so that a seed always gives the same steps.
+"""
+
+import time
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import MISSING, fields
+from typing import Any, NamedTuple, TypeVar
+from unittest import mock
+
+import hypothesis
+from hypothesis import strategies as st
+from hypothesis.internal.conjecture import providers
+from hypothesis.internal.constants_ast import Constants
+from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
+
+from tests.support.model import bodies
+from tests.support.model.ledger import Violation
+from tests.support.model.oracle import (
+    BEHIND,
+    CODE_OF_FLAW,
+    FIRE,
+    HEALTH,
+    PARTIES,
+    POLICIES,
+    VHOSTS,
+    Inbox,
+    Message,
+    is_health,
+)
+from tests.support.model.world import WORKERS, World
+from tests.support.party import KINDS
+
+STORIES, STORY_RULES = 3, 20
+SHRINK_SECONDS = 180.0
+SLOW = ("restore_broker", "add_vhost", "stop_router", "kill_worker")
+"""Shrinking tries early whether a story fails without these steps."""
+USUAL = {
+    HEALTH: ("RS-EDA", "RS-RI", "RS-SR", "RC-REF", "RS-DR", "RS-ERROR"),
+    FIRE: ("RC-EDA", "RC-RI", "RC-REF", "RS-RR", "RS-ERROR"),
+    "15-GPS": ("GEO-POS", "GEO-REQ", "RC-REF"),
+    "15-SMUR": ("RS-EDA", "RS-BPV", "RC-REF"),
+}
+"""Three of four messages have one of these use cases, the others any."""
+
+_T = TypeVar("_T")
+
+
+class Step(NamedTuple):
+    """A call of a method of `World`."""
+
+    name: str
+    arguments: tuple[Any, ...] = ()
+
+    def play(self, world: World) -> None:
+        getattr(world, self.name)(*self.arguments)
+
+    def __str__(self) -> str:
+        return f"world.{self.name}({', '.join(map(_shown, self.arguments))})"
+
+
+class Found(BaseException):
+    """A story has failed. It is no `Exception`, so that Hypothesis neither repeats nor shrinks it: that takes thousands
+    of stories, and each one needs seconds here."""
+
+    def __init__(self, steps: list[Step], error: Exception) -> None:
+        self.steps, self.error = steps, error
+
+
+def _at_most(times: int, name: str) -> Any:
+    """Return a precondition that limits how often a story has a slow step."""
+    return precondition(lambda story: sum(step.name == name for step in story._steps) < times)
+
+
+class Story(RuleBasedStateMachine):
+    """Each rule changes something, and then lets clients write to and for whom it concerns."""
+
+    def __init__(self, world: World, played: Counter[str]) -> None:
+        super().__init__()
+        self.world, self._played = world, played
+        self._steps: list[Step] = []
+        self._has_failed = False
+        self._do("begin")
+
+    def teardown(self) -> None:
+        if not self._has_failed:
+            self._do("end")
+
+    # ---- clients ---------------------------------------------------------------------------------
+
+    # Hypothesis fills its simplest stories with the first rule by name, so that must be a cheap one.
+    @rule(data=st.data())
+    def a_client_writes(self, data: Any) -> None:
+        self._talk(data, self._pick(data, PARTIES))
+
+    @rule(data=st.data())
+    def a_client_writes_again(self, data: Any) -> None:
+        self._talk(data, self._pick(data, PARTIES))
+        self._do("send_again", self._pick(data, (1, 2, 5, 20)))
+        self._do("expect_due")
+
+    @rule(data=st.data())
+    def a_client_tells_of_vehicles(self, data: Any) -> None:
+        self._tell_of_vehicles(data, self._pick(data, PARTIES))
+
+    @rule(data=st.data())
+    def a_client_pauses_or_resumes(self, data: Any) -> None:
+        client = self._pick(data, sorted(self.world.paused) or self._clients)
+        self._do("resume_reading" if client in self.world.paused else "stop_reading", client)
+        self._talk(data, client)
+
+    @rule(data=st.data())
+    def an_inbox_fills(self, data: Any) -> None:
+        client = self._pick(data, self._clients)
+        vhost = self._pick(data, self.world.directory.members[client].receives)
+        self._do("fill_inbox", Inbox(client, vhost, self._pick(data, ("message", "info", *KINDS))))
+        self._talk(data, client)
+        self._talk(data, client)
+        if self._pick(data, (True, False)):
+            self._do("let_minutes_pass")
+
+    # ---- the operator ----------------------------------------------------------------------------
+
+    @rule(data=st.data())
+    def the_operator_adds(self, data: Any) -> None:
+        client = self._pick(data, [party for party in PARTIES if party != BEHIND])
+        self._do("add_client", client, self._pick(data, self.world.directory.vhosts))
+        self._talk(data, client)
+
+    @rule(data=st.data())
+    def the_operator_moves(self, data: Any) -> None:
+        """As the runbook has it: the right, the move, and perhaps the end of the old right."""
+        directory, client = self.world.directory, self._pick(data, self._clients)
+        receives = directory.members[client].receives
+        perimeters = {VHOSTS[vhost].perimeter for vhost in receives}
+        others = [vhost for vhost in directory.vhosts if vhost not in receives]
+        to = self._pick(data, [each for each in others if VHOSTS[each].perimeter in perimeters] or others or receives)
+        self._do("add_client", client, to)
+        self._talk(data, client)
+        self._do("move_client", client, to, self._pick(data, (False, True)))
+        self._talk(data, client)
+        if self._pick(data, (False, False, True)):
+            self._do("leave_vhost", client, self._pick(data, receives))
+            self._talk(data, client)
+
+    @rule(data=st.data())
+    def the_operator_blocks_or_unblocks(self, data: Any) -> None:
+        blocked = [client for client, member in self.world.directory.members.items() if member.blocked]
+        client = self._pick(data, blocked or self._clients)
+        self._do("unblock" if blocked else "block", client)
+        self._talk(data, client)
+
+    @precondition(lambda self: len(self._clients) > 3)
+    @rule(data=st.data())
+    def the_operator_removes(self, data: Any) -> None:
+        client = self._pick(data, self._clients)
+        self._talk(data, client)
+        self._do("remove_client", client)
+        self._talk(data, client)
+
+    @rule(data=st.data())
+    def the_operator_changes_a_group(self, data: Any) -> None:
+        client = self._pick(data, self._clients)
+        self._do("change_group", client)
+        self._talk(data, client)
+
+    @rule(data=st.data())
+    def the_operator_changes_the_policy(self, data: Any) -> None:
+        self._do("change_policy", self._pick(data, [name for name in POLICIES if name != self.world.directory.policy]))
+        members = self.world.directory.members
+        self._talk(data, self._pick(data, [client for client in members if members[client].in_group] or PARTIES))
+
+    @_at_most(1, "add_vhost")
+    @rule(data=st.data())
+    def the_operator_opens_a_vhost(self, data: Any) -> None:
+        vhost = self._pick(data, [vhost for vhost in VHOSTS if vhost not in self.world.directory.vhosts])
+        client = self._pick(data, self._clients)
+        self._do("add_vhost", vhost)
+        self._do("add_client", client, vhost)
+        self._do("move_client", client, vhost, True)
+        self._talk(data, client)
+
+    @rule(data=st.data())
+    def the_operator_applies_a_stale_file(self, data: Any) -> None:
+        self._do("apply_stale_file", self._pick(data, (1, 2, 5)), self._pick(data, (False, True)))
+        self._talk(data, self._pick(data, PARTIES))
+
+    @rule(data=st.data())
+    def the_operator_replays(self, data: Any) -> None:
+        self._do("let_minutes_pass")
+        self._do("replay")
+        self._maybe_wait(data)
+
+    # ---- faults ----------------------------------------------------------------------------------
+
+    @_at_most(2, "kill_worker")
+    @rule(data=st.data())
+    def worker_dies(self, data: Any) -> None:
+        client = self._pick(data, PARTIES)
+        self._talk(data, client)
+        self._do("kill_worker", self._pick(data, range(WORKERS)))
+        self._talk(data, client)
+
+    @_at_most(1, "stop_router")
+    @rule(data=st.data())
+    def router_restarts(self, data: Any) -> None:
+        self._do("stop_router")
+        self._talk(data, self._pick(data, PARTIES))
+        self._do("start_router")
+        self._maybe_wait(data)
+
+    @_at_most(1, "restore_broker")
+    @rule(data=st.data())
+    def broker_is_restored(self, data: Any) -> None:
+        party = self._pick(data, PARTIES)
+        self._tell_of_vehicles(data, party)
+        self._do("restore_broker")
+        self._tell_of_vehicles(data, party)
+        self._talk(data, party)
+
+    # ---- choosing --------------------------------------------------------------------------------
+
+    @property
+    def _clients(self) -> list[str]:
+        return list(self.world.directory.members)
+
+    @property
+    def _ways(self) -> list[tuple[str, str]]:
+        """Who may publish where."""
+        members = self.world.directory.members.items()
+        return [(client, vhost) for client, member in members if not member.blocked for vhost in member.vhosts]
+
+    def _talk(self, data: Any, party: str) -> None:
+        """Let others write to a party, and the party to others."""
+        if self._pick(data, (False, False, True)):
+            self._tell_of_vehicles(data, party)
+        for _ in range(self._pick(data, (2, 3, 4))):
+            for ways, to in (
+                ([way for way in self._ways if way[0] != party], party),
+                ([way for way in self._ways if way[0] == party], self._pick(data, PARTIES)),
+            ):
+                if ways:
+                    self._do("send", self._message(data, *self._pick(data, ways), to))
+        self._maybe_wait(data)
+
+    def _tell_of_vehicles(self, data: Any, party: str) -> None:
+        """Let a party and one of the other force tell each other of their vehicles."""
+        other = self._pick(data, [each for each in PARTIES if is_health(each) is not is_health(party)])
+        for sender, to in ((party, other), (other, party)):
+            client = self.world.directory.reader_of(sender)
+            ways = [way for way in self._ways if way[0] == client and VHOSTS[way[1]].perimeter in (HEALTH, FIRE)]
+            if not ways:
+                continue
+            client, vhost = self._pick(data, ways)
+            speaks_as = "" if sender == client else sender
+            for use_case in ("RC-RI",) * 2 if VHOSTS[vhost].perimeter == FIRE else ("RS-RI", "RS-SR", "RS-SR"):
+                vehicles, kind = self._pick(data, (1, 2)), self._pick(data, ("Update", "Report", "Update", "Cancel"))
+                self._do("send", Message(client, vhost, to, use_case, kind, speaks_as=speaks_as, vehicles=vehicles))
+                self._maybe_wait(data)
+
+    def _message(self, data: Any, client: str, vhost: str, to: str) -> Message:
+        def rarely(one_in: int) -> bool:
+            return self._pick(data, range(one_in)) == one_in - 1
+
+        pack, perimeter = VHOSTS[vhost]
+        use_case = self._pick(data, list(bodies.use_cases(pack)) if rarely(4) else USUAL[perimeter])
+        kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(use_case)
+        speaks_as = BEHIND if self.world.directory.members[client].speaks_for and not rarely(3) else ""
+        if rarely(12 if is_health(client) else 4):
+            same_force = [party for party in PARTIES if is_health(party) is is_health(client)]
+            speaks_as = self._pick(data, [party for party in (PARTIES if rarely(4) else same_force) if party != client])
+        # The hub of another force need not publish persistent messages.
+        flaws = [flaw for flaw in CODE_OF_FLAW if flaw != "transient" or is_health(client)]
+        return Message(
+            client,
+            vhost,
+            to,
+            use_case,
+            kind or self._pick(data, ("Report", "Update", "Cancel")),
+            xml=rarely(3),
+            speaks_as=speaks_as,
+            flaw=self._pick(data, flaws) if rarely(8) else "",
+            exercise=rarely(8),
+            short_lived=rarely(8),
+            rejected=rarely(6),
+            case=self._pick(data, (1, 2)),
+            vehicles=self._pick(data, (1, 2)),
+        )
+
+    def _maybe_wait(self, data: Any) -> None:
+        """Mostly wait for what is due. Otherwise the next step meets messages under way."""
+        if self._pick(data, (True, True, False)):
+            self._do("expect_due")
+
+    @staticmethod
+    def _pick(data: Any, choices: Sequence[_T]) -> _T:
+        return choices[data.draw(st.sampled_from(range(len(choices))))]
+
+    def _do(self, name: str, *arguments: Any) -> None:
+        self._steps.append(Step(name, arguments))
+        self._played[name] += 1
+        try:
+            self._steps[-1].play(self.world)
+        except Exception as error:
+            self._has_failed = True
+            raise Found([step for step in self._steps if step.name not in ("begin", "end")], error) from None
+
+
+RULES = [name for name, value in vars(Story).items() if callable(value) and name[0] != "_" and name != "teardown"]
+
+
+def _once(name: str) -> Any:
+    def play(story: Story, data: Any) -> None:
+        if story._steps == [Step("begin")]:  # Hypothesis tries its simplest story first, which is not worth a minute
+            hypothesis.assume(data.draw(st.booleans()))
+        getattr(story, name)(data)
+
+    play.__name__ = f"once_{name}"
+    return initialize(data=st.data())(play)
+
+
+Tour = type("Tour", (Story,), {f"once_{name}": _once(name) for name in RULES})
+"""A story that has each rule once, in any order. Other stories leave many rules out, and repeat the rest."""
+
+
+def explore(world: World, seed: int, *, tour: bool) -> Counter[str]:
+    """Play the tour of a seed, or its other stories, and return how often each step was played.
+
+    Raises Violation with the seed and the shortest steps that were found to break the same invariant.
+    """
+    played: Counter[str] = Counter()
+    machine, stories, rules = (Tour, 1, len(RULES)) if tour else (Story, STORIES, STORY_RULES)
+    settings = hypothesis.settings(
+        max_examples=stories,
+        stateful_step_count=rules,
+        phases=[hypothesis.Phase.generate],
+        database=None,
+        suppress_health_check=list(hypothesis.HealthCheck),
+    )
+    try:
+        # Hypothesis also draws the constants of every imported module. Then any change would give a seed other stories.
+        with mock.patch.object(providers, "_get_local_constants", Constants):
+            run_state_machine_as_test(hypothesis.seed(seed)(lambda: machine(world, played)), settings=settings)
+    except Found as found:
+        steps, error = found.steps, found.error
+    else:
+        return played
+    log, length = world.hub.tail(), len(steps)
+    steps, error = shrink(world, steps, error)
+    story = "\n".join(f"    {step}" for step in (Step("begin"), *steps, Step("end")))
+    violation = Violation(_invariant(error), f"seed {seed}, {len(steps)} of its {length} steps\n{story}\n{error}")
+    violation.add_note(f"When it first failed:\n{log}")
+    raise violation from error
+
+
+def shrink(world: World, steps: list[Step], error: Exception) -> tuple[list[Step], Exception]:
+    """Leave out ever smaller groups of steps, as long as the rest breaks the same invariant and there is time."""
+    deadline = time.monotonic() + SHRINK_SECONDS
+    kept = dict(enumerate(steps))
+    for group in _groups(steps, kept, error.messages if isinstance(error, Violation) else []):
+        if time.monotonic() > deadline:
+            break
+        if group & kept.keys():
+            again = _play(world, [step for index, step in kept.items() if index not in group])
+            if again is not None and _invariant(again) == _invariant(error):
+                error = again
+                for index in group:
+                    kept.pop(index, None)
+    return list(kept.values()), error
+
+
+def _groups(steps: list[Step], kept: dict[int, Step], suspects: list[Message]) -> Iterator[set[int]]:
+    """Yield the steps to leave out, the likeliest first. `kept` are the steps that are left by then."""
+    yield {index for index, step in enumerate(steps) if step.name == "send" and step.arguments[0] not in suspects}
+    yield {index for index, step in enumerate(steps) if step.name != "send"}
+    yield {index for index, step in enumerate(steps) if step.name in SLOW}
+    for name in sorted({step.name for step in steps} - {"send"}):
+        yield {index for index, step in enumerate(steps) if step.name == name}
+    size = len(kept)
+    while size > 1:
+        left, size = list(kept), (min(size, len(kept)) + 1) // 2
+        yield from (set(left[at : at + size]) for at in range(0, len(left), size))
+
+
+def _play(world: World, steps: list[Step]) -> Exception | None:
+    try:
+        for step in (Step("begin"), *steps, Step("end")):
+            step.play(world)
+    except Exception as error:
+        return error
+    return None
+
+
+def _invariant(error: Exception) -> str:
+    return error.invariant if isinstance(error, Violation) else type(error).__name__
+
+
+def _shown(argument: object) -> str:
+    """Return an argument as Python, a message without its defaults."""
+    if not isinstance(argument, Message):
+        return repr(argument)
+    values = ((each.name, getattr(argument, each.name), each.default) for each in fields(argument))
+    given = [
+        f"{'' if default is MISSING else f'{name}='}{value!r}" for name, value, default in values if value != default
+    ]
+    return f"Message({', '.join(given)})"

@@ -1,0 +1,72 @@
+"""The judge of the model test: it is independent of the hub, and each of its invariants can fail."""
+
+import subprocess
+import sys
+from dataclasses import replace
+
+import pytest
+
+from tests.support.model.ledger import CANARY, Ledger, Sent, Violation
+from tests.support.model.oracle import FIRST, SDIS, A, B, C, Inbox, Message
+from tests.support.selection import ROOT
+
+INBOX_OF_B, INBOX_OF_SDIS = Inbox(B, "v3", "message"), Inbox(SDIS, "fire", "message")
+INFO_OF_A = Inbox(A, "v2", "info")
+
+
+def send(ledger: Ledger, client: str = A, to: str = B, use_case: str = "RS-EDA", *facts: str) -> Sent:
+    identifier = str(len(ledger.sent))
+    ledger.confirmed(Message(client, "v2", to, use_case), identifier, facts)
+    return ledger.sent[identifier]
+
+
+def test_it_imports_nothing_of_the_hub() -> None:
+    code = "import sys, tests.support.model.ledger; print(*{name.partition('.')[0] for name in sys.modules})"
+    done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
+    assert {name for name in done.stdout.split() if (ROOT / name).is_dir()} == {"tests"}
+
+
+def test_a_message_is_open_until_it_is_read() -> None:
+    ledger = Ledger(FIRST)
+    sent = send(ledger)
+    assert (ledger.open(), ledger.due([INBOX_OF_B]), ledger.due([])) == ([sent], [sent], [])
+    ledger.read(sent, INBOX_OF_B, 0, "RS-EDA", "", is_marked=False)
+    assert ledger.open() == []
+
+
+def test_a_copy_and_a_late_message_need_the_mark() -> None:
+    ledger = Ledger(FIRST)
+    first, second = send(ledger), send(ledger)
+    for is_marked in (False, True):
+        ledger.read(second, INBOX_OF_B, 0, "RS-EDA", "", is_marked=is_marked)
+    with pytest.raises(Violation, match="copies"):
+        ledger.read(second, INBOX_OF_B, 0, "RS-EDA", "", is_marked=False)
+    with pytest.raises(Violation, match="overtaking"):
+        ledger.read(first, INBOX_OF_B, 0, "RS-EDA", "", is_marked=False)
+
+
+def test_nothing_forbidden_may_arrive_and_nothing_allowed_be_refused() -> None:
+    ledger = Ledger(replace(FIRST, policy="no-cases-to-north"))
+    with pytest.raises(Violation, match="forbidden"):
+        ledger.read(send(ledger), INBOX_OF_B, 0, "RS-EDA", "", is_marked=False)
+    with pytest.raises(Violation, match="patient"):
+        ledger.read(send(ledger, A, SDIS), INBOX_OF_SDIS, 0, "RC-EDA", CANARY, is_marked=False)
+    with pytest.raises(Violation, match="a report is true"):
+        ledger.reported(send(ledger, A, SDIS), INFO_OF_A, 501, "")
+
+
+def test_the_status_of_a_vehicle_must_arrive() -> None:
+    ledger = Ledger(FIRST)
+    with pytest.raises(Violation, match="swallowed"):
+        ledger.read(send(ledger, A, SDIS, "RS-RI", "08:42"), INBOX_OF_SDIS, 0, "RC-RI", "08:41", is_marked=False)
+
+
+def test_a_full_inbox_holds_up_its_own_messages_and_their_followers_in_strict_order() -> None:
+    ledger = Ledger(FIRST)
+    ledger.filled(INBOX_OF_B)
+    sent = [send(ledger, client, to) for client in (A, C) for to in (B, SDIS)]
+    assert ledger.due([INBOX_OF_B, INBOX_OF_SDIS]) == [sent[1]]
+    ledger.reported(sent[0], INFO_OF_A, 500, "it is parked")
+    assert sent[0] in ledger.open()
+    with pytest.raises(Violation, match="delayed by a third"):
+        ledger.reported(sent[1], INFO_OF_A, 500, "it is parked")
