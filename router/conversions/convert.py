@@ -83,6 +83,7 @@ class Conversion:
         site_maps = (source_pack if source.is_fire else pack).code_maps
         self._steps = [_compile_step(rules, name, pack, site_maps) for name in _plan_steps(source, target)]
         self._models = {case.root: case.model for case in source_pack.manifest.use_cases}
+        self._source_ids = {root: ids.list_ids(model) for root, model in source_pack.classes()[2].items()}
         is_narrow = target.generation == ids.NARROW
         self._folding = {root: ids.compile_folding(model, is_narrow) for root, model in pack.classes()[2].items()}
         # A shortcut: a header without other fields needs no white-list, except in v1, which leaves its parties open.
@@ -110,7 +111,7 @@ class Conversion:
         if root not in self._closed_header or not message.keys() <= HEADER.keys():
             KEEP_HEADER(message, context)
         if has_folded_ids := _JOINT in text:
-            ids.unfold_all(body, context, self.source.generation == ids.NARROW)
+            ids.unfold_all(body, context, self.source.generation == ids.NARROW, self._source_ids[root])
         use_cases, gathered = self._apply_steps(root, context, fleet, envelope["distributionKind"] == "Cancel")
         for made, body in use_cases:
             if made not in self._folding:

@@ -11,6 +11,7 @@ import orjson
 from msgspec import Struct
 
 from router.conversions.context import Context, Element, Rule, find_messages
+from router.conversions.refusals import refusal
 from router.conversions.whitelist import Shape, keep
 
 
@@ -141,7 +142,8 @@ def limit_fields(root: str) -> tuple[Rule, ...]:
 
 
 def reduce_reports(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
-    """Reduce each error report in a valid message; return the message with the lost and the filled fields."""
+    """Reduce each error report in a valid message; return the message with the lost and the filled fields. Raises
+    NotConvertible."""
     envelope, context = orjson.loads(text), Context({}, "", "", "", "")
     messages = find_messages(envelope)
     for message in messages:
@@ -152,7 +154,10 @@ def reduce_reports(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]
     contents = [{"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages]
     if contents != envelope["content"]:  # the models allow fields beside `message`
         envelope["content"], context.lost["content"] = contents, None
-    return orjson.dumps(envelope), tuple(context.lost), tuple(context.filled)
+    try:
+        return orjson.dumps(envelope), tuple(context.lost), tuple(context.filled)
+    except orjson.JSONEncodeError:
+        raise refusal("too_deep") from None
 
 
 def reduce_report(error: Element, context: Context) -> None:

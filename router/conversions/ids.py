@@ -4,11 +4,10 @@ Law: folding needs no state, and `unfold(fold(id)) == id`. So an answer about a 
 """
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from router.conversions.context import Context, Element, Rule, Way
-from router.conversions.whitelist import safe_name
 from validators.model import Array, Node, Object, Text
 from validators.patterns import Matcher, matcher
 
@@ -77,19 +76,23 @@ def _wrap(identifier: str, field: str) -> str:
     return f"{WRAPPED}{KINDS[field]}x{_UNSAFE.sub(lambda found: f'_{ord(found[0]):x}_', identifier)}"
 
 
-def unfold_all(value: Any, context: Context, narrow: bool, before: str = "") -> None:
-    """Unfold each id of a use case, in place."""
-    for item in value if type(value) is list else (value,):
-        for field, inner in item.items() if type(item) is dict else ():
-            if field not in KINDS:
-                if field not in ("sourceMessage", "customContent") and type(inner) in (dict, list):
-                    unfold_all(inner, context, narrow, f"{before}{safe_name(field)}.")
+def unfold_all(body: Element, context: Context, narrow: bool, ways: Iterable[Way]) -> None:
+    """Unfold the ids at these paths of a use case."""
+    for way in ways:
+        holders: Any = body.get(way[0]) if len(way) > 1 else body
+        for holder in (holders or ()) if type(holders) is not dict else [holders]:
+            if (value := holder.get(way[-1])) is None:
                 continue
-            ids = inner if type(inner) is list else [inner]
-            originals = [unfold(each, field, narrow) if type(each) is str else each for each in ids]
-            if originals != ids:
-                item[field] = originals if type(inner) is list else originals[0]
-                context.lost[f"{before}{field}"] = None
+            is_list = type(value) is list
+            originals = [unfold(each, way[-1], narrow) for each in (value if is_list else [value])]
+            holder[way[-1]] = originals if is_list else originals[0]
+            if holder[way[-1]] != value:
+                context.lost[".".join(way)] = None
+
+
+def list_ids(model: Object) -> tuple[Way, ...]:
+    """Return the paths of a model's ids."""
+    return tuple(way for way, _ in _find_ids(model, ()))
 
 
 def compile_folding(model: Object, narrow: bool) -> tuple[Rule, ...]:

@@ -211,30 +211,37 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
         if other is None:
             return Retry(names.REASON_PACK_MISSING, client.id, facts)
         return Convert(other, route.reader, found, queue, expiration_ms, client, client.id, facts)
-    converted_to, warnings = route.format if route.format is not form else None, found.warnings
-    text = found.text
-    lost: tuple[str, ...] = ()
-    filled: tuple[str, ...] = ()
-    if ERROR_REPORT in found.use_cases and is_leaving_report(found, client, route.reader.id, rules.directory.force):
-        text, lost, filled = reduce_reports(text)
-        if lost or form is _XML:  # XML may have comments
-            converted_to = route.format
-    if converted_to is None:
-        body = readable(delivery.body) if form is _XML else delivery.body
-        if warnings:  # a reader of XML gets what JSON has no place for
-            warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
-    else:
-        try:
-            body, changed = converted(text, converted_to, rules.pack, rules.max_message_bytes)
-            lost += changed
-        except NotConvertible as error:
-            return _refuse(message, Refusal(rules.conversion_code(client), error.cause), facts)
+    try:
+        body, converted_to, lost, filled = _write_for_reader(message, route, form, rules)
+    except NotConvertible as error:
+        return _refuse(message, Refusal(rules.conversion_code(client), error.cause), facts)
+    warnings = found.warnings
+    if warnings and converted_to is None:  # a reader of XML gets what JSON has no place for
+        warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
     if route.reader.max_message_bytes and (refusal := refused_size(body, route.reader)) is not None:
         return _refuse(message, refusal, facts)
     content_type = CONTENT_TYPE[route.format]
     return Forward(
         queue, expiration_ms, body, content_type, converted_to, warnings, client, client.id, facts, lost, filled
     )
+
+
+def _write_for_reader(
+    message: _Message, route: Route, form: Format, rules: Rules
+) -> tuple[bytes, Format | None, tuple[str, ...], tuple[str, ...]]:
+    """Return the body for a reader on the same vhost, its format if the hub wrote it, and the lost and the filled
+    fields. Raises NotConvertible."""
+    found, text, rewrite = message.reading, message.reading.text, route.format is not form
+    lost: tuple[str, ...] = ()
+    filled: tuple[str, ...] = ()
+    if ERROR_REPORT in found.use_cases:
+        if is_leaving_report(found, message.owner.client, route.reader.id, rules.directory.force):
+            text, lost, filled = reduce_reports(text)
+            rewrite = rewrite or bool(lost) or form is _XML  # XML may have comments
+    if not rewrite:
+        return readable(message.delivery.body) if form is _XML else message.delivery.body, None, (), ()
+    body, changed = converted(text, route.format, rules.pack, rules.max_message_bytes)
+    return body, route.format, lost + changed, filled
 
 
 def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:

@@ -12,6 +12,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import orjson
 import pytest
 
 from router.conversions.convert import FIRE_PERIMETER, Converted, Side
@@ -19,6 +20,7 @@ from router.conversions.crossing import BY_ROOT
 from router.conversions.ids import KINDS
 from router.conversions.notes import LABELS, UNREADABLE
 from router.conversions.refusals import SENTENCES, NotConvertible
+from router.conversions.to_xml import write_xml
 from router.core.perimeter import PATIENT_FIELDS
 from tests.support.scale import Scale
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, rules, use_case_in, whole
@@ -55,7 +57,8 @@ class Generator:
                 names = [each for each in node.fields if each in node.required or self._random.random() < self._chance]
                 return {each: self.make(node.fields[each], each) for each in names}
             case Array():
-                return [self.make(node.items, name) for _ in range(max(node.min_items, self._random.randint(1, 2)))]
+                length = max(node.min_items, self._random.randint(1 if self._chance == 1 else 0, 2))
+                return [self.make(node.items, name) for _ in range(length)]
             case Number():
                 return next(self._serial) + (0 if node.integer else 0.5)
             case Boolean():
@@ -174,6 +177,8 @@ def try_message(source: Side, target: Side, root: str, body: Any, checker: Check
     for name, result in results:
         if faults := pack(target.generation).check_case(name, result, name):
             return re.sub(r"\[\d+\]", "", faults[0].path)
+    if root != "customContent":  # the generator leaves it empty, and that has no form in XML
+        write_xml(orjson.dumps(dict(results[:1])), pack(target.generation), is_whole=False)
     before = list(find_leaves(body))
     if fleet is not None:  # the RC-RI repeats what the list said
         before += [("datetime.", vehicle["datetime"]), ("vehicleType.", "SMUR")]

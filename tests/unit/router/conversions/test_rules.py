@@ -47,6 +47,11 @@ def test_a_value_that_another_one_replaces_is_told_as_lost() -> None:
     assert found.lost == ("resource.missionId",)
 
 
+def test_free_content_is_not_searched_for_folded_ids() -> None:
+    content = {"customContent": {"caseId": "fr.a.b.c.d-_-e"}}
+    assert use_case_in(conversion(V2, V3).convert(whole(content)).messages[0]) == content
+
+
 def test_what_is_nested_too_deeply_to_be_written_is_refused() -> None:
     deep = b'{"a":' * 300 + b"0" + b"}" * 300
     body = whole({"error": ERROR}).replace(b'"errorCause"', b'"sourceMessage":%b,"errorCause"' % deep)
