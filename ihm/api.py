@@ -1,4 +1,4 @@
-"""What the pages ask about a client: its messages, their details, sending, its sheet. `requests` has the errors."""
+"""The API behind a client's pages: its messages, their details, sending, and its sheet."""
 
 import asyncio
 import sqlite3
@@ -39,7 +39,7 @@ from validators.xml.writing import Unwritable
 
 PING_SECONDS: Final = 15.0
 TOGETHER_SECONDS: Final = 0.25
-"""Changes of a quarter of a second go to a page together: it is drawn once for them, also in a flood."""
+"""Changes within this time are sent together, so that a page is redrawn only once for them, even in a flood."""
 SEND_SECONDS: Final = 30.0
 
 
@@ -47,7 +47,7 @@ SEND_SECONDS: Final = 30.0
 
 
 async def enter(request: Request) -> Response:
-    """The click on an invitation: its token for a cookie."""
+    """Accept an invitation: exchange its token for a cookie."""
     hub = hub_of(request)
     cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
     if cookie is None or (guest := hub.access.guest(cookie)) is None:
@@ -68,7 +68,7 @@ async def leave(request: Request) -> Response:
 
 
 async def me(request: Request) -> Response:
-    """The guest, and as whom he can act; null for whoever was not invited."""
+    """Return the guest and the clients that they may act as, or null without an invitation."""
     parties, guest = hub_of(request).parties, find_guest(request)
     if guest is None:
         return answer(None)
@@ -90,7 +90,7 @@ async def me(request: Request) -> Response:
 
 
 async def messages(request: Request) -> Response:
-    """`last` is the change up to which the list is complete: the stream goes on from there."""
+    """List a client's messages. `last` is the change number from which the stream should continue."""
     party, history = await party_of(request), hub_of(request).history
     words, before = request.query_params.get("words", ""), number_of(request, "before", float("inf"))
     last = history.last_change
@@ -99,7 +99,7 @@ async def messages(request: Request) -> Response:
 
 
 async def message(request: Request) -> Response:
-    """One message with all that is known of it: its way, what it says, its answers."""
+    """Return one message with its stages, its answers and its content."""
     party, hub = await party_of(request), hub_of(request)
     found = _found(hub, party, request.path_params["id"])
     status = hub.history.status(found)
@@ -125,7 +125,7 @@ def _found(hub: Hub, party: Party, identifier: str) -> Message:
 
 
 def _content(body: bytes, pack: Pack) -> dict[str, Any]:
-    """A body as it was written, in the other format, and what is wrong with it."""
+    """Return a body in both formats, with its validation result."""
     judged = judge(pack, body)
     texts = {judged.format: body.decode("utf-8", "replace")}
     other: Format = "json" if judged.format == "xml" else "xml"
@@ -138,8 +138,11 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
 
 
 async def stream(request: Request) -> Response:
-    """Changes of a client's messages as server-sent events: `messages` (each with the number of its last change as id),
-    and `state` (who reads the inboxes, whether the hub is heard) when it changes."""
+    """Stream a client's changes as server-sent events.
+
+    `messages` events have their change number as id. `state` events say who reads the inboxes and whether the hub's
+    events are arriving.
+    """
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
     number = int(shown) if shown.isdecimal() else hub_of(request).history.last_change
@@ -168,14 +171,14 @@ async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes,
 
 
 async def publish(request: Request) -> Response:
-    """Sends a body as it is, wrong or right. Answers when the broker has it."""
+    """Publish a body as the client, valid or not, and answer once the broker has confirmed it."""
     party, hub = await playable_of(request), hub_of(request)
     body = await request.body()
     return await _sent(hub, guest_of(request), party, body, request.query_params.get("kind", ""))
 
 
 async def acknowledge(request: Request) -> Response:
-    """The functional acknowledgement of a message that was received; `step` as the models have it."""
+    """Send the functional acknowledgement of a received message, with the models' `step`."""
     party, hub = await playable_of(request), hub_of(request)
     found = _found(hub, party, request.path_params["id"])
     body = hub.history.body(found, party.client.id)
@@ -191,7 +194,7 @@ async def acknowledge(request: Request) -> Response:
 
 
 def _written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
-    """The body in this format. What is wrong, or in it already, stays as it is."""
+    """Convert a body to this format. Leave it unchanged if it is invalid or cannot be converted."""
     judged = judge(pack, body)
     with suppress(Unwritable):
         return body if judged.format == wanted or judged.faults else converted(pack, judged, wanted)
@@ -235,8 +238,10 @@ async def peers(request: Request) -> Response:
 
 
 async def draft(request: Request) -> Response:
-    """A message to begin with, with ids and dates of its own: a story (in a `case` that it goes on with), a use case
-    with nothing in it (`root`), or one of the client's messages once more, in JSON: the page's forms need that."""
+    """Return a JSON draft with new ids and dates.
+
+    It is a `story` (optionally continuing a `case`), an empty use case (`root`), or a copy of a message (`again`).
+    """
     party, hub = await playable_of(request), hub_of(request)
     asked, pack = request.query_params, hub.parties.packs[party.vhost]
     recipient = asked.get("to", "")
@@ -258,7 +263,7 @@ async def all_stories(request: Request) -> Response:
 
 
 async def sheet(request: Request) -> Response:
-    """What an editor needs to connect this client, and what it has shown to work."""
+    """Return what an editor needs to connect this client, and which of the first steps already work."""
     party, hub = await party_of(request), hub_of(request)
     reading = hub.mailboxes.readings.get(party.name)
     read_here = reading is not None and reading.state == "here"
@@ -267,7 +272,7 @@ async def sheet(request: Request) -> Response:
 
 
 async def alive(_: Request) -> Response:
-    """/livez: for whoever starts this process."""
+    """Answer the liveness probe."""
     return Response("ok\n")
 
 

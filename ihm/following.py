@@ -28,7 +28,7 @@ Flows = Counter[tuple[str, str, State]]
 
 
 class Following:
-    """Belongs to the event loop. `why` says why nothing is heard, "" as long as nothing failed."""
+    """Follows the watch, on the event loop's thread. `why` is the last error, or "" while events arrive."""
 
     def __init__(self, parties: Parties, history: History, access: Access) -> None:
         self._parties, self._history, self._access = parties, history, access

@@ -52,11 +52,11 @@ _COLUMNS: Final = (
 _READ: Final = ", ".join(
     f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})" for name in ("kind", "use_case", "case_id", "about")
 )
-"""What the hub could not read of a message that it refuses stays as its body says it."""
+"""Keeps a field taken from the body when the hub's event lacks it, as for a refused message."""
 _OF_CLIENT: Final = """vhost = :vhost AND (publisher = :client OR recipient = :client AND NOT EXISTS (
     SELECT 1 FROM message AS first
     WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
-"""Whoever copies an id is the only one to see that message: it takes no other's place on a page."""
+"""A client's messages. One that reuses an earlier id is shown only to its publisher, so it cannot replace another."""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
 
 Key = tuple[str, str, str]
@@ -188,7 +188,7 @@ class History:
             return [Message(*row) for row in found]
 
         found = rows(0.0, PAGE_ROWS)
-        # The next page begins before the last moment of this one, so that is here whole: a batch has one for all.
+        # Include all messages of the last timestamp, because the next page starts before it.
         return found if len(found) < PAGE_ROWS else rows(found[-1].at, -1)
 
     def changed_since(self, number: int, vhost: str, client: str) -> list[Message]:

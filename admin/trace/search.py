@@ -15,9 +15,9 @@ from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
 
 MOST_EVENTS: Final = 5000
-"""Most messages have two."""
+"""The most events that a search by parties returns. Most messages have two."""
 TIMEOUT_SECONDS: Final = 2.0
-"""For each question to the broker. Without an answer, only the events are shown."""
+"""The timeout of each request to the broker. Without an answer, only the events are shown."""
 NOT_IN_WATCH: Final = "`hubex watch` has no event of it in the last 24 hours"
 
 

@@ -1,4 +1,4 @@
-"""SQLite files of the hub's tools: who opens them, and transactions."""
+"""Opens the SQLite files of the hub's tools, and runs transactions on them."""
 
 import os
 import sqlite3

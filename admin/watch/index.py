@@ -22,7 +22,7 @@ from router.observe.events import MessageEvent, decode_event
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000
-"""Most messages have two."""
+"""The most events that are kept. Most messages have two."""
 BYTES_MAX: Final = 6 * 1024**3
 """An event takes about 1 KB."""
 NEW_FILE_SECONDS: Final = 60.0

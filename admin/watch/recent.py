@@ -11,7 +11,7 @@ from admin.watch.state import Status, statuses
 from router.observe.events import MessageEvent, decode_event
 
 EVENTS_MAX: Final = 64
-"""For one id and one publisher. A client that repeats an id pushes out its own events only."""
+"""The limit for each id and publisher, so that a client that repeats an id pushes out only its own events."""
 
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS recent (

@@ -26,7 +26,7 @@ TIMEOUT_SECONDS: Final = 5.0
 
 
 class _CountingExporter(OTLPSpanExporter):
-    """Counts in the SDK's thread."""
+    """Counts exported and failed spans, in the SDK's thread."""
 
     done_spans = failed_spans = 0
 

@@ -85,7 +85,7 @@ AGES_SECONDS: Final = (60.0, LATE_SECONDS, 900.0, 3_600.0)
 
 
 class Store:
-    """One connection, for one thread. Open a second one to read from another."""
+    """The table of waiting messages, on one connection for one thread. Open a second store to read from another."""
 
     def __init__(self, file: Path, *, messages_max: int = MESSAGES_MAX) -> None:
         """Open the file. Raises SettingsError if it is no database or cannot be written."""

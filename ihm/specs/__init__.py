@@ -1,1 +1,1 @@
-"""What the hub enforces, as data for pages, commands and tools: derived from the model packs."""
+"""Derives the hub's specifications from the model packs, for pages, commands and tools."""

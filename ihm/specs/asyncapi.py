@@ -25,7 +25,7 @@ from validators.schema import DEFINITION
 ACK_MODEL: Final = "RC-REF"
 ERROR_MODEL: Final = "RS-ERROR"
 ANYBODY: Final = Client("{client}")
-"""For a document that is of no client: its names have a parameter."""
+"""A placeholder client, for a document whose names have a parameter."""
 _SCHEMAS: Final = "#/components/schemas/"
 _LANGUAGES: Final = ("fr", "en")
 _HEADERS: Final = {
@@ -37,17 +37,17 @@ _HEADERS: Final = {
 
 
 def kind_of(case: UseCase) -> str:
-    """With which key a use case is published."""
+    """Return the kind of routing key that a use case is published with."""
     return {ACK_MODEL: names.ACK, ERROR_MODEL: names.INFO}.get(case.model, names.MESSAGE)
 
 
 def sendable(models: Models, client: Client) -> list[UseCase]:
-    """What a client may send: health models stay among health actors."""
+    """Return the use cases that a client may send: health models stay among health actors."""
     return [case for case in models.manifest.use_cases if client.is_health or case.model in MAY_LEAVE]
 
 
 def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client: Client | None) -> dict[str, Any]:
-    """Names are those of `client`; None: with the parameter `client`, in the default naming."""
+    """Build the AsyncAPI document with a client's own names, or with a parameter `client` if it is None."""
     who = client or ANYBODY
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     cases = sendable(models, who) if client else list(models.manifest.use_cases)
@@ -99,7 +99,7 @@ def _told(parts: tuple[tuple[str, str], ...], lang: int, told: dict[str, str]) -
 
 
 def _key(name: str) -> str:
-    """AsyncAPI's names have letters, digits, `.`, `-` and `_`."""
+    """Replace the characters that AsyncAPI forbids in a key with `_`."""
     return "".join(char if char.isascii() and (char.isalnum() or char in ".-_") else "_" for char in name)
 
 
@@ -143,7 +143,7 @@ def _channels(client: Client, cases: list[UseCase], vhosts: list[str]) -> Iterat
 
 
 def _operations(cases: list[UseCase]) -> Iterator[tuple[str, dict[str, Any]]]:
-    """As the client sees them."""
+    """Yield the operations from the client's point of view."""
     for kind in names.KINDS:
         if any(kind_of(case) == kind for case in cases):
             persistent = {"amqp": {"deliveryMode": 2, "mandatory": True, "bindingVersion": "0.3.0"}}
@@ -159,7 +159,7 @@ def _operations(cases: list[UseCase]) -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> dict[str, Any]:
-    """The envelope with this use case, and an example from the client."""
+    """Describe a use case as an AsyncAPI message, with an example from the client."""
     model = models.by_name[case.model][""]
     sender = client.id if client is not ANYBODY else "fr.health.hub.samu050"
     example = whole(models, case, sender, "fr.health.hub.samu440")

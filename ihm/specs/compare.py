@@ -61,7 +61,7 @@ class Change(Struct, frozen=True):
     new: str = ""
 
     def sentence(self, lang: Lang) -> str:
-        """Without the field's name."""
+        """Describe the change in words, without the field's name."""
         old, new = self.old, self.new
         if self.what == "type":
             old, new = (words.shape(each, lang) for each in (old, new))
@@ -71,13 +71,13 @@ class Change(Struct, frozen=True):
 
 
 def compare(old: Models, new: Models) -> list[Change]:
-    """Every change, those that break senders first, then those that break recipients."""
+    """Return every change between two packs: first those that break senders, then those that break recipients."""
     changes = list(_models(old, new))
     return sorted(changes, key=lambda change: (not change.breaks_senders, not change.breaks_recipients))
 
 
 def _models(old: Models, new: Models) -> Iterator[Change]:
-    """What a message's root element names is the same model, whatever it is called."""
+    """Yield the changes of all models, matching them by root element rather than by name."""
     was, is_now = old.manifest.base_namespace, new.manifest.base_namespace
     if was != is_now:
         aliases = (old.manifest.namespace_aliases, new.manifest.namespace_aliases)
@@ -100,7 +100,7 @@ def _fields(
     for name, field in before.items():
         above = ".".join(field.path[:-1])
         if name not in after and above in after:
-            # Without it the message was refused where it was required; with it, unless unknown fields are let through.
+            # A removed field breaks senders unless its class is open, and recipients if it was required.
             yield Change(model, name, "removed", not after[above].is_open, field.low > 0)
     for name, field in after.items():
         above = ".".join(field.path[:-1])
@@ -112,7 +112,7 @@ def _fields(
 
 
 def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:
-    """Without model and field, which `_fields` knows."""
+    """Yield the changes of one field. `_fields` fills in the model and the field's name."""
     if words.shape_of(before) != words.shape_of(after):
         # Every whole number is a number, and every date a text.
         widened = (words.shape_of(before), words.shape_of(after)) in _WIDER
@@ -126,7 +126,7 @@ def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
 
 
 def _times(before: Field, after: Field) -> Iterator[Change]:
-    """How often it may occur."""
+    """Yield the changes in how often a field may occur."""
     if bool(before.low) != bool(after.low):
         yield Change("", "", "required" if after.low else "optional", after.low > 0, before.low > 0)
     most, most_now = (field.high or inf for field in (before, after))
@@ -138,7 +138,7 @@ def _times(before: Field, after: Field) -> Iterator[Change]:
 
 
 def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:
-    """Which texts it takes: those of a closed list, or all of a pattern."""
+    """Yield the changes in a field's closed list or pattern."""
     if before.codes is None and after.codes is None:
         if before.pattern != after.pattern:
             fewer = _takes_more(before.pattern, after.pattern, before.is_date)
@@ -165,7 +165,7 @@ def _takes(field: Field, code: str) -> bool:
 
 
 def _listed(codes: list[str]) -> str:
-    """Quoted where blanks around them would not be seen."""
+    """Format the first codes, quoting those with leading or trailing spaces."""
     shown = [code if code == code.strip() else f'"{code}"' for code in codes[:_MOST_CODES]]
     more = f" … ({len(codes)})" if len(codes) > _MOST_CODES else ""
     return ", ".join(shown) + more
@@ -173,8 +173,10 @@ def _listed(codes: list[str]) -> str:
 
 @lru_cache(maxsize=1024)
 def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
-    """Whether `pattern` takes a text that `other` refuses; "" takes all. Both automata read all texts at once, until
-    one is found: the package would build the whole difference, which takes seconds."""
+    """Return whether `pattern` accepts a text that `other` refuses; "" accepts all.
+
+    It walks both automata together and stops at the first such text: building their difference would take seconds.
+    """
     one, two = _automaton(pattern, is_date), _automaton(other, is_date)
     alphabet, (letters, others) = Alphabet.union(one.alphabet, two.alphabet)
     waiting: list[tuple[Any, Any]] = [(one.initial, two.initial)]
@@ -194,7 +196,7 @@ def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
 
 @lru_cache(maxsize=256)
 def _automaton(pattern: str, is_date: bool) -> interegular.FSM:
-    """Of whole texts: a pattern of JSON Schema may begin and end anywhere unless it says where."""
+    """Build the automaton of the whole texts that a pattern matches. JSON Schema patterns are unanchored by default."""
     inner = pattern.removeprefix("^").removesuffix("$")
     before, after = ("" if pattern.startswith("^") else "(.|\\n)*"), ("" if pattern.endswith("$") else "(.|\\n)*")
     taken = interegular.parse_pattern(f"{before}({inner}){after}").to_fsm()

@@ -1,5 +1,4 @@
-"""An example of each model with all of its fields, in any pack: values are those of the stories where a field takes
-them."""
+"""Generates an example of each model with all its fields, using values from the stories where they fit."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -42,7 +41,7 @@ _TEXTS: Final = (
 
 
 def example(models: Models, root: str) -> Any:
-    """The body of the model with this root element."""
+    """Return an example body for the model with this root element."""
     fields = models.by_name[models.entries[root].model]
     inside: dict[str, list[Field]] = {}
     for field in fields.values():
@@ -60,7 +59,7 @@ def whole(models: Models, case: UseCase, sender: str, recipient: str, fresh: Fre
 
 
 def text_for(field: Field) -> str:
-    """A text that the field takes."""
+    """Return a text that is valid for the field."""
     if field.is_date:
         return DATE
     if field.codes:
@@ -105,7 +104,7 @@ def _told_of(field: Field) -> tuple[Any, ...]:
 
 @cache
 def _told() -> dict[tuple[str, ...], tuple[Any, ...]]:
-    """The last two names of a path, and the last alone -> the values there in all stories."""
+    """Collect the values in all stories, keyed by the last two names of their path and by the last one alone."""
     found: dict[tuple[str, ...], dict[Any, None]] = {}
     for file in files("ihm.stories").iterdir():
         if file.name.endswith(".json") and file.name != "index.json":

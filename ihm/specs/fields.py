@@ -34,7 +34,7 @@ class Field(Struct, frozen=True):
     codes: tuple[str, ...] | None = None
     nomenclature: str = ""
     is_open: bool = False
-    """Of a group: fields that it does not list are let through."""
+    """For a group, whether it allows fields that it does not list."""
 
     @property
     def name(self) -> str:
@@ -42,7 +42,7 @@ class Field(Struct, frozen=True):
 
     @property
     def cardinality(self) -> str:
-        """1, 0..1, 1..*"""
+        """How often the field occurs: "1", "0..1" or "1..*"."""
         high = "*" if self.high is None else str(self.high)
         return high if str(self.low) == high else f"{self.low}..{high}"
 
@@ -69,7 +69,7 @@ class Models:
         }
 
     def codes_of(self, nomenclature: str) -> dict[str, str]:
-        """A nomenclature's codes with their labels; {} where the pack has none of this name."""
+        """Return a nomenclature's labels by code, or {} if the pack lacks it."""
         path = self.folder / "nomenclatures" / f"{nomenclature}.json"
         if not path.is_file():
             return {}

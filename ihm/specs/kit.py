@@ -33,8 +33,10 @@ _SAMPLES: Final = "exemples"
 def kit(
     config: Config, directory: Directory, client: Client, models: Models, pack: Pack, identity: bytes
 ) -> dict[str, bytes]:
-    """Name -> content. `identity`: the client's certificate and key in PEM; b"" where another authority makes them.
-    Raises PkiError, and OSError when the authorities cannot be read."""
+    """Return the files of a client's kit by name. Raises PkiError, or OSError if the authorities are unreadable.
+
+    `identity` is the client's certificate and key in PEM, or b"" if another authority issues them.
+    """
     samples = dict(_samples(directory, client, models, pack))
     first = next((name for model in _FIRST for name in samples if name.startswith(f"{model}.")), next(iter(samples)))
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
@@ -64,7 +66,7 @@ def _identity(client: Client, content: bytes) -> dict[str, bytes]:
 
 
 def _samples(directory: Directory, client: Client, models: Models, pack: Pack) -> Iterator[tuple[str, bytes]]:
-    """A message of each model that the client may send, to itself, or from another force to a health client."""
+    """Yield a sample of each model that the client may send: to itself, or from another force to a health client."""
     health = (other.id for other in directory.clients if other.is_health)
     recipient = client.id if client.is_health else next(health, "fr.health.hub.samu050")
     for case in sendable(models, client):

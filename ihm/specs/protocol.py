@@ -11,7 +11,7 @@ from router.settings.config import Config
 
 
 class Step(Struct, frozen=True):
-    """`parts`: paragraphs, French and English; `{…}` in them is a fact of this hub."""
+    """One step of the protocol. `parts` are paragraphs in French and English, with placeholders for `facts`."""
 
     name: str
     title: tuple[str, str]
@@ -224,7 +224,7 @@ ERROR_CODES: Final = (
 
 
 def facts(config: Config, address: str) -> dict[str, str]:
-    """What the steps' texts name."""
+    """Return the values of the placeholders in the steps' texts."""
     return {
         "address": address,
         "exchange": names.ENTRANCE,

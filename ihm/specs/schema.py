@@ -14,8 +14,7 @@ DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 
 
 class Bundle:
-    """Gathers schemas with all that they refer to. `definitions`: by names without a slash, for `$ref` to `place` and
-    the name."""
+    """Collects schemas and all that they refer to into `definitions`, rewriting each `$ref` to `place` plus a name."""
 
     def __init__(self, folder: Path, place: str = DEFINITION) -> None:
         self.definitions: dict[str, Any] = {}
@@ -23,7 +22,7 @@ class Bundle:
         self._place = place
 
     def add(self, file: str) -> str:
-        """The name of a file's schema."""
+        """Add a file's schema and return its name in `definitions`."""
         name = file.removesuffix(".json").removesuffix(".schema").replace("/", ".")
         if name not in self.definitions:
             schema = orjson.loads((self._folder / file).read_bytes())
@@ -38,7 +37,7 @@ class Bundle:
         return {"$ref": f"{self._place}{self.add(file)}"}
 
     def case(self, entry: ModelEntry | UseCase) -> dict[str, Any]:
-        """A use case as it stands in a message: under its root element."""
+        """Return the schema of a use case under its root element."""
         return {"type": "object", "required": [entry.root], "properties": {entry.root: self.reference(entry.file)}}
 
     def _moved(self, value: Any, name: str) -> Any:
@@ -58,7 +57,7 @@ class Bundle:
 
 
 def one_file(models: Models, root: str) -> dict[str, Any]:
-    """The schema of a use case under its root element, or of whole messages where `root` is the envelope's."""
+    """Return a self-contained schema of a use case, or of whole messages if `root` is the envelope's."""
     bundle, entry = Bundle(models.folder), models.entries[root]
     is_message = root == models.manifest.envelope.root
     own = bundle.definitions.pop(bundle.add(entry.file)) if is_message else bundle.case(entry)
@@ -66,7 +65,7 @@ def one_file(models: Models, root: str) -> dict[str, Any]:
 
 
 def table(models: Models, root: str) -> Iterator[tuple[str, ...]]:
-    """The model's fields as rows, heads first."""
+    """Yield a heading, then a row for each field of the model."""
     yield ("champ", "libellé", "label", "cardinalité", "type", "forme", "codes", "nomenclature", "autres codes")
     for field in models.by_name[models.entries[root].model].values():
         if field.path:

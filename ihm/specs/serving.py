@@ -25,12 +25,12 @@ from router.settings.tls import PkiError
 
 
 async def _to_folder(_: Request) -> Response:
-    """Addresses in the pages are relative to it."""
+    """Redirect to `/specs/`, since the pages' links are relative."""
     return RedirectResponse("/specs/")
 
 
 def _file(request: Request) -> Response:
-    """No coroutine, so that it runs in a thread: some files take a second to make."""
+    """Serve a file of the site. This is no coroutine, so it runs in a thread: some files take a second to make."""
     site: Site = request.app.state.specifications
     parties = hub_of(request).parties
     if site.vhosts != parties.vhosts:
@@ -44,7 +44,7 @@ def _file(request: Request) -> Response:
 
 
 async def _kit(request: Request) -> Response:
-    """`hubex clients add --kit` as a ZIP."""
+    """Serve the kit of `hubex clients add --kit` as a ZIP."""
     party, hub = await party_of(request), hub_of(request)
     directory = await hub.parties.directory(party.vhost)
     try:

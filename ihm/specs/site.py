@@ -42,7 +42,7 @@ File = Callable[[], bytes]
 
 
 class Site:
-    """`names` are those of all files. May be used by several threads."""
+    """The files of the site, each made on first use. `names` lists them. Thread-safe."""
 
     def __init__(self, config: Config, vhosts: tuple[Vhost, ...]) -> None:
         self._config, self.vhosts = config, vhosts
@@ -87,7 +87,7 @@ class Site:
     # ---- what the pages read ---------------------------------------------------------------------
 
     def _packs(self) -> list[dict[str, Any]]:
-        """Oldest first; the one that the hub's first vhost uses is `is_default`."""
+        """Describe the packs, oldest first. The pack of the hub's first vhost `is_default`."""
         return [
             {
                 "name": name,
@@ -128,14 +128,14 @@ class Site:
 
 
 def _group(entry: ModelEntry | UseCase) -> str:
-    """`shared` between forces, `health` among health actors, or `around`: what is of no case."""
+    """Classify a model: `shared` between forces, `health` only, or `around` if it is not about a case."""
     if not isinstance(entry, UseCase) or not entry.header or entry.model.startswith("TECHNICAL"):
         return "around"
     return "shared" if entry.model in MAY_LEAVE else "health"
 
 
 def _field(field: Field, listed: str | None, count: int) -> dict[str, Any]:
-    """Without what is empty."""
+    """Describe a field for the pages, leaving out empty values."""
     facts = {
         "path": field.name,
         "fr": field.french,
@@ -161,7 +161,7 @@ Codes = tuple[tuple[str, ...] | None, str]
 
 
 def _named_lists(models: Models) -> dict[str, Codes]:
-    """Each list that fields draw on, by the name of its nomenclature, or of the first field where that is taken."""
+    """Return each code list that fields use, named after its nomenclature, or after its first field on a clash."""
     found: dict[str, Codes] = {}
     for model, fields in models.by_name.items():
         for field in fields.values():
@@ -215,7 +215,7 @@ def _case_xsd(models: Models, root: str) -> str:
 
 
 def _json(make: Callable[[], Any]) -> bytes:
-    """What pages read, and people hardly."""
+    """Encode compact JSON, for files that only the pages read."""
     return orjson.dumps(make())
 
 
@@ -228,7 +228,7 @@ def _text(make: Callable[[], str]) -> bytes:
 
 
 def _csv(make: Callable[[], Iterable[tuple[str, ...]]]) -> bytes:
-    """With the byte-order mark and the semicolons that a French spreadsheet wants."""
+    """Encode CSV with the byte-order mark and the semicolons that a French spreadsheet expects."""
     text = io.StringIO()
     csv.writer(text, delimiter=";", lineterminator="\r\n").writerows(make())
     return (_BYTE_ORDER_MARK + text.getvalue()).encode()

@@ -22,7 +22,7 @@ _XML_TYPES: Final = {"text": "xs:string", "number": "xs:decimal", "integer": "xs
 
 
 def sides(changes: list[Change], lang: Lang) -> Iterator[tuple[str, list[Change]]]:
-    """The judgements that occur, each with its changes."""
+    """Group the changes by whom they break; yield each group's title and changes."""
     for senders, recipients, *titles in _SIDES:
         found = [each for each in changes if (each.breaks_senders, each.breaks_recipients) == (senders, recipients)]
         if found:
@@ -30,7 +30,7 @@ def sides(changes: list[Change], lang: Lang) -> Iterator[tuple[str, list[Change]
 
 
 def comparison(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[str]:
-    """Counts first, then a line for each change."""
+    """Yield a comparison for the terminal: the counts, then a line for each change."""
     if not changes:
         yield f"{old} → {new}: nothing differs" if lang == "en" else f"{old} → {new} : rien ne change"
         return
@@ -44,7 +44,7 @@ def comparison(old: str, new: str, changes: list[Change], lang: Lang) -> Iterato
 
 
 def markdown(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[str]:
-    """The same as a document with a table for each judgement."""
+    """Yield a comparison as Markdown, with a table for each group of changes."""
     yield f"# {old} → {new}"
     if not changes:
         yield "\nNothing differs." if lang == "en" else "\nRien ne change."
@@ -75,7 +75,7 @@ def as_json(changes: Iterable[Change]) -> list[dict[str, Any]]:
 
 
 def tree(models: Models, root: str, lang: Lang, *, as_xml: bool) -> Iterator[str]:
-    """A line for each field: name, how often, type, label."""
+    """Yield a line for each field of a model: name, cardinality, type and label."""
     entry = models.entries[root]
     fields = list(models.by_name[entry.model].values())
     yield f"{entry.model}  {label(fields[0], lang)}  <{root}>" + (f"  {entry.namespace}" if as_xml else "")
@@ -99,7 +99,7 @@ def _type(field: Field, lang: Lang, as_xml: bool) -> str:
 
 
 def details(models: Models, root: str, field: Field, lang: Lang) -> Iterator[str]:
-    """All of one field."""
+    """Yield the lines that describe one field in full."""
     english = lang == "en"
     entry = models.entries[root]
     yield f"{label(field, lang)}  {field.cardinality}  {_type(field, lang, False)}"

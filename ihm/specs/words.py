@@ -50,13 +50,13 @@ _PATTERNS: Final = (
 
 
 def shape_of(field: Field) -> str:
-    """Its kind, as `KINDS` names it, with `[]` behind for a list."""
+    """Return a field's type as `KINDS` names it, followed by `[]` for a list."""
     kind = "date" if field.is_date else field.kind
     return f"{kind}[]" if field.is_list else kind
 
 
 def shape(of: str, lang: Lang) -> str:
-    """`shape_of` in words."""
+    """Translate a result of `shape_of` into words."""
     kind = KINDS[of.removesuffix("[]")][lang == "en"]
     return f"{'list' if lang == 'en' else 'liste'} ({kind})" if of.endswith("[]") else kind
 

@@ -31,7 +31,7 @@ class _File:
     """One schema document. Classes become named types, once each, with their own names where those are free."""
 
     def __init__(self, namespace: str, token: bool = False) -> None:
-        """`token`: its texts are `xs:token`, as those of the envelope."""
+        """Start a schema document. With `token`, its texts are `xs:token`, as in the envelope."""
         self.namespace = namespace
         self._token = token
         self._types: dict[int, str] = {}
@@ -90,7 +90,7 @@ class _File:
 
 
 def _xsd_pattern(pattern: str) -> str:
-    """XML Schema's patterns are anchored by nature; what ours leaves open takes anything there."""
+    """Translate a JSON Schema pattern to XML Schema, whose patterns are always anchored."""
     body = pattern.removeprefix("^") if pattern.startswith("^") else "[\\s\\S]*" + pattern
     body = body.removesuffix("$") if body.endswith("$") else body + "[\\s\\S]*"
     body = re.sub(r"(\[[^\]]*)\\d", r"\g<1>0-9", body).replace(r"\d", "[0-9]")  # here \d is any script's digit
@@ -98,7 +98,7 @@ def _xsd_pattern(pattern: str) -> str:
 
 
 def is_valid(pack: Pack, body: bytes) -> bool:
-    """The verdict on a whole message or a bare use case."""
+    """Return whether a whole message or a bare use case is valid against the XML Schema."""
     root = etree.fromstring(body)
     # libxml2 does not hold a reference to an attribute to its fixed value: that is done here.
     links = ((etree.QName(element), element.get(f"{{{XLINK}}}type")) for element in root.iter("*"))
@@ -112,13 +112,13 @@ def is_valid(pack: Pack, body: bytes) -> bool:
 
 
 def case_file(pack: Pack, root: str) -> str:
-    """The schema of one use case by itself."""
+    """Return the XML Schema of one use case."""
     case = next(case for case in pack.manifest.use_cases if case.root == root)
     return indented(_case(case, pack.classes()[2][root]))
 
 
 def files(pack: Pack) -> dict[str, str]:
-    """The schemas of whole messages and of bare use cases by file name; `main.xsd` leads to all others."""
+    """Return the schemas of whole messages and bare use cases by file name; `main.xsd` imports all others."""
     return {name: indented(text) for name, text in _files(pack).items()}
 
 
@@ -152,7 +152,7 @@ def _files(pack: Pack) -> dict[str, str]:
 
 @cache
 def _schema_of(pack: Pack) -> etree.XMLSchema:
-    """The validator of whole messages and of bare use cases."""
+    """Compile the validator of whole messages and bare use cases."""
     made = _files(pack)
     parser = etree.XMLParser(no_network=True)
     parser.resolvers.add(_Files(made))

@@ -69,20 +69,20 @@ ERROR_REPORT: Final = "RS-ERROR"
 
 
 def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """The one decision on a delivery. `now` is epoch seconds."""
+    """Decide what to do with a delivery. `now` is epoch seconds."""
     if delivery.delivery_count >= POISON_PARK_COUNT and delivery.role is not Role.DEAD_PARKED:
         return park(delivery, rules, names.REASON_POISON)
     return _BY_ROLE[delivery.role](delivery, rules, now)
 
 
 def park(delivery: Delivery, rules: Rules, reason: str, facts: Facts = _NOTHING) -> Park:
-    """Parked without decoding the body: the reference is scanned from the raw bytes."""
+    """Decide to park a delivery without decoding its body; its id is scanned from the raw bytes."""
     client, client_id = _reported_to(delivery, rules)
     return Park(reason, facts.reference or scan_reference(delivery.body), client, client_id, facts)
 
 
 def unroutable(forward: Forward | Relay) -> Refuse:
-    """The recipient's inbox does not exist: the mandatory publish came back."""
+    """Refuse a message whose mandatory publish was returned because the recipient's inbox does not exist."""
     text, facts = cause("no_inbox", queue=forward.queue), forward.facts
     client = None if facts.kind == ERROR_KIND else forward.client
     reference = facts.reference or names.NO_REFERENCE
@@ -90,8 +90,10 @@ def unroutable(forward: Forward | Relay) -> Refuse:
 
 
 def parked_cause(delivery: Delivery, reason: str) -> str:
-    """Return what a sender is told of a message that is parked for `reason`, or with "" of one that expired there. A
-    dead letter is only parked because its report found no room, so its sender is told how it died."""
+    """Return the cause to report for a message parked for `reason`, or with "" for one that expired while parked.
+
+    A dead letter is parked only when its report found no room, so its cause says how it died instead.
+    """
     if delivery.died_in_inbox:
         why, queue = delivery.death()
         return cause("dead_letter", reason=why, queue=queue)
@@ -99,19 +101,19 @@ def parked_cause(delivery: Delivery, reason: str) -> str:
 
 
 def not_stored(parked: Park) -> Refuse:
-    """There is no room to park it: its sender has to know that nobody keeps it."""
+    """Refuse a message that could not be parked, telling its sender that it is stored nowhere."""
     text = cause("unkept", reason=parked.reason)
     return Refuse(Code.DEAD_LETTER_QUEUED, text, parked.reference, parked.client, parked.client_id, parked.facts)
 
 
 def _refuse_unread(code: Code, text: str, reference: str, client: Client, delivery: Delivery, facts: Facts) -> Refuse:
-    """Reported to the client, unless the message is a report itself."""
+    """Refuse a message that could not be read. Its client gets a report, unless the message is a report itself."""
     reported_to = None if is_error_report(delivery.body) else client
     return Refuse(code, text, reference, reported_to, client.id, facts)
 
 
 def _reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
-    """Who gets the reports about a message, and the id of who published it."""
+    """Return the client that gets reports about a message (None: nobody), and the id of its publisher."""
     owner = _owner(delivery, rules)
     if owner is None or is_error_report(delivery.body):
         return None, delivery.publisher
@@ -119,8 +121,7 @@ def _reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
 
 
 def _owner(delivery: Delivery, rules: Rules) -> KeyOwner | None:
-    """The client that published it, by its key, also if the directory does not know it. None where no client can have
-    this key."""
+    """Return the client that owns the delivery's key, even one missing from the directory; None for an invalid key."""
     owners = rules.home_directory(delivery.home).owners
     return owners.get(delivery.publish_key) or owner_by_key(delivery.publish_key)
 
@@ -136,7 +137,7 @@ def _from_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) -> Decision:
-    """The checks that need no body, then those that do."""
+    """Run the checks that need no body, then read the body."""
     if delivery.properties is None:
         code, text = Code.INVALID_MESSAGE, cause("properties")
     elif delivery.has_copies:
@@ -255,7 +256,7 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
         message_id = ""
     if not look_like_ids(identifier + about):
         identifier, about = redacted(identifier), redacted(about)
-    known = rules.directory.routes.clients  # some of its ids may have characters that others have not
+    known = rules.directory.routes.clients  # ids in the directory may have unusual characters and are never redacted
     return Facts(
         identifier,
         sender if sender in known else redacted(sender),
@@ -412,7 +413,10 @@ def refused_size(body: bytes, reader: Client) -> Refusal | None:
 
 
 def _from_unknown(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """The entrance had no shard for its key. That of a client waits here while the shards are made anew."""
+    """Decide on a message whose key matched no dispatch queue.
+
+    A known client's message arrives here while the dispatch queues are being recreated, and is routed as usual.
+    """
     owner = _owner(delivery, rules)
     if owner is None or not owner.known:
         return park(delivery, rules, names.REASON_UNKNOWN_KEY)
@@ -420,15 +424,17 @@ def _from_unknown(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def _from_dead_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """What an inbox dead-lettered: 500 to the sender, but never about an error report. What was forwarded names its
-    client and not its naming, so that of an unknown one waits here, too."""
+    """Report an inbox's dead letter to its sender (500), unless it is an error report itself.
+
+    Wait if the directory lacks the sender: a forwarded message names its client, but not that client's naming.
+    """
     owner = _owner(delivery, rules)
     if owner is not None and not (owner.known or owner.kind):
         return Wait(owner.client.id)
     client, client_id = _reported_to(delivery, rules)
     form = written_in(delivery.properties, client) or Format.JSON
     found = read_envelope(delivery.body, form, rules.pack)
-    if found and delivery.home:  # its sender knows it by its own id
+    if found and delivery.home:  # report the id that the sender used, not the converted one
         found[0].distributionID = own_id(found[0].distributionID)
     facts = _facts(found[0] if found else None, rules)
     if is_error_report(delivery.body):
@@ -440,8 +446,10 @@ def _from_dead_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def _from_dead_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """The broker's own delivery limit struck: parked without decoding. Or it expired, for its client
-    had given it an AMQP expiration."""
+    """Decide on a dispatch queue's dead letter, without decoding it.
+
+    Refuse it if its client's own AMQP expiration ran out. Otherwise it hit the delivery limit: park it as poison.
+    """
     reason, queue = delivery.death()
     if reason != "expired" or _owner(delivery, rules) is None:
         return park(delivery, rules, names.REASON_POISON)

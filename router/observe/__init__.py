@@ -1,1 +1,1 @@
-"""What the hub tells about itself: log lines and metrics."""
+"""The hub's log lines, events and metrics."""

@@ -25,7 +25,7 @@ class Home(StrEnum):
 
 
 class Metric(Struct, frozen=True):
-    """`merge`: how the gauges of all workers become one value."""
+    """A metric's definition. `merge` says how the gauges of all workers become one value."""
 
     name: str
     kind: MetricType
@@ -34,7 +34,7 @@ class Metric(Struct, frozen=True):
     home: Home = Home.WORKER
     merge: Literal["sum", "max"] = "sum"
     most_series: int = 512
-    """In one worker; further series are counted together as `other`."""
+    """The limit in one worker; further series are counted together as `other`."""
 
 
 LATENCY_BOUNDS_SECONDS: Final = (

@@ -42,7 +42,7 @@ def outcome_of(decision: Decision) -> str:
 
 
 class MessageMetrics:
-    """For one vhost in one worker. `know` sets the clients."""
+    """The message metrics of one vhost in one worker. `know` sets the clients."""
 
     def __init__(self, counts: Counts, vhost: str, clients: Iterable[Client]) -> None:
         self._counts, self._vhost = counts, vhost

@@ -15,7 +15,7 @@ from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, Home, Metr
 
 FLUSH_SECONDS: Final = 0.2
 MOST_CHANGES: Final = 250
-"""In one message to the supervisor, some 20 KB. A heartbeat waits for one message at most."""
+"""The most changes in one message to the supervisor, about 20 KB. A heartbeat waits for one message at most."""
 OTHER: Final = "other"
 
 Series = tuple[str, ...]

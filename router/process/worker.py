@@ -196,11 +196,11 @@ class Worker:
         self._running.append(task)
 
     def _id(self, index: int) -> str:
-        """The name of a worker of this supervisor, unique on the broker."""
+        """Return the id of this supervisor's worker `index`, which is unique on the broker."""
         return f"{self._replica}-{index}"
 
     def _consumers(self, vhost: str, recorder: Recorder) -> Callable[[], Awaitable[dict[str, QueueConsumers] | None]]:
-        """The function by which a session reads the consumers of its queues. Raises ConfigError."""
+        """Return the function with which a session reads its queues' consumers. Raises ConfigError."""
         monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS)
         if monitor is None:
             return nobody_tells
@@ -260,7 +260,7 @@ class Worker:
             self._flush()
 
     def _flush(self) -> None:
-        """An error in the metrics must not keep the log from being written."""
+        """Send the metrics and flush the log, even if the metrics fail."""
         try:
             self._count()
             self._link.count(self._counts.changes())
@@ -292,7 +292,7 @@ class Worker:
         cell("hubex_events_dropped_total").n = self._events.dropped
 
     def _certificates_read(self, why: str) -> None:
-        """`why` they cannot be used; "" when they can again."""
+        """Log why the certificate files are unusable, or with "" that they work again."""
         if why:
             self._notice("warning", "certificates_unread", why)
         else:
@@ -304,8 +304,7 @@ class Worker:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """`python -m router.process.worker --index I`, the supervisor's command, with the configuration on standard input;
-    by hand `--config PATH`."""
+    """Run a worker. The supervisor passes `--index` and the configuration on standard input; by hand use `--config`."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--index", type=int, default=0)
     parser.add_argument("--config", type=Path, default=None)

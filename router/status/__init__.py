@@ -1,1 +1,1 @@
-"""How the hub and what it stands on are, each part in words."""
+"""Reports the health of the hub and of its dependencies."""

@@ -30,10 +30,10 @@ from router.status.replicas import Replicas
 
 PERIOD_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 15.0
-"""Of one request. Longer than the net tick, until which a node waits for a silent peer."""
+"""The timeout of one request: longer than the net tick, for which a node waits for a silent peer."""
 STALE_SECONDS: Final = 45.0
 INBOXES_SECONDS: Final = 60.0
-"""The names of all inboxes are read so often."""
+"""The interval at which the names of all inboxes are read."""
 
 Samples = Mapping[tuple[str, ...], float]
 """The values of one metric, by its labels."""
@@ -144,7 +144,7 @@ class BrokerReader:
         return _Reading(parts or [Part(PartKind.QUEUES, vhost, Health.UP)], {"hubex_queue_standstill_seconds": seconds})
 
     def _read_policies(self, monitor: Monitor, vhost: str) -> _Reading:
-        """No policy may lose or refuse messages that the hub was given."""
+        """Check that the hub's policies are as configured, and that no foreign one could lose or refuse messages."""
         ours = tuple(hub_policies(self._config))
         there, operators = (policies_in(monitor.policies(vhost, which)) for which in ("policies", "operator-policies"))
         faults = [

@@ -51,7 +51,7 @@ class CertificateExpiry:
 
 
 def certificates_in_use(broker: BrokerConfig, monitor: Monitor | None) -> dict[Owner, float]:
-    """Owner -> when its certificate expires, seconds since 1970, as far as they can be read."""
+    """Return the expiry, in epoch seconds, of each certificate that can be read."""
     # The router's own last: its file may be newer than the certificate of its connections.
     return {**_connected(monitor), **_shown(broker), **_own(broker)}
 

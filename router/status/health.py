@@ -68,7 +68,7 @@ class HubStatus(Struct, frozen=True):
 
     @property
     def layout(self) -> Layout:
-        """The newest one that a worker has told of."""
+        """The newest layout that any worker has reported."""
         return max((worker.layout for worker in self.workers), key=lambda layout: layout.number, default=Layout())
 
     def reasons(self) -> list[str]:
@@ -104,7 +104,7 @@ class PartKind(StrEnum):
 
 
 class Part(Struct, frozen=True):
-    """`why` says what is wrong, or a fact about a part that is UP."""
+    """The health of one part. `why` says what is wrong, or states a fact if it is UP."""
 
     kind: PartKind
     name: str

@@ -33,7 +33,7 @@ def _belongs(name: str, client: str) -> bool:
 
 
 def _why(states: list[str]) -> str:
-    """RabbitMQ tells no reason, except in the log of the node that connects."""
+    """Explain why a link is broken, or return "". RabbitMQ gives the cause only in the connecting node's log."""
     if not states:
         return "it has no shovels: `hubex topology apply`, or the client is blocked"
     running = states.count(RUNNING)
