@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from admin.topology.broker_state import Actual, read_actual, read_depth, read_vhost
 from admin.topology.broker_version import version_faults
 from admin.topology.diff import Plan, has_directory, plan
-from admin.topology.directory_faults import directory_faults
+from admin.topology.directory_faults import directory_faults, kept_faults
 from admin.topology.operations import DeleteQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations
 from admin.topology.writer import Writer
@@ -229,7 +229,7 @@ def _planned(
     before = _lock_and_read(config, api, writer)
     now, wanted = content_of(before), completed(edit(before), before)
     digests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
-    if faults := (*directory_faults(config, wanted, before.former if before else ()), *pack_faults):
+    if faults := (*directory_faults(config, wanted, before.former if before else (), now), *pack_faults):
         raise TopologyRefused(*faults)
     actual = _read(config, api, (vhost.name for vhost in (*now.vhosts, *wanted.vhosts)))
     going = [member for member in _removed_memberships(now.clients, wanted) if actual.vhosts[member.vhost].exists]
@@ -238,6 +238,8 @@ def _planned(
         each for each in going if routes_first and each.client.id in staying and each.client.receives_on(each.vhost)
     )
     kept = () if options.force else tuple(_kept(api, writer, (each for each in going if each not in leaving)))
+    if faults := tuple(kept_faults(now, wanted, (each.membership.client for each in kept))):
+        raise TopologyRefused(*faults)
     content = _with_kept(wanted, (*leaving, *(each.membership for each in kept)))
     at = datetime.now(UTC)
     version = next_version(

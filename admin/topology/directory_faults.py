@@ -7,15 +7,21 @@ from msgspec.structs import replace
 
 from router.core.clients import Client, faults_of
 from router.core.routes import served_perimeters
-from router.core.sharing import policy_faults
+from router.core.sharing import GROUP, policy_faults
 from router.core.version import Content, Entry, Former, name_of
 from router.core.vhosts import perimeters_by_name
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
 
 
-def directory_faults(config: Config, content: Content, former: Iterable[Former]) -> Iterable[object]:
-    """Yield every fault of a completed content. Former clients count too, because nobody may get their names yet."""
+def directory_faults(
+    config: Config, content: Content, former: Iterable[Former], in_force: Content | None = None
+) -> Iterable[object]:
+    """Yield every fault of a completed content. Former clients count too, because nobody may get their names yet.
+
+    A client that was kept on its last vhost of a perimeter receives nothing there. That is no fault while it is so in
+    the content `in_force`, or no command could run until it has read its inboxes.
+    """
     ids = {client.id for client in content.clients}
     removed = {each.client.id: replace(each.client, speaks_for=()) for each in former if each.client.id not in ids}
     tables: tuple[Entry, ...] = (*content.vhosts, *content.perimeters, *content.links)
@@ -24,11 +30,30 @@ def directory_faults(config: Config, content: Content, former: Iterable[Former])
             yield SettingsFault(name, "is listed more than once", "one table")
     yield from _vhost_faults(config, content)
     yield from faults_of((*content.clients, *removed.values()), config.ids)
-    perimeters = {vhost.name: vhost.perimeter for vhost in content.vhosts}
-    for client in content.clients:
-        yield from _route_faults(client, perimeters)
+    known = set(_all_route_faults(in_force or Content()))
+    yield from (fault for fault in _all_route_faults(content) if fault not in known)
     yield from _link_faults(content)
     yield from policy_faults(content.sharing, content.clients, config.hub.id)
+
+
+def kept_faults(in_force: Content, wanted: Content, kept: Iterable[Client]) -> Iterable[SettingsFault]:
+    """Yield why clients that `wanted` removes cannot be kept beside it. They would go on sending and receiving, so the
+    rules that restrict them must stay, and nobody else may speak for their parties."""
+    ids, allowed = {client.id for client in wanted.clients}, "this change once it has read them; or --force"
+    spoken_for = {party: client.id for client in wanted.clients for party in client.speaks_for}
+    for client in dict.fromkeys(each for each in kept if each.id not in ids):
+        place = f"client {client.id}"
+        for rule in sorted(_rules_against(client, in_force) - _rules_against(client, wanted)):
+            yield SettingsFault(place, f"has unread messages and would stay, without the rule {rule}", allowed)
+        for other in dict.fromkeys(spoken_for[party] for party in client.speaks_for if party in spoken_for):
+            yield SettingsFault(place, f"has unread messages and would stay, with the parties of {other}", allowed)
+
+
+def _rules_against(client: Client, content: Content) -> set[str]:
+    """Return the names of the refusing rules that name a client, or one of its groups."""
+    own = {client.id, *(GROUP + group for group in client.groups)}
+    refusing = (rule for rule in content.sharing.rule if not rule.allow)
+    return {rule.name for rule in refusing if own & {*(rule.senders or ()), *(rule.recipients or ())}}
 
 
 def _vhost_faults(config: Config, content: Content) -> Iterable[SettingsFault]:
@@ -41,6 +66,11 @@ def _vhost_faults(config: Config, content: Content) -> Iterable[SettingsFault]:
         if vhost.perimeter not in known:
             problem = f"has the unknown perimeter {vhost.perimeter!r}" if vhost.perimeter else "names no perimeter"
             yield SettingsFault(name_of(vhost), problem, ", ".join(known))
+
+
+def _all_route_faults(content: Content) -> Iterable[SettingsFault]:
+    perimeters = {vhost.name: vhost.perimeter for vhost in content.vhosts}
+    return (fault for client in content.clients for fault in _route_faults(client, perimeters))
 
 
 def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[SettingsFault]:

@@ -5,8 +5,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from admin.topology.directory_faults import directory_faults
+from admin.topology.directory_faults import directory_faults, kept_faults
 from router.core.clients import Client
+from router.core.sharing import Policy, SharingRule
 from router.core.version import Content, Former
 from router.core.vhosts import HEALTH, Perimeter, Vhost
 from router.names import HUB_VHOST
@@ -76,3 +77,26 @@ def test_nobody_gets_the_inboxes_of_a_removed_client_but_another_partner_gets_it
     (fault,) = faults(Client(f"{FIRE.id}.in", vhosts=("v",)), former=former)[:1]
     assert "is also that of client" in fault
     assert faults(replace(FIRE, id="fr.fire.other", vhosts=("v",)), former=former) == []
+
+
+def test_a_client_that_is_kept_on_its_last_vhost_of_a_perimeter_stops_no_other_change() -> None:
+    kept = replace(A, vhosts=("gps", "v"), receives=("v",))
+    in_force = Content((kept,), vhosts=VHOSTS)
+    for other, count in ((Client("fr.health.b", vhosts=("v",)), 0), (replace(kept, id="fr.health.b"), 1)):
+        wanted = replace(in_force, clients=(replace(kept, blocked=True), other))
+        assert len(list(directory_faults(config_in(), wanted, (), in_force))) == count
+
+
+@pytest.mark.parametrize("party", (A.id, "group:out"))
+def test_a_removed_client_is_not_kept_without_the_rules_that_restrict_it(party: str) -> None:
+    client, rule = replace(A, groups=("out",)), SharingRule("no-patients", False, recipients=(party,))
+    in_force = Content((client,), Policy(rule=(rule,)))
+    (fault,) = kept_faults(in_force, Content(), [client, client])
+    assert "without the rule no-patients" in str(fault)
+    assert not list(kept_faults(in_force, Content(sharing=in_force.sharing), [client]))
+    assert not list(kept_faults(in_force, Content((client,)), [client])), "it only leaves a vhost"
+
+
+def test_a_removed_partner_is_not_kept_beside_its_successor() -> None:
+    (fault,) = kept_faults(Content((FIRE,)), Content((replace(FIRE, id="fr.fire.other"),)), [FIRE])
+    assert "with the parties of fr.fire.other" in str(fault)
