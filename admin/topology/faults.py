@@ -64,8 +64,13 @@ def dropped_vhost_faults(before: Content, actual: ActualVhost) -> Iterable[Setti
     if clients := [client.id for client in before.clients if client.is_on(actual.name)]:
         problem = f"is missing, but has clients ({', '.join(clients[:3])}{' …' * (len(clients) > 3)})"
         yield SettingsFault(place, problem, "take its clients off it and apply; then remove the vhost")
-    elif held := [each.name for each in actual.queues if each.messages and each.name not in (names.CASES, names.PROBE)]:
+    elif held := [each.name for each in actual.queues if each.messages and _has_clients_messages(each.name)]:
         yield SettingsFault(place, f"is missing, but {held[0]} holds messages", "remove it once its queues are empty")
+
+
+def _has_clients_messages(queue: str) -> bool:
+    """Return False for the queues of the hub's own records. A vhost from before `topology migrate` has a directory."""
+    return queue not in (names.CASES, names.PROBE, names.DIRECTORY) and not queue.startswith(f"{names.EVENTS}.")
 
 
 def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:

@@ -72,6 +72,8 @@ def _notes(config: Config, content: Content) -> Iterable[str]:
     for vhost in content.vhosts:
         if "nexsis" in vhost.name and vhost.perimeter != FIRE:
             yield f"check: vhost {vhost.name} has the perimeter {vhost.perimeter}; for fire services it must be {FIRE}"
+            if any(vhost.name in client.receives for client in content.clients):
+                yield f"check: if you change that, add a vhost of {HEALTH} to each `receives` that names {vhost.name}"
     for client in content.clients:
         if client.receives:
             yield f"check: {client.id} will receive only on {', '.join(client.receives)}; it must read there"

@@ -233,12 +233,15 @@ def test_a_vhost_with_clients_is_not_dropped(config: Config) -> None:
     assert refusal.startswith(f"vhost v: is missing, but has clients ({A.id}, {B.id})")
 
 
-@pytest.mark.parametrize(("queue", "is_refused"), [(names.PARKED, True), ("dispatch.03", True), (names.CASES, False)])
+@pytest.mark.parametrize(
+    ("queue", "is_refused"),
+    [(names.PARKED, True), ("dispatch.03", True), (names.CASES, False), (names.DIRECTORY, False)],
+)
 def test_a_vhost_is_dropped_once_no_message_waits_in_it(config: Config, queue: str, is_refused: bool) -> None:
     now = version(vhosts=TWO)
     actual, after = applied(config, now), version(after=now, vhosts=["w"])
     assert plan(config, after, now, actual) == Plan(), "nothing in it is deleted"
-    queues = tuple(replace(each, messages=int(each.name == queue)) for each in actual.vhosts[VHOST].queues)
+    queues = (replace(actual.vhosts[VHOST].queues[0], name=queue, messages=1),)
     result = refusals(plan(config, after, now, changed(actual, queues=queues)))
     assert [each.partition(";")[0] for each in result] == [
         f"vhost v: is missing, but {queue} holds messages"

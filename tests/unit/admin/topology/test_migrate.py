@@ -76,6 +76,11 @@ def test_an_older_file_is_refused_until_it_is_migrated_and_then_can_be_applied(p
     assert said[:-1] == ["check: fr.health.a will receive only on w; it must read there"]
 
 
+def test_the_operator_is_told_that_the_right_perimeter_for_nexsis_needs_other_routes(path: Path) -> None:
+    path.write_text(OLDER.replace('"w"', '"15-nexsis_v1.9"'))
+    assert migrate(path, {})[1].endswith("add a vhost of 15-15 to each `receives` that names 15-nexsis_v1.9")
+
+
 def test_comments_stay(path: Path) -> None:
     migrate(path, {})
     for before, after in zip((OLDER, CLIENTS), texts(path), strict=True):
