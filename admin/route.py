@@ -39,6 +39,9 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
     """Describe the route to a recipient, and which use cases the sharing policy forbids on it."""
     directory = rules.directory
     route = directory.route(recipient)
+    if not (sender.startswith(directory.force) or recipient.startswith(directory.force)):
+        why = f"501: neither the sender nor the recipient is of this hub's force ({directory.force})"
+        return Answer(False, [("refused", why), *_reports(rules, client)])
     if route is None:
         why = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
         return Answer(False, [("refused", why), *_reports(rules, client)])

@@ -66,6 +66,7 @@ def test_a_case_from_behind_a_partner_hub_is_converted(shell: Shell, file: str) 
     ("sender", "recipient", "code", "said"),
     [
         (OLD, "fr.health.nobody", 1, "refused 501"),
+        ("fr.fire.sdis-50", "fr.fire.sdis-14", 1, "refused 501: neither"),
         (BLOCKED, A, 1, f"refused {BLOCKED} is blocked"),
         ("fr.health.nobody", A, 2, "hubex: fr.health.nobody cannot send on any vhost"),
     ],
