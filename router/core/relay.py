@@ -15,7 +15,7 @@ from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing, refused_size, refused_use_case
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
-from router.core.error_codes import Code, cause_of_converted, conversion_code
+from router.core.error_codes import Code, cause_of_converted
 from router.core.fleets import fits
 from router.core.formats import converted
 from router.core.perimeter import is_leaving_report, kept_inside
@@ -98,7 +98,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
         other.conversion.changes_perimeter,
         convert.reading.warnings,
         filled,
-        _refuse(convert, conversion_code(rules.pack), made.left_out) if made.left_out else None,
+        _refuse(convert, rules.conversion_code(convert.client), made.left_out) if made.left_out else None,
     )
 
 

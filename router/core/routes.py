@@ -81,13 +81,15 @@ def with_routes_kept(client: Client, before: Client | None, vhosts: Iterable[Vho
     """Return the client with what its table left out, so that a new vhost or a new right changes none of its routes.
 
     Without `vhosts` it stays on those that it is on; a new client is on the hub's only one. Without `receives` it
-    receives where it does, and on each other one of its vhosts that gives it a route that it lacks.
+    receives where it does, on a vhost that replaces one of those in its perimeter, and on each other one of its vhosts
+    that gives it a route that it lacks.
     """
     perimeters = {vhost.name: vhost.perimeter for vhost in vhosts}
     own = client.vhosts or (before.vhosts if before else tuple(perimeters) if len(perimeters) == 1 else ())
     receives = client.receives
     if not receives and before is not None:
-        kept = [name for name in own if before.receives_on(name)]
+        left = {perimeters.get(name) for name in before.receives or before.vhosts if name not in own}
+        kept = [name for name in own if before.receives_on(name) or perimeters.get(name) in left]
         served = served_perimeters(kept, perimeters)
         receives = tuple(name for name in own if name in kept or perimeters.get(name) not in served)
     return replace(client, vhosts=own, receives=() if {*receives} == {*own} else receives)

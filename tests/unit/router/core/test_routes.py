@@ -10,8 +10,9 @@ from router import names
 from router.core import outputs
 from router.core.clients import Client, Format
 from router.core.decide import decide, park
-from router.core.decisions import Convert, Decision, Discard, Forward, Refuse, Retry, Rules
+from router.core.decisions import Convert, Decision, Discard, Forward, Refuse, Relay, Retry, Rules
 from router.core.delivery import Role
+from router.core.relay import convert_for_reader
 from router.core.routes import changed_routes
 from router.core.sharing import Policy, SharingRule
 from router.core.version import Content, Version, completed, next_version
@@ -76,6 +77,14 @@ def test_a_new_right_changes_no_route(right: str) -> None:
     assert routes_to(A, version(on(A, "v2", right), after=before)) == routes_to(A, before)
 
 
+@pytest.mark.parametrize(("receives", "from_fire"), (((), "fire"), (("v2",), "v3")))
+def test_a_vhost_that_replaces_another_takes_its_routes_and_no_others(
+    receives: tuple[str, ...], from_fire: str
+) -> None:
+    now = version(on(A, "v3", "fire"), after=version(on(A, "v2", "fire", receives=receives)))
+    assert routes_to(A, now) == {"v2": "v3", "v3": "v3", "fire": from_fire, "gps": None}
+
+
 def test_a_new_vhost_changes_no_route_of_a_client_that_names_none() -> None:
     before = version(Client(A), vhosts=VHOSTS[:1])
     assert version(Client(A), after=before).content.clients == (Client(A, vhosts=("v2",)),)
@@ -118,6 +127,17 @@ def test_a_report_follows_its_sender(vhosts: tuple[str, ...], expected: str) -> 
     assert isinstance(refused, Refuse)
     report = outputs.refusal(given, refused, rules, NOW)
     assert report is not None and (report.vhost, report.queue) == (expected, f"{A}.in.info")
+
+
+@pytest.mark.parametrize(("receives", "code"), (("v2", 501), ("v3", 600)))
+def test_the_report_about_a_vehicle_that_is_left_out_has_a_code_that_its_reader_knows(receives: str, code: int) -> None:
+    rules = rules_in("v3", version(on(A, "v2", "v3", receives=(receives,)), on(F, "fire")))
+    listed = SAMPLES["RS-RI"]["resourcesInfo"]
+    private = {"resourcesInfo": listed | {"resource": [listed["resource"][0] | {"vehicleType": "TSU.AMB"}]}}
+    decision = decide(delivery(whole(private, A, F, f"{A}_1"), f"{A}.out.message"), rules, NOW)
+    assert isinstance(decision, Convert)
+    relay = convert_for_reader(decision, None, rules)
+    assert isinstance(relay, Relay) and relay.left_out is not None and relay.left_out.code == code
 
 
 def test_only_the_partner_through_which_a_party_is_reached_speaks_for_it() -> None:
