@@ -2,6 +2,7 @@
 on the disk. Pure."""
 
 from collections.abc import Iterable, Mapping
+from typing import Final
 
 from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.desired import MONITORING, DesiredVhost, is_clients
@@ -13,6 +14,9 @@ from router.core.version import Content
 from router.settings.config import Config
 from router.settings.sections import MIB
 from router.settings.strict import SettingsFault
+
+_OWN_RECORDS: Final = (names.CASES, names.PROBE, names.DIRECTORY)
+"""Queues without messages of clients. A vhost from before `topology migrate` has a directory of its own."""
 
 
 def vhost_faults(desired: DesiredVhost, actual: ActualVhost, *, is_first: bool) -> Iterable[SettingsFault]:
@@ -64,13 +68,8 @@ def dropped_vhost_faults(before: Content, actual: ActualVhost) -> Iterable[Setti
     if clients := [client.id for client in before.clients if client.is_on(actual.name)]:
         problem = f"is missing, but has clients ({', '.join(clients[:3])}{' …' * (len(clients) > 3)})"
         yield SettingsFault(place, problem, "take its clients off it and apply; then remove the vhost")
-    elif held := [each.name for each in actual.queues if each.messages and _has_clients_messages(each.name)]:
+    elif held := [each.name for each in actual.queues if each.messages and each.name not in _OWN_RECORDS]:
         yield SettingsFault(place, f"is missing, but {held[0]} holds messages", "remove it once its queues are empty")
-
-
-def _has_clients_messages(queue: str) -> bool:
-    """Return False for the queues of the hub's own records. A vhost from before `topology migrate` has a directory."""
-    return queue not in (names.CASES, names.PROBE, names.DIRECTORY) and not queue.startswith(f"{names.EVENTS}.")
 
 
 def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
