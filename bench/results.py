@@ -119,7 +119,7 @@ class Spread(Struct, frozen=True):
         return f"{self.median:.2f} ({self.lowest:.2f}–{self.highest:.2f})"
 
 
-class Found(Struct, frozen=True, kw_only=True):
+class ResultFile(Struct, frozen=True, kw_only=True):
     """The fields that every result file has."""
 
     command: str
@@ -127,7 +127,7 @@ class Found(Struct, frozen=True, kw_only=True):
     """Local time with its offset, ISO 8601."""
 
 
-class Result(Found, frozen=True, kw_only=True):
+class Result(ResultFile, frozen=True, kw_only=True):
     """The rounds of one run."""
 
     options: Options
@@ -166,7 +166,7 @@ def _faults(each: Round) -> tuple[str, ...]:
     return tuple(f"{each.forwarder} round {each.number}: {fault}" for fault in each.verdict.faults)
 
 
-def write(result: Found, folder: Path) -> Path:
+def write(result: ResultFile, folder: Path) -> Path:
     """Write the result to a new file named by time and command; return its path. Raises OSError."""
     folder.mkdir(parents=True, exist_ok=True)
     path = folder / f"{time.strftime('%Y%m%dT%H%M%S')}-{result.command}.json"

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from bench.forwarders import RouterForwarder
 from bench.procstat import PROC, tree
-from bench.results import MIB, Found, Options, Result, Round
+from bench.results import MIB, Options, Result, ResultFile, Round
 from bench.run import Bench, Finished, Say
 from deploy.local import LocalCluster
 
@@ -39,7 +39,7 @@ class Sample(Struct, frozen=True):
     descriptors: int
 
 
-class Soak(Found, frozen=True, kw_only=True):
+class Soak(ResultFile, frozen=True, kw_only=True):
     """One round for each segment, and what `find_growth` found in the samples."""
 
     result: Result

@@ -8,14 +8,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from bench.results import MIB, ROUTER, Found, Options, Result
+from bench.results import MIB, ROUTER, Options, Result, ResultFile
 from bench.run import Bench, Finished, Say
 from deploy.local import LocalCluster
 
 HEADING: Final = ("workers", "prefetch", "shards", "msg/s", "CPU µs/msg", "broker µs/msg", "RSS MiB/worker", "kept")
 
 
-class Sweep(Found, frozen=True, kw_only=True):
+class Sweep(ResultFile, frozen=True, kw_only=True):
     """One result for each combination."""
 
     results: tuple[Result, ...]

@@ -27,7 +27,7 @@ from cli.parts.terminal import print_table, say
 from client.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.clients import Format, Naming
-from router.core.version import Content, Did, NotPossible, Version, completed
+from router.core.version import ChangeKind, Content, NotPossible, Version, completed
 from router.core.vhosts import FIRE
 from router.observe.audit import Audit, AuditFact
 from router.settings.directory_file import read_directory_file, write_directory
@@ -130,7 +130,7 @@ def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
 
         def changed(before: Version | None) -> Content:
             content = first_content(settings, before)
-            gone = [each.name for each in (before.changes if before else ()) if each.did is Did.REMOVED]
+            gone = [each.name for each in (before.changes if before else ()) if each.did is ChangeKind.REMOVED]
             return replace(content, clients=without_clients(content.clients, ids, gone))
 
         facts: dict[str, AuditFact] = {"client": ids}

@@ -30,7 +30,7 @@ from router.conversions.vehicles import Fleet
 from router.core.relay import hash_case
 from router.settings.pack_folders import shipped_packs
 from validators import Fault, Pack, Unwritable, sentence
-from validators.documents import Document, converted, judge
+from validators.documents import Document, convert_document, judge
 from validators.manifest import UseCase
 
 To = Annotated[
@@ -157,7 +157,7 @@ def _results(file: str, body: bytes, pack: Pack, wanted: _Wanted) -> list[tuple[
 
 def _write_format(file: str, document: Document, form: Format, wanted: _Wanted) -> bytes:
     if form == "json":
-        return converted(wanted.pack, document, form, wanted.rootless)
+        return convert_document(wanted.pack, document, form, wanted.rootless)
     xml, lost = write_xml(document.json or b"", wanted.pack, document.whole)
     _say_fields(file, "lost", lost)
     return xml

@@ -178,7 +178,7 @@ async def connected(login: Login) -> AsyncIterator[AbstractConnection]:
     try:
         yield connection
     finally:
-        await closed(connection)
+        await close_quietly(connection)
 
 
 def _ignore(_: object) -> None:
@@ -260,12 +260,12 @@ def _code(error: Exception) -> int:
 # answer. Tasks are therefore cancelled repeatedly, and closing has a time limit.
 
 
-async def closed(part: AbstractConnection | AbstractChannel) -> None:
+async def close_quietly(part: AbstractConnection | AbstractChannel) -> None:
     """Close a connection or a channel within 2 s, ignoring errors."""
-    await within(part.close(), CLOSE_TIMEOUT_SECONDS)
+    await run_within(part.close(), CLOSE_TIMEOUT_SECONDS)
 
 
-async def within(work: Coroutine[Any, Any, Any], seconds: float) -> None:
+async def run_within(work: Coroutine[Any, Any, Any], seconds: float) -> None:
     """Run `work` for at most `seconds`, then cancel it without waiting. Ignore its errors."""
     task = asyncio.create_task(work)
     try:

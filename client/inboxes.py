@@ -15,7 +15,7 @@ from aiormq.abc import AbstractChannel, AbstractConnection, DeliveredMessage
 from msgspec import Struct
 from pamqp.commands import Basic
 
-from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, closed, refusals
+from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, close_quietly, refusals
 from client.messages import Summary, summary
 from router import names
 from router.amqp.properties import parse
@@ -175,7 +175,7 @@ class Inboxes:
         if self._guard is not None:
             await cancelled(self._guard)
         if self._channel is not None:
-            await closed(self._channel)
+            await close_quietly(self._channel)
 
 
 def _received(message: DeliveredMessage, queue: str, kind: str, arrived_at: float) -> Received:

@@ -34,7 +34,7 @@ from router.core.clients import Format as ClientFormat
 from router.observe.audit import Audit
 from router.settings.strict import SettingsError
 from validators import Pack
-from validators.documents import Format, converted, judge, verdict
+from validators.documents import Format, convert_document, judge, verdict
 from validators.xml.writing import Unwritable
 
 PING_SECONDS: Final = 15.0
@@ -131,7 +131,7 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
     other: Format = "json" if judged.format == "xml" else "xml"
     if not judged.faults:
         try:
-            texts[other] = converted(pack, judged, other).decode()
+            texts[other] = convert_document(pack, judged, other).decode()
         except Unwritable:
             pass  # the page says that there is none
     return {"format": judged.format, "texts": texts, "verdict": {lang: verdict(judged, lang) for lang in ("fr", "en")}}
@@ -197,7 +197,7 @@ def _written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
     """Convert a body to this format. Leave it unchanged if it is invalid or cannot be converted."""
     judged = judge(pack, body)
     with suppress(Unwritable):
-        return body if judged.format == wanted or judged.faults else converted(pack, judged, wanted)
+        return body if judged.format == wanted or judged.faults else convert_document(pack, judged, wanted)
     return body
 
 

@@ -8,7 +8,7 @@ from starlette.responses import Response
 
 from ihm.requests import Wrong, answer, hub_of
 from validators import Pack
-from validators.documents import Document, converted, judge, verdict
+from validators.documents import Document, convert_document, judge, verdict
 from validators.xml.writing import Unwritable
 
 
@@ -25,7 +25,7 @@ async def convert(request: Request) -> Response:
         return answer(verdict(judged, lang), 422)
     pack = _pack(request)
     try:
-        text = converted(pack, judged, "json" if judged.format == "xml" else "xml")
+        text = convert_document(pack, judged, "json" if judged.format == "xml" else "xml")
     except Unwritable as error:
         raise Wrong(422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}") from None
     return Response(text, media_type="text/plain; charset=utf-8")

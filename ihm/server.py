@@ -51,7 +51,7 @@ HEADERS: Final = {
 }
 
 
-class Guarded:
+class SecurityMiddleware:
     """Middleware that adds security headers and refuses cross-site requests."""
 
     def __init__(self, app: ASGIApp) -> None:
@@ -116,7 +116,7 @@ def application(config: Config) -> Starlette:
             *(Route(path, _page) for path in ("/exploitation", "/exploitation/apercu")),
         ],
         middleware=[
-            Middleware(Guarded),
+            Middleware(SecurityMiddleware),
             Middleware(BodyLimit, config.delivery.max_message_bytes),
             Middleware(GZipMiddleware, minimum_size=1000),
         ],

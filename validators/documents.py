@@ -62,7 +62,7 @@ def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
         return Document(form, False, (), in_elements(refused.faults) if form == "xml" else refused.faults, (), None)
 
 
-def converted(pack: Pack, document: Document, to: Format, rootless: UseCase | None = None) -> bytes:
+def convert_document(pack: Pack, document: Document, to: Format, rootless: UseCase | None = None) -> bytes:
     """Convert a valid document to the format `to`. JSON omits the root if the document's use case is `rootless`.
 
     Raises Unwritable if XML cannot represent the document.

@@ -19,7 +19,7 @@ from validators.manifest import Manifest
 from validators.model import Object
 from validators.nomenclatures import Watch
 from validators.reading import parse
-from validators.repeats import PATH_TO_MESSAGE, noted, repeats
+from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
 from validators.verdict import Verdict
 from validators.xml import XmlForm, XmlReading
 
@@ -89,7 +89,7 @@ class Pack:
         """Return the faults of a message's envelope, without looking into its content elements."""
         try:
             value = parse(body)
-            twice = self._repeats(noted(body, value))
+            twice = self._repeats(mark_duplicates(body, value))
             twice = tuple(fault for fault in twice if not fault.path.startswith("$.content["))
             if isinstance(value, dict) and isinstance(value.get("content"), list):
                 value["content"] = [_FITTING_ELEMENT] if value["content"] else []
@@ -103,7 +103,7 @@ class Pack:
         """Return all faults of a whole message, the envelope's first."""
         try:
             value = parse(body)
-            self._models_of(value, self._envelope, self._repeats(noted(body, value)))
+            self._models_of(value, self._envelope, self._repeats(mark_duplicates(body, value)))
         except ContentFaults as refused:
             return refused.faults
         return ()
@@ -150,7 +150,7 @@ class Pack:
 
     def _check_slowly(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
         value = parse(content)
-        twice = self._repeats({"content": noted(bytes(content), value)})
+        twice = self._repeats({"content": mark_duplicates(bytes(content), value)})
         return self._models_of({"content": value}, self._content, twice)
 
     def _repeats(self, value: Any) -> tuple[Fault, ...]:

@@ -24,7 +24,7 @@ class _Ambiguous(dict[str, Any]):
     twice: tuple[str, ...]
 
 
-def noted(text: bytes, value: Any) -> Any:
+def mark_duplicates(text: bytes, value: Any) -> Any:
     """Return `value`, or if `text` has duplicate fields, a copy in which they are marked for `repeats`.
 
     Raises ContentFaults if the text is nested too deeply (about 900 levels).
@@ -42,7 +42,7 @@ def noted(text: bytes, value: Any) -> Any:
 
 
 def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:
-    """Yield a fault for each duplicate in a message, or in its `content` alone, as marked by `noted`."""
+    """Yield a fault for each duplicate in a message, or in its `content` alone, as marked by `mark_duplicates`."""
     yield from _on_the_way(value, "$", _PATH_TO_ADDRESS, None)
     content = value.get("content") if isinstance(value, dict) else None
     for index, element in enumerate(content if isinstance(content, list) else ()):

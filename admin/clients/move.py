@@ -14,7 +14,7 @@ from router.observe.audit import AuditFact
 from router.settings.config import Config
 
 
-def moved(content: Content, client_id: str, to: str, away_from: str = "") -> Client:
+def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: str = "") -> Client:
     """Return the client receiving on `to`, and no longer on its other vhost of that perimeter, nor on `away_from`.
 
     Raises NotPossible.
@@ -46,7 +46,7 @@ def move(config: Config, api: Management, client_id: str, to: str, away_from: st
 
     def edit(before: Version | None) -> Content:
         content = completed(first_content(config, before), before)
-        client = moved(content, client_id, to, away_from)
+        client = with_receiving_vhost(content, client_id, to, away_from)
         wanted = replace(content, clients=tuple(client if each.id == client_id else each for each in content.clients))
         if not force and completed(wanted, before) != content:
             _check_consumers(config, client, to)

@@ -16,7 +16,7 @@ from router.core.assignment import shard_of
 from router.core.delivery import Delivery, Role
 from router.core.directory import Directory
 from router.core.outcomes import OutputKind
-from router.core.outputs import Output, publication
+from router.core.outputs import Output, encode_publisher_headers
 
 ID_CHARACTERS: Final = 12
 
@@ -98,7 +98,7 @@ def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output |
         return f"{client_id} is no client of the hub: `hubex clients add`, then replay"
     else:
         queue = names.shard_queue(shard_of(client_id, shards))
-    headers = [publication(delivery)]
+    headers = [encode_publisher_headers(delivery)]
     if first_seen := properties.number(names.HEADER_FIRST_SEEN):
         headers.append(entry(names.HEADER_FIRST_SEEN, first_seen))
     if history := properties.text(names.HEADER_HISTORY):

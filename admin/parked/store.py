@@ -14,7 +14,7 @@ from admin.parked.message import Parked, as_delivery, describe
 from client.connect import (
     RPC_TIMEOUT_SECONDS,
     Login,
-    closed,
+    close_quietly,
     connected,
     refusals,
     router_login,
@@ -73,7 +73,7 @@ async def opened(config: Config, vhost: str) -> AsyncIterator[ParkedQueue]:
         try:
             yield ParkedQueue(login, channel)
         finally:
-            await closed(channel)
+            await close_quietly(channel)
 
 
 async def drop(config: Config, vhost: str, wanted: Callable[[Parked], bool]) -> AsyncGenerator[Parked, None]:

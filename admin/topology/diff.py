@@ -27,11 +27,11 @@ from admin.topology.faults import (
 )
 from admin.topology.operations import Operation
 from router import names
-from router.broker.foreign_policies import overruled
+from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Binding, Rights, UserLimits
 from router.broker.queues import INBOX_PATTERN, POLICY_PREFIX
 from router.core.assignment import shard_number
-from router.core.version import Did, Version, content_of
+from router.core.version import ChangeKind, Version, content_of
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
 
@@ -88,7 +88,9 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
         lock_out += _lock_outs(vhost, now)
         take_away += _take(vhost, now)
         left_alone += _left_alone(vhost, now)
-        overruling += overruled(vhost.name, vhost.policies, now.policies, now.operator_policies, vhost.queues)
+        overruling += find_overruling_policies(
+            vhost.name, vhost.policies, now.policies, now.operator_policies, vhost.queues
+        )
     take_away += _users_to_delete(desired, actual, version)
     if any(_uses_disk(operation) for operation in making):
         faults += budget_faults(config, content, actual)
@@ -259,7 +261,7 @@ def _users_to_delete(desired: Iterable[DesiredVhost], actual: Actual, version: V
     kept = {*actual.other_rights, *(client_id for vhost in desired for client_id in vhost.clients)}
     kept |= {rights.user for vhost in desired for rights in vhost.rights}
     had = {rights.user for vhost in actual.vhosts.values() for rights in vhost.rights if is_clients(rights)}
-    had |= {change.name for change in version.changes if change.did is Did.REMOVED}
+    had |= {change.name for change in version.changes if change.did is ChangeKind.REMOVED}
     return (operations.DeleteUser(user) for user in sorted(had - kept) if not actual.users.get(user, ("?",)))
 
 

@@ -34,7 +34,7 @@ def reshard(config: Config, api: Management, say: Callable[[str], None]) -> Appl
     for the wait. Nothing has changed if the command is ended meanwhile. Raises as `change`."""
     wanted = read_directory_file(config.directory.file, config.ids).content
     vhosts, said = [vhost.name for vhost in first_content(config, version_in_force(config, api)).vhosts], ""
-    while waits := "; ".join(_unrest(api, vhosts)):
+    while waits := "; ".join(_reasons_to_wait(api, vhosts)):
         if waits != said:
             say(f"waiting: {waits}")
             said = waits
@@ -51,7 +51,7 @@ def reshard(config: Config, api: Management, say: Callable[[str], None]) -> Appl
     return done
 
 
-def _unrest(api: Management, vhosts: Iterable[str]) -> Iterable[str]:
+def _reasons_to_wait(api: Management, vhosts: Iterable[str]) -> Iterable[str]:
     """Yield the reasons why the hub is not at rest, by the API's figures, which are a few seconds old."""
     for vhost in vhosts:
         queues = [queue for queue in read_vhost(api, vhost).queues if _matters(queue.name)]

@@ -13,7 +13,7 @@ from msgspec import Struct
 from bench.chaos.faults import KINDS, FaultKind, victims_among
 from bench.ledger import Verdict
 from bench.procstat import Machine
-from bench.results import Found
+from bench.results import ResultFile
 
 IN_HAND_MIN: Final = 50
 """A fault must hit at least this many messages in flight, or it is repeated."""
@@ -51,7 +51,7 @@ class Strike(Struct, frozen=True, kw_only=True):
         return 0 < self.kind.gap_limit_seconds < self.client_gap_seconds
 
 
-class Chaos(Found, frozen=True, kw_only=True):
+class Chaos(ResultFile, frozen=True, kw_only=True):
     seed: int
     nodes: int
     clients: int

@@ -179,7 +179,7 @@ def own(content_type: str) -> Properties:
     return Properties(content_type, persistent=True)
 
 
-def retyped(client: Properties, content_type: str) -> Properties:
+def with_content_type(client: Properties, content_type: str) -> Properties:
     """Return the same properties with this content type."""
     return client if client.content_type == content_type else structs.replace(client, content_type=content_type)
 

@@ -66,7 +66,7 @@ class _Object(Struct, frozen=True):
     has_policy: bool
 
 
-def overruled(
+def find_overruling_policies(
     vhost: str, ours: Sequence[Policy], there: Iterable[Policy], operators: Iterable[Policy], queues: Iterable[Queue]
 ) -> Iterable[SettingsFault]:
     """Yield a fault for each foreign policy that would change how the hub's messages are kept."""

@@ -80,5 +80,5 @@ def seen_in(consumers: Iterable[Consumer], router_user: str) -> dict[str, QueueC
     return {queue: QueueConsumers(frozenset(there), active.get(queue)) for queue, there in workers.items()}
 
 
-async def nobody_tells() -> None:
+async def read_nothing() -> None:
     """Return nothing, in place of `Consumers.read` in a hub without a monitoring user."""

@@ -52,8 +52,8 @@ from router.core.message_ids import (
     Reference,
     first_id,
     look_like_ids,
+    read_reference,
     redacted,
-    referenced,
 )
 from router.core.perimeter import is_leaving_report, kept_inside
 from router.core.routes import Route
@@ -182,7 +182,7 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
         facts = _facts(found.envelope, rules)
         return _refuse_unread(found.code, found.cause, found.reference, owner.client, delivery, facts)
     envelope = found.envelope
-    about = referenced(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ABOUT_NONE
+    about = read_reference(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ABOUT_NONE
     facts = _facts(envelope, rules, found.use_cases[0], about)
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
     kind, life_ms = names.KIND_OF_DISTRIBUTION[envelope.distributionKind], (found.expires - now) * 1000.0

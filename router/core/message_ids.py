@@ -105,7 +105,7 @@ _decode: Final = msgspec.json.Decoder(list[_Content]).decode
 ABOUT_NONE: Final = Reference()
 
 
-def referenced(content: Raw) -> Reference:
+def read_reference(content: Raw) -> Reference:
     """Return the message that an acknowledgement or error report refers to, or `ABOUT_NONE`."""
     try:
         elements = _decode(content)

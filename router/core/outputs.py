@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.headers import entry
-from router.amqp.properties import CONVERSION_MAX_BYTES, numbered, own, pack_number, retyped
+from router.amqp.properties import CONVERSION_MAX_BYTES, numbered, own, pack_number, with_content_type
 from router.conversions.context import own_id
 from router.core.clients import Client
 from router.core.decide import parked_cause
@@ -72,7 +72,7 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
     if decision.converted_to is not None:
         headers += _conversion_header(decision.converted_to.value, decision.lost, decision.filled)
     if properties.content_type != decision.content_type:
-        properties = retyped(properties, decision.content_type)
+        properties = with_content_type(properties, decision.content_type)
     first, last = numbered(properties, headers, decision.expiration_ms)
     return Output(_FORWARD, delivery, names.INBOX_EXCHANGE, decision.queue, first, last, decision.body)
 
@@ -81,7 +81,9 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
     """Return the publishes of converted messages to their inbox in another vhost: one unit."""
     assert delivery.properties is not None
     content_type = CONTENT_TYPE[decision.format]
-    properties = own(content_type) if decision.leaves_perimeter else retyped(delivery.properties, content_type)
+    properties = (
+        own(content_type) if decision.leaves_perimeter else with_content_type(delivery.properties, content_type)
+    )
     headers = b"".join(
         (
             _hub_headers(delivery, decision.client_id, now),
@@ -199,7 +201,7 @@ def _history(delivery: Delivery, reason: str, now: float) -> bytes:
     history = f"{before}{int(now * 1000)} {reason};"[-MAX_HISTORY_CHARACTERS:]
     return b"".join(
         (
-            publication(delivery),
+            encode_publisher_headers(delivery),
             entry(names.HEADER_FIRST_SEEN, delivery.first_seen_ms or int(now * 1000)),
             entry(names.HEADER_ORIGIN, origin),
             entry(names.HEADER_HISTORY, history),
@@ -207,7 +209,7 @@ def _history(delivery: Delivery, reason: str, now: float) -> bytes:
     )
 
 
-def publication(delivery: Delivery) -> bytes:
+def encode_publisher_headers(delivery: Delivery) -> bytes:
     """Encode the headers that say who published an input and how, and the client's own."""
     client_id, kind = names.sender_of(delivery.publish_key)
     said = [kind] * bool(kind) + [names.PUBLISHED_COPIES] * delivery.has_copies

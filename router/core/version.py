@@ -77,7 +77,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True):
         return Routes(self.clients, self.vhosts, force_of(hub_id))
 
 
-class Did(StrEnum):
+class ChangeKind(StrEnum):
     """What became of an entry."""
 
     ADDED = "added"
@@ -89,7 +89,7 @@ class Change(Struct, frozen=True, forbid_unknown_fields=True):
     """The last change of one entry: in which version, by whom and when."""
 
     name: str
-    did: Did
+    did: ChangeKind
     number: int
     by: str
     at: datetime
@@ -232,7 +232,7 @@ def next_version(
         if (did := _did(now.get(name), then.get(name))) is not None
     }
     older = [change for change in (before.changes if before else ()) if change.name not in fresh]
-    removals = [change for change in older if change.did is Did.REMOVED]
+    removals = [change for change in older if change.did is ChangeKind.REMOVED]
     forgotten = {change.name for change in removals[:-REMOVALS_KEPT]}
     former = [each for each in (before.former if before else ()) if each not in gone]
     former += [Former(each, at) for each in content_of(before).clients if _leaves_queues(each, then.get(each.id))]
@@ -253,10 +253,10 @@ def is_due(former: Former, now: datetime) -> bool:
     return (now - former.until).total_seconds() >= FORMER_SECONDS
 
 
-def _did(before: Entry | None, after: Entry | None) -> Did | None:
+def _did(before: Entry | None, after: Entry | None) -> ChangeKind | None:
     if before == after:
         return None
-    return Did.ADDED if before is None else Did.REMOVED if after is None else Did.CHANGED
+    return ChangeKind.ADDED if before is None else ChangeKind.REMOVED if after is None else ChangeKind.CHANGED
 
 
 def _leaves_queues(before: Client, after: Entry | None) -> bool:

@@ -22,7 +22,7 @@ from yarl import URL
 from router.broker.connection import cancelled, own_url
 from router.broker.directory_reader import DirectoryLink
 from router.broker.monitor import monitor_of
-from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, nobody_tells
+from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, read_nothing
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.clients import DirectoryError
 from router.core.decisions import Rules
@@ -203,7 +203,7 @@ class Worker:
         """Return the function with which a session reads its queues' consumers. Raises ConfigError."""
         monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS)
         if monitor is None:
-            return nobody_tells
+            return read_nothing
 
         def told(why: str) -> None:
             if why:

@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.broker.foreign_policies import overruled
+from router.broker.foreign_policies import find_overruling_policies
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.broker.objects import Queue, policies_in
@@ -154,7 +154,7 @@ class BrokerReader:
         ]
         shards = map(shard_queue, range(self._layout().shards))
         queues = (*hub_queues(shards), *map(Queue, sorted(self._known_inboxes(monitor, vhost))))
-        for fault in overruled(vhost, ours, there, operators, queues):
+        for fault in find_overruling_policies(vhost, ours, there, operators, queues):
             faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
         return _Reading([Part(PartKind.POLICIES, vhost, Health.DEGRADED if faults else Health.UP, "; ".join(faults))])
 

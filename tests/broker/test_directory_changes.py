@@ -13,7 +13,7 @@ from admin.topology.broker_state import read_depth
 from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
-from router.core.version import Did
+from router.core.version import ChangeKind
 from router.settings.directory_file import read_directory, read_directory_file
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
@@ -254,7 +254,7 @@ def test_resharding_waits_for_a_hub_at_rest(site: Site, cluster: LocalCluster, m
         amqp.publish(names.SHARD_EXCHANGE, "dispatch.02", b"1", Properties(delivery_mode=2))
         assert amqp.confirm()
         with monkeypatch.context() as late:
-            late.setattr("admin.topology.reshard._unrest", lambda *_: ())  # the API does not know of it yet
+            late.setattr("admin.topology.reshard._reasons_to_wait", lambda *_: ())  # the API does not know of it yet
             assert "dispatch.02 is in use again: run this once more" in site.refused("topology", "reshard")
         assert entrance(site) == before
         wait_until("the API tells of it", lambda: read_depth(site.api, VHOST, "dispatch.02") == 1)
@@ -309,7 +309,7 @@ def test_a_directory_that_was_lost_begins_anew_with_the_file(
         )
         monkeypatch.setattr("router.broker.directory_reader.ANSWER_SECONDS", 1.0)
     site.done("topology", "apply")
-    assert {change.name: change.did for change in site.version().changes}[A] is Did.ADDED
+    assert {change.name: change.did for change in site.version().changes}[A] is ChangeKind.ADDED
     assert site.version().content.clients[0].blocked and not site.rights("a")
     assert read_directory_file(site.directory).version == site.version().number
     assert site.done("topology", "plan") == ["nothing to change"]

@@ -1,7 +1,7 @@
 import asyncio
 import time
 
-from client.connect import within
+from client.connect import run_within
 from router.broker.connection import cancelled
 
 
@@ -32,9 +32,9 @@ def test_tasks_end_though_they_miss_a_cancel() -> None:
 def test_a_try_takes_its_time_and_no_more() -> None:
     async def work() -> float:
         started = time.monotonic()
-        await within(deaf(1), 0.05)
-        await within(failing(), 60)
-        await within(asyncio.sleep(0), 60)
+        await run_within(deaf(1), 0.05)
+        await run_within(failing(), 60)
+        await run_within(asyncio.sleep(0), 60)
         return time.monotonic() - started
 
     assert 0.05 <= asyncio.run(work()) < 30

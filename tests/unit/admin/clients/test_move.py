@@ -2,7 +2,7 @@
 
 import pytest
 
-from admin.clients.move import moved
+from admin.clients.move import with_receiving_vhost
 from router.core.clients import Client
 from router.core.version import Content, NotPossible
 from router.core.vhosts import FIRE, HEALTH, Vhost
@@ -24,9 +24,9 @@ A = Client("fr.health.a", vhosts=("old", "new", "fire", "gps"), receives=("old",
 def test_a_move_changes_one_perimeter_keeps_all_rights_and_goes_back(
     to: str, away_from: str, receives: tuple[str, ...]
 ) -> None:
-    there = moved(Content((A,), vhosts=VHOSTS), A.id, to, away_from)
+    there = with_receiving_vhost(Content((A,), vhosts=VHOSTS), A.id, to, away_from)
     assert (there.vhosts, there.receives) == (A.vhosts, receives)
-    assert moved(Content((there,), vhosts=VHOSTS), A.id, "old", "fire") == A
+    assert with_receiving_vhost(Content((there,), vhosts=VHOSTS), A.id, "old", "fire") == A
 
 
 @pytest.mark.parametrize(
@@ -41,4 +41,4 @@ def test_a_move_changes_one_perimeter_keeps_all_rights_and_goes_back(
 )
 def test_a_move_that_would_leave_it_without_a_route_is_refused(client: str, to: str, away_from: str, why: str) -> None:
     with pytest.raises(NotPossible, match=why):
-        moved(Content((A,), vhosts=VHOSTS), client, to, away_from)
+        with_receiving_vhost(Content((A,), vhosts=VHOSTS), client, to, away_from)

@@ -19,7 +19,7 @@ from router.amqp.properties import (
     pack_number,
     parse,
     publish_number,
-    retyped,
+    with_content_type,
 )
 from router.errors import MalformedProperties
 from tests.support.amqp import EVERY_TYPE
@@ -251,7 +251,7 @@ def test_the_content_type_is_read(text: str) -> None:
 
 def test_another_content_type_changes_no_shared_properties() -> None:
     raw = encoded(Basic.Properties(content_type="text/xml", message_id="m"))
-    first, last = numbered(retyped(parse(raw), "application/xml"), b"", None)
+    first, last = numbered(with_content_type(parse(raw), "application/xml"), b"", None)
     read = decoded(first + pack_number(1) + last)
     assert (read["content_type"], read["message_id"], parse(raw).content_type) == ("application/xml", "m", "text/xml")
 

@@ -3,7 +3,7 @@
 import pytest
 
 from admin.topology.desired import desired_vhost, desired_vhosts
-from router.broker.foreign_policies import overruled
+from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Policy
 from router.broker.queues import POLICY_PREFIX
 from tests.unit.admin.topology.support import VHOST, A, config_in, version
@@ -18,7 +18,9 @@ HARMFUL = {
 
 
 def told(*, others: tuple[Policy, ...] = (), operators: tuple[Policy, ...] = ()) -> list[str]:
-    return [str(fault) for fault in overruled(VHOST, DESIRED.policies, others, operators, DESIRED.queues)]
+    return [
+        str(fault) for fault in find_overruling_policies(VHOST, DESIRED.policies, others, operators, DESIRED.queues)
+    ]
 
 
 @pytest.mark.parametrize("key", HARMFUL)
@@ -43,7 +45,7 @@ def test_the_stream_of_the_directory_is_a_queue_too(definition: dict[str, str | 
     own, _ = desired_vhosts(config_in(), version(A))
     policy = Policy("weak", r"^hub\.dir", "all", 0, definition)
     for others, operators in (([policy], []), ([], [policy])):
-        (fault,) = overruled(own.name, own.policies, others, operators, own.queues)
+        (fault,) = find_overruling_policies(own.name, own.policies, others, operators, own.queues)
         assert "for hub.directory" in str(fault)
 
 

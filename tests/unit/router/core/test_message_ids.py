@@ -8,7 +8,7 @@ from msgspec import Raw
 
 from router.core.decide import decide
 from router.core.decisions import Forward
-from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, redacted, referenced
+from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, read_reference, redacted
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, reference, rules
 
 ABOUT = "fr.fire.nexsis.sdis-50_1"
@@ -20,14 +20,14 @@ def content(message: object) -> Raw:
 
 def test_an_acknowledgement_and_an_error_report_name_a_message() -> None:
     received = content({"messageId": "m", "reference": {"distributionID": "a_1", "step": "RECU"}})
-    assert referenced(received) == Reference("a_1", False, "RECU")
-    assert referenced(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == Reference("a_2")
+    assert read_reference(received) == Reference("a_1", False, "RECU")
+    assert read_reference(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == Reference("a_2")
 
 
 def test_an_acknowledgement_that_is_none_says_so_and_no_other_text_is_told_on() -> None:
     refused = content({"reference": {"distributionID": "a_1", "refused": True, "step": "ERREUR"}})
-    assert referenced(refused) == Reference("a_1", True, "ERREUR")
-    assert referenced(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}})).step == ""
+    assert read_reference(refused) == Reference("a_1", True, "ERREUR")
+    assert read_reference(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}})).step == ""
 
 
 @pytest.mark.parametrize(
@@ -35,7 +35,7 @@ def test_an_acknowledgement_that_is_none_says_so_and_no_other_text_is_told_on() 
     [content({}), content({"reference": {}}), content({"reference": {"distributionID": 3}}), Raw(b"[{}]"), Raw(b"[")],
 )
 def test_a_content_that_names_none(found: Raw) -> None:
-    assert referenced(found) == Reference()
+    assert read_reference(found) == Reference()
 
 
 def test_a_decision_knows_it() -> None:

@@ -12,8 +12,8 @@ from router.core.version import (
     FORMER_SECONDS,
     REMOVALS_KEPT,
     SHARING,
+    ChangeKind,
     Content,
-    Did,
     Former,
     NotPossible,
     Version,
@@ -54,10 +54,10 @@ def test_each_client_has_one_line_about_its_last_change() -> None:
     first = version(A, B)
     second = version(replace(A, editor="X"), C, after=first, hours=1)
     assert {(change.name, change.did, change.number) for change in second.changes} == {
-        ("vhost v", Did.ADDED, 1),
-        (A.id, Did.CHANGED, 2),
-        (B.id, Did.REMOVED, 2),
-        (C.id, Did.ADDED, 2),
+        ("vhost v", ChangeKind.ADDED, 1),
+        (A.id, ChangeKind.CHANGED, 2),
+        (B.id, ChangeKind.REMOVED, 2),
+        (C.id, ChangeKind.ADDED, 2),
     }
     third = version(replace(A, editor="X"), C, after=second, hours=2)
     assert third.changes == second.changes

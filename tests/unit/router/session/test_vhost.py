@@ -9,7 +9,7 @@ import pytest
 from yarl import URL
 
 from router import names
-from router.broker.queue_consumers import nobody_tells
+from router.broker.queue_consumers import read_nothing
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.delivery import Role
 from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Scope
@@ -86,7 +86,7 @@ async def soon(done: Callable[[], bool]) -> None:
 
 def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Queues:
     sources = [Source(queue, Role.SHARD) for queue in queues]
-    return Queues(sources, Assignment("me", siblings, (queues,), "v"), nobody_tells, 256, cautious=False)
+    return Queues(sources, Assignment("me", siblings, (queues,), "v"), read_nothing, 256, cautious=False)
 
 
 # ---- one pair of connections ---------------------------------------------------------------------
@@ -362,7 +362,7 @@ def test_a_session_is_ready_when_its_queues_are_delivered_to_it_or_others_let_it
 
 
 def test_a_queue_that_is_full_of_held_messages_is_told() -> None:
-    stage, made = Stage(), session(lambda *_: None, Assignment("me", {"me"}, (), "v"), nobody_tells)
+    stage, made = Stage(), session(lambda *_: None, Assignment("me", {"me"}, (), "v"), read_nothing)
     for count in (2, 1):
         pipeline = stage.pipeline(prefetch=2)
         for _ in range(count):
@@ -373,7 +373,7 @@ def test_a_queue_that_is_full_of_held_messages_is_told() -> None:
 
 
 def test_circuit_breakers_outlive_connections() -> None:
-    made = session(lambda *_: None, Assignment("me", {"me"}, (), "v"), nobody_tells)
+    made = session(lambda *_: None, Assignment("me", {"me"}, (), "v"), read_nothing)
     assert isinstance(made._breaker, CircuitBreaker)
     made._breaker.open.add("x.in.message")
     assert made.gauges()["suspect_inboxes"] == 1
