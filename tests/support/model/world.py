@@ -17,12 +17,15 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+import psutil
 import tomlkit
 from pamqp import commands
 
 from bench.procstat import tree
 from router.broker.monitor import Monitor
 from router.broker.queue_consumers import seen_in
+from router.core.assignment import NOBODY, readers
+from router.names import shard_queue
 from tests.support import log_lines
 from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
 from tests.support.hub import MIB, Hub
@@ -215,10 +218,15 @@ class World:
             return
         self.unblock(client)
         self.resume_reading(client)
-        admin = self._admin(vhost)
-        queues = [self._queue(Inbox(client, vhost, kind)) for kind in KINDS]
         self.expect_due()
-        self._wait("an inbox can be read", lambda: not any(admin.depth(queue) for queue in queues))
+
+        def is_empty(kind: str) -> bool:
+            """Ask as the command does: the management API counts what was read for some seconds more."""
+            queue = self._queue(Inbox(client, vhost, kind))
+            counted = self.hub.management.get("queues", self._name(vhost), queue).get("messages")
+            return counted == 0 and not self._admin(vhost).depth(queue)
+
+        self._wait("an inbox can be read", lambda: all(map(is_empty, KINDS)))
         left = tuple(each for each in member.vhosts if each != vhost)
         self._apply(self.directory.with_member(client, vhosts=left), client, vhosts=[*map(self._name, left)])
 
@@ -282,7 +290,9 @@ class World:
         if self.hub.process is not None:
             self._wait_until_calm()
             self._lose_calm()
-            os.kill(sorted(each.pid for each in tree(self.hub.running_pid)[1:])[index], signal.SIGKILL)
+            pid = sorted(each.pid for each in tree(self.hub.running_pid)[1:])[index]
+            os.kill(pid, signal.SIGKILL)
+            self._wait("the supervisor notices a death", lambda: not psutil.pid_exists(pid))
 
     def stop_router(self) -> None:
         if self.hub.process is not None:
@@ -520,8 +530,11 @@ class World:
 
         def is_shared_out(vhost: str) -> bool:
             seen = seen_in(Monitor(self.hub.management).consumers(self._name(vhost)), self.hub.bench.config.broker.user)
-            active = {seen[queue].active for queue in seen if queue.removeprefix("dispatch.").isdigit()}
-            return len(active - {None}) == WORKERS
+            workers = {worker for each in seen.values() for worker in each.workers}
+            wanted = readers([shard_queue(shard) for shard in range(SHARDS)], workers, self._name(vhost))
+            return len(workers) == WORKERS and all(
+                seen.get(queue, NOBODY).active == each.owner for queue, each in wanted.items()
+            )
 
         if not self._is_calm and self.hub.process is not None:
             self._wait_until_up()
@@ -529,14 +542,17 @@ class World:
             self._is_calm = True
 
     def _wait_until_up(self) -> None:
-        """Wait until health says UP. From then on messages must pass."""
+        """Wait until health says UP of the router. From then on messages must pass."""
         if self.hub.process is not None:
-            self._wait("the hub comes UP", lambda: self._health() == "UP")
+            self._wait("the router comes UP", lambda: self._health() == "UP")
 
     def _health(self) -> str:
+        """Return UP, or what health says against the router. The broker may be DEGRADED by another test."""
         status, text = self.hub.get("/health")
-        report = json.loads(text) if status else {"health": "DOWN", "why": [text]}
-        return " ".join((report["health"], *report["why"]))
+        if not status:
+            return text
+        parts = [part for part in json.loads(text)["parts"] if part["kind"] in ("hub", "replica", "directory")]
+        return "; ".join(f"{part['health']}: {part['why']}" for part in parts if part["health"] != "UP") or "UP"
 
     def _wait(
         self,
