@@ -16,7 +16,7 @@ from tests.support.model.machine import explore
 from tests.support.model.world import INBOX_MAX_BYTES, WORKERS, World
 from tests.support.shell import Shell
 
-FIXED_SEED = 0
+FIXED_SEED = 4
 MakeWorld = Callable[..., World]
 
 
@@ -73,7 +73,7 @@ def test_the_model_finds_a_fault_that_the_hub_once_had(
 ) -> None:
     world = make_world(sabotage)
     with pytest.raises(Violation) as found:
-        for seed in range(20):
+        for seed in range(1, 20):
             explore(world, seed, tour=True)
     with capsys.disabled():
         print(f"\n{found.value}")

@@ -113,6 +113,15 @@ class Story(RuleBasedStateMachine):
         self._talk(data, client)
 
     @rule(data=st.data())
+    def clients_speak_for_others(self, data: Any) -> None:
+        """Let each client acknowledge in the name of another party of its force."""
+        to = self._pick(data, [party for party in PARTIES if is_health(party)])
+        for client, vhost in self._ways:
+            others = [party for party in PARTIES if party != client and is_health(party) is is_health(client)]
+            self._do("send", Message(client, vhost, to, "RC-REF", "Ack", speaks_as=self._pick(data, others)))
+        self._maybe_wait(data)
+
+    @rule(data=st.data())
     def an_inbox_fills(self, data: Any) -> None:
         client = self._pick(data, self._clients)
         vhost = self._pick(data, self.world.directory.members[client].receives)
@@ -269,9 +278,8 @@ class Story(RuleBasedStateMachine):
         use_case = self._pick(data, list(bodies.use_cases(pack)) if rarely(4) else USUAL[perimeter])
         kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(use_case)
         speaks_as = BEHIND if self.world.directory.members[client].speaks_for and not rarely(3) else ""
-        if rarely(12 if is_health(client) else 4):
-            same_force = [party for party in PARTIES if is_health(party) is is_health(client)]
-            speaks_as = self._pick(data, [party for party in (PARTIES if rarely(4) else same_force) if party != client])
+        if rarely(12):
+            speaks_as = self._pick(data, [party for party in PARTIES if party != client])
         # The hub of another force need not publish persistent messages.
         flaws = [flaw for flaw in CODE_OF_FLAW if flaw != "transient" or is_health(client)]
         return Message(
