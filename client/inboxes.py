@@ -145,7 +145,7 @@ class Inboxes:
         return consume
 
     async def _check(self, watch: AbstractChannel, allowed: int) -> None:
-        """Raise SomebodyElseReads if an inbox has more than `allowed` consumers."""
+        """Raise InboxInUse if an inbox has more than `allowed` consumers."""
         for queue in self._kinds:
             async with refusals(self._login):
                 found = await watch.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)

@@ -231,7 +231,7 @@ async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) ->
 
 
 async def peers(request: Request) -> Response:
-    """To whom a client can write."""
+    """List the clients that this client can write to."""
     party = await party_of(request)
     directory = await hub_of(request).parties.directory(party.vhost)
     return answer([client_id for client_id in directory.by_id if client_id != party.client.id])

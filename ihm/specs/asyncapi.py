@@ -177,7 +177,7 @@ def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> d
 
 
 def _payload(models: Models, case: UseCase, bundle: Bundle) -> Any:
-    """The envelope with this use case in the place of all. Tools resolve each reference: with all, it takes minutes."""
+    """Return the envelope's schema narrowed to one use case. With all of them, tools take minutes to resolve it."""
     shell = orjson.loads((models.folder / models.manifest.envelope.file).read_bytes())
     header = [bundle.reference(models.manifest.header.file)] if case.header else []
 

@@ -37,7 +37,7 @@ _TEXTS: Final = (
     "samu440@example.org",
     "810000000000",
 )
-"""For the patterns of the national models."""
+"""Candidate texts for the patterns of the national models."""
 
 
 def example(models: Models, root: str) -> Any:
@@ -51,7 +51,7 @@ def example(models: Models, root: str) -> Any:
 
 
 def whole(models: Models, case: UseCase, sender: str, recipient: str, fresh: Fresh | None = None) -> bytes:
-    """The example as a message from one client to another; without `fresh`, it has always the same id and date."""
+    """Return an example as a whole message. Without `fresh`, its id and date are always the same."""
     fresh = fresh or Fresh(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE))
     kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(case.model, "Report")
     content = {case.root: example(models, case.root)}

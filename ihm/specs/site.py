@@ -173,7 +173,7 @@ def _named_lists(models: Models) -> dict[str, Codes]:
 
 
 def _lists(models: Models) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Codes with their labels, and the fields that draw on them."""
+    """Yield each code list with its labels and the fields that use it."""
     for name, key in _named_lists(models).items():
         labels = models.codes_of(key[1]) if key[1] else {}
         codes = key[0] if key[0] is not None else tuple(labels)

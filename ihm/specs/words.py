@@ -62,7 +62,7 @@ def shape(of: str, lang: Lang) -> str:
 
 
 def pattern(of: str, lang: Lang) -> str:
-    """A pattern in a sentence; "" for one that is none of the national models'."""
+    """Describe a pattern in words; return "" if it is not one of the national models'."""
     plain = of.removeprefix("^").removesuffix("$")
     for part, short in ((_WORD, "W"), (r"\d", "9"), ("[0-9]", "9"), ("{", "<"), ("}", ">")):
         plain = plain.replace(part, short)

@@ -217,7 +217,7 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
     except NotConvertible as error:
         return _refuse(message, Refusal(rules.conversion_code(client), error.cause), facts)
     warnings = found.warnings
-    if warnings and converted_to is None:  # a reader of XML gets what JSON has no place for
+    if warnings and converted_to is None:  # an XML recipient still gets what JSON would leave out
         warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
     if route.reader.max_message_bytes and (refusal := refused_size(body, route.reader)) is not None:
         return _refuse(message, refusal, facts)

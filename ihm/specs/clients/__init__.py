@@ -23,7 +23,7 @@ def filled(name: str, facts: Mapping[str, str]) -> str:
 
 
 def facts(client: Client, vhost: str, address: str, sample: str, *, has_steps: bool) -> dict[str, str]:
-    """`address` is `host:port`; `sample` the file that the client sends first."""
+    """Return the values for a client's templates. `address` is `host:port`; `sample` is the first file to send."""
     host, _, port = address.rpartition(":")
     return {
         "HOST": host.strip("[]"),
