@@ -209,7 +209,7 @@ class Reader(_Connection):
             self._link.write(b"".join(writer.ack(channel, tag, True) for channel, tag in newest.items()))
 
 
-async def look(url: URL, queue: str, limit: int) -> list[bytes]:
+async def peek(url: URL, queue: str, limit: int) -> list[bytes]:
     """Return the first bodies of a small queue and requeue them, raising their delivery count. Raises BrokerError."""
     found: list[bytes] = []
     async with broker_errors():

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from bench.amqp import Address, Publisher, Reader, look, properties
+from bench.amqp import Address, Publisher, Reader, peek, properties
 from bench.job import ReadJob
 from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import END, FENCE, STATUS_SECONDS, Commands, main, report
@@ -189,7 +189,7 @@ class Recipients:
         """Note the parked messages of this run, not those of other loads. Raises BrokerError."""
         target = self.job.target
         url = target.address.url(target.router_user, target.router_password)
-        for body in await look(url, PARKED, self.job.parked_max):
+        for body in await peek(url, PARKED, self.job.parked_max):
             arrival = read(b"", body)
             if arrival is not None and arrival.client in self._clients and arrival.number >= self.job.first_number:
                 self._note(RecordKind.PARKED, self._clients[arrival.client], arrival.number, 0)

@@ -33,7 +33,7 @@ class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     version: str = ""
 
 
-class Watch:
+class NomenclatureIndex:
     """An index of the fields that use a nomenclature, so that only those branches of a value are walked."""
 
     def __init__(self, roots: Iterable[Object]) -> None:

@@ -17,7 +17,7 @@ from validators.explain import collect
 from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, field_path
 from validators.manifest import Manifest
 from validators.model import Object
-from validators.nomenclatures import Watch
+from validators.nomenclatures import NomenclatureIndex
 from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
 from validators.verdict import Verdict
@@ -59,7 +59,7 @@ class Pack:
         roots = {root: (model.name, root in self._headed, model.node) for root, model in use_cases.items()}
         self._accept = Acceptor(header.node, roots).accept
         self._accept_listed = Acceptor(header.node, roots, listed=True).accept
-        self._watch = Watch([header.node, *(model.node for model in use_cases.values())])
+        self._watch = NomenclatureIndex([header.node, *(model.node for model in use_cases.values())])
         self.xml = XmlForm(manifest, *self.classes())
         """Converts this pack's messages and use cases between XML and JSON."""
 

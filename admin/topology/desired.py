@@ -128,7 +128,7 @@ def client_topic_rights(*namings: Client) -> TopicRights:
     return TopicRights(namings[0].id, names.ENTRANCE, names.exactly(*keys), NOTHING)
 
 
-def is_clients(rights: Rights) -> bool:
+def is_client_permission(rights: Rights) -> bool:
     """Return whether these are client permissions."""
     return rights.configure == NOTHING and rights.write == CLIENT_WRITE
 

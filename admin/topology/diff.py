@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from admin.topology import operations
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
-from admin.topology.desired import DIRECTORY_READ, MONITORING, DesiredVhost, desired_vhosts, is_clients
+from admin.topology.desired import DIRECTORY_READ, MONITORING, DesiredVhost, desired_vhosts, is_client_permission
 from admin.topology.faults import (
     budget_faults,
     client_faults,
@@ -207,7 +207,7 @@ def _uses_disk(operation: Operation) -> bool:
 def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
     """Return a lock-out for each user with client permissions that is blocked or no longer a client."""
     let_in = {rights.user for rights in desired.rights}
-    have = {rights.user for rights in actual.rights if is_clients(rights)}
+    have = {rights.user for rights in actual.rights if is_client_permission(rights)}
     have |= {rights.user for rights in actual.topic_rights if rights.exchange == names.ENTRANCE}
     return (operations.LockOut(user, desired.name) for user in sorted(have - let_in))
 
@@ -260,7 +260,7 @@ def _users_to_delete(desired: Iterable[DesiredVhost], actual: Actual, version: V
     """Return deletions for former clients' users, except those with tags or with permissions in other vhosts."""
     kept = {*actual.other_rights, *(client_id for vhost in desired for client_id in vhost.clients)}
     kept |= {rights.user for vhost in desired for rights in vhost.rights}
-    had = {rights.user for vhost in actual.vhosts.values() for rights in vhost.rights if is_clients(rights)}
+    had = {rights.user for vhost in actual.vhosts.values() for rights in vhost.rights if is_client_permission(rights)}
     had |= {change.name for change in version.changes if change.did is ChangeKind.REMOVED}
     return (operations.DeleteUser(user) for user in sorted(had - kept) if not actual.users.get(user, ("?",)))
 

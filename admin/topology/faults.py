@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from admin.topology.broker_state import Actual, ActualVhost
-from admin.topology.desired import MONITORING, DesiredVhost, is_clients
+from admin.topology.desired import MONITORING, DesiredVhost, is_client_permission
 from router import names
 from router.broker.queues import CASES_MAX_BYTES, DIRECTORY_MAX_BYTES, PROBE_MAX_BYTES
 from router.core.assignment import shard_number
@@ -54,7 +54,11 @@ def shard_faults(actual: ActualVhost, shards: int) -> Iterable[SettingsFault]:
 
 def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
     """Yield the clients and links that the broker has and the first version lacks: its file may be an old copy."""
-    unknown = [f"client {each.user}" for each in actual.rights if is_clients(each) and each.user not in desired.clients]
+    unknown = [
+        f"client {each.user}"
+        for each in actual.rights
+        if is_client_permission(each) and each.user not in desired.clients
+    ]
     if not desired.shovels and any(shovel.name.startswith(names.LINK_PREFIX) for shovel in actual.shovels):
         unknown.append("a link")
     for what in sorted(unknown):

@@ -40,7 +40,7 @@ class Consumers:
         """
         why, seen = "", None
         try:
-            seen = seen_in(await asyncio.to_thread(self._monitor.consumers, self._vhost), self._router_user)
+            seen = group_by_queue(await asyncio.to_thread(self._monitor.consumers, self._vhost), self._router_user)
         except ManagementError as error:
             why = str(error)
         self._note(why)
@@ -66,7 +66,7 @@ def worker_behind(consumer: Consumer, router_user: str) -> str | None:
     return worker_of(consumer.consumer_tag) if is_hubs_queue and user in (router_user, "") else None
 
 
-def seen_in(consumers: Iterable[Consumer], router_user: str) -> dict[str, QueueConsumers]:
+def group_by_queue(consumers: Iterable[Consumer], router_user: str) -> dict[str, QueueConsumers]:
     """Return the hub's workers by queue."""
     workers: dict[str, set[str]] = {}
     active: dict[str, str] = {}

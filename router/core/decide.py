@@ -43,7 +43,7 @@ from router.core.envelope import (
     scan_reference,
 )
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cause, cut
-from router.core.formats import CONTENT_TYPE, FORMATS, converted, readable, written_in
+from router.core.formats import CONTENT_TYPE, FORMATS, convert_format, normalize_xml_prolog, written_in
 from router.core.message_ids import (
     ABOUT_ANOTHER,
     ABOUT_NONE,
@@ -240,8 +240,8 @@ def _write_for_reader(
             text, lost, filled = reduce_reports(text)
             rewrite = rewrite or bool(lost) or form is _XML  # XML may have comments
     if not rewrite:
-        return readable(message.delivery.body) if form is _XML else message.delivery.body, None, (), ()
-    body, changed = converted(text, route.format, rules.pack, rules.max_message_bytes)
+        return normalize_xml_prolog(message.delivery.body) if form is _XML else message.delivery.body, None, (), ()
+    body, changed = convert_format(text, route.format, rules.pack, rules.max_message_bytes)
     return body, route.format, lost + changed, filled
 
 

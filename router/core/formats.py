@@ -39,7 +39,7 @@ def _plain(content_type: str | None) -> str:
     return (content_type or "").partition(";")[0].strip().lower()
 
 
-def converted(text: bytes, wanted: Format, pack: Pack, max_bytes: int) -> tuple[bytes, tuple[str, ...]]:
+def convert_format(text: bytes, wanted: Format, pack: Pack, max_bytes: int) -> tuple[bytes, tuple[str, ...]]:
     """Write the JSON of a valid message in the wanted format; return it with the fields that had to change. Raises
     NotConvertible."""
     try:
@@ -57,7 +57,7 @@ _DECLARED: Final = re.compile(
 ).match
 
 
-def readable(xml: bytes) -> bytes:
+def normalize_xml_prolog(xml: bytes) -> bytes:
     """Remove a byte-order mark and correct the declared encoding to UTF-8, since many XML readers fail on these.
 
     .NET declares `utf-16`, and Python `utf8`. The rest of the body is unchanged.

@@ -131,7 +131,7 @@ def refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> O
     return _report(OutputKind.REPORT, delivery, client, (decision.code, decision.cause, decision.reference), rules, now)
 
 
-def parking(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Output:
+def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Output:
     """Return the publish of a parked copy. Its `then` is the report to the sender, due once the copy is confirmed."""
     headers = _history(delivery, decision.reason, now) + b"".join(
         (

@@ -17,7 +17,7 @@ from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted
 from router.core.fleets import fits
-from router.core.formats import converted
+from router.core.formats import convert_format
 from router.core.perimeter import is_leaving_report, kept_inside
 from router.names import HEALTH_PREFIX, NO_REFERENCE
 
@@ -75,7 +75,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
             if (kept := _kept(found, convert, rules)) is not None:
                 refused = Code.UNROUTABLE_MESSAGE
                 raise NotConvertible(kept)
-            body, changed = converted(text, wanted, other.pack, rules.max_message_bytes)
+            body, changed = convert_format(text, wanted, other.pack, rules.max_message_bytes)
             bodies.append(body)
             lost += [field for field in changed if field not in lost]
             if (too_large := refused_size(body, convert.reader)) is not None:

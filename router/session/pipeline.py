@@ -203,7 +203,7 @@ class Pipeline:
         elif isinstance(decision, Retry):
             self._retry(delivery, decision.reason, wall)
         elif isinstance(decision, Park):
-            self._publish(outputs.parking(delivery, decision, shared.rules, wall), wall)
+            self._publish(outputs.build_parked_copy(delivery, decision, shared.rules, wall), wall)
         elif isinstance(decision, Discard):
             self._discard(delivery, decision, wall)
 
@@ -261,7 +261,7 @@ class Pipeline:
             return
         rules = self._shared.rules
         delivery.decision = decision = park(delivery, rules, reason, delivery.decision.facts)
-        self._publish(outputs.parking(delivery, decision, rules, wall), wall)
+        self._publish(outputs.build_parked_copy(delivery, decision, rules, wall), wall)
 
     # ---- other vhosts ----------------------------------------------------------------------------
 

@@ -17,7 +17,7 @@ from router.broker.foreign_policies import find_overruling_policies
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.broker.objects import Queue, policies_in
-from router.broker.queue_consumers import seen_in
+from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
 from router.names import UNREADABLE, shard_queue
 from router.settings.config import Config
@@ -114,7 +114,9 @@ class BrokerReader:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
     def _read_replicas(self, monitor: Monitor) -> _Reading:
-        seen = [seen_in(monitor.consumers(vhost.name), self._config.broker.user) for vhost in self._layout().vhosts]
+        seen = [
+            group_by_queue(monitor.consumers(vhost.name), self._config.broker.user) for vhost in self._layout().vhosts
+        ]
         workers = {worker for of_vhost in seen for queue in of_vhost.values() for worker in queue.workers}
         return _Reading(self._replicas.parts(workers, self._replica, self._clock()))
 

@@ -68,9 +68,9 @@ def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
             made = outputs.refusal(one, decision, RULES, now)
             assert (made is None) == (decision.client is None)
         case Park():
-            made = outputs.parking(one, decision, RULES, now)
+            made = outputs.build_parked_copy(one, decision, RULES, now)
         case Wait():  # in vain
-            made = outputs.parking(one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now)
+            made = outputs.build_parked_copy(one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now)
         case Discard():
             if decision.report is not None:
                 made = outputs.refusal(one, decision.report, RULES, now)

@@ -28,7 +28,7 @@ from deploy.local.hubex_process import HUBEX as HUBEX
 from deploy.local.hubex_process import ROUTER, HubexProcess
 from router.broker.management import Management
 from router.broker.monitor import Monitor
-from router.broker.queue_consumers import seen_in
+from router.broker.queue_consumers import group_by_queue
 from router.core.assignment import QueueConsumers, shard_number, shard_of
 from router.core.clients import Client, Format, Naming
 from router.core.vhosts import HEALTH, PartnerLink, Vhost
@@ -276,7 +276,7 @@ class Hub:
 
     def subscriptions(self) -> dict[str, QueueConsumers]:
         """Return the workers of each queue. The management API is a second late."""
-        return seen_in(Monitor(self.bench.api).consumers(self.vhost), self.bench.config.broker.user)
+        return group_by_queue(Monitor(self.bench.api).consumers(self.vhost), self.bench.config.broker.user)
 
     def consumers(self) -> dict[str, str]:
         """Return the active worker of each shard."""

@@ -23,7 +23,7 @@ from pamqp import commands
 
 from bench.procstat import tree
 from router.broker.monitor import Monitor
-from router.broker.queue_consumers import seen_in
+from router.broker.queue_consumers import group_by_queue
 from router.core.assignment import NOBODY, readers
 from router.names import shard_queue
 from tests.support import log_lines
@@ -529,7 +529,9 @@ class World:
         """Wait until the workers have shared out the dispatch queues: a worker that gets one knows no earlier ids."""
 
         def is_shared_out(vhost: str) -> bool:
-            seen = seen_in(Monitor(self.hub.management).consumers(self._name(vhost)), self.hub.bench.config.broker.user)
+            seen = group_by_queue(
+                Monitor(self.hub.management).consumers(self._name(vhost)), self.hub.bench.config.broker.user
+            )
             workers = {worker for each in seen.values() for worker in each.workers}
             wanted = readers([shard_queue(shard) for shard in range(SHARDS)], workers, self._name(vhost))
             return len(workers) == WORKERS and all(

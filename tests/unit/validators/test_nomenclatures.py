@@ -11,7 +11,7 @@ from tests.unit.validators.support import case_of, content_bytes, envelope_of, h
 from validators import Fault, sentence
 from validators.faults import MAX_FAULTS
 from validators.model import Array, Node, Object, Text
-from validators.nomenclatures import MAX_WARNINGS, Watch, field_of
+from validators.nomenclatures import MAX_WARNINGS, NomenclatureIndex, field_of
 from validators.schema import SchemaReader
 
 MESSAGE = "$.content[0].jsonContent.embeddedJsonContent.message"
@@ -77,7 +77,7 @@ def test_a_warning_reads_as_a_sentence_without_the_code() -> None:
 
 def warnings(value: Any, node: Object) -> list[Fault]:
     found: list[Fault] = []
-    Watch([node]).warnings(value, node, "$", found)
+    NomenclatureIndex([node]).warnings(value, node, "$", found)
     return found
 
 

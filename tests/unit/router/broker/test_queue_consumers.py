@@ -7,14 +7,14 @@ import pytest
 
 from router.broker.management import Management, Unreachable
 from router.broker.monitor import Monitor
-from router.broker.queue_consumers import Consumers, seen_in
+from router.broker.queue_consumers import Consumers, group_by_queue
 from router.core.assignment import AWAY_SECONDS, QueueConsumers
 
 ROUTER = "hubex-router"
 
 
 def seen(answer: Any) -> dict[str, QueueConsumers]:
-    return seen_in(Monitor(Api(answer)).consumers("v"), ROUTER)
+    return group_by_queue(Monitor(Api(answer)).consumers("v"), ROUTER)
 
 
 def consumer(queue: str, tag: str, active: bool = False, channel: Any = None) -> dict[str, Any]:

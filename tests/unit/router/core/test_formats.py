@@ -235,7 +235,7 @@ def test_a_dead_message_in_xml_is_reported_and_a_dead_report_is_not() -> None:
 
 def test_a_parked_message_in_xml_is_kept_until_it_expires() -> None:
     given = delivery(xml(body(XML, SAMU)), XML.publish_keys[0], content_type="application/xml")
-    copy = outputs.parking(given, park(given, RULES, "publish_nacked"), RULES, NOW)
+    copy = outputs.build_parked_copy(given, park(given, RULES, "publish_nacked"), RULES, NOW)
     told = copy.then
     assert told is not None
     assert decoded(copy.first, copy.last).expiration == str(3600 * 1000)

@@ -75,7 +75,7 @@ def test_a_report_goes_to_the_sender_behind_the_hub_that_its_message_came_throug
         given = delivery(payload, TO_FIRE.publish_keys[0])
         refused = decide(given, HEALTH, NOW)
         assert isinstance(refused, Refuse)
-        copy = outputs.parking(given, park(given, HEALTH, "reason"), HEALTH, NOW)
+        copy = outputs.build_parked_copy(given, park(given, HEALTH, "reason"), HEALTH, NOW)
         for report in (outputs.refusal(given, refused, HEALTH, NOW), copy.then):
             assert report is not None and report.queue == TO_FIRE.inbox(INFO)
             told = orjson.loads(report.body)
@@ -88,7 +88,7 @@ def test_a_report_in_xml_finds_the_sender_too() -> None:
     by = hub("fr.health.hub", SAMU, reads_xml, pack_in_use=pack())
     payload = pack().xml.write_message(body(SDIS, "fr.health.nobody"))
     given = delivery(payload, reads_xml.publish_keys[0], content_type="application/xml")
-    report = outputs.parking(given, park(given, by, "reason"), by, NOW).then
+    report = outputs.build_parked_copy(given, park(given, by, "reason"), by, NOW).then
     assert report is not None and b"<explicitAddressValue>fr.fire.sdis-50</" in report.body
 
 

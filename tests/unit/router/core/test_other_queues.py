@@ -163,7 +163,7 @@ def test_30_an_unknown_key_is_parked_as_such_and_reported_where_it_says(
         decision = decide(given, RULES, NOW)
         client_id = names.sender_of(key)[0]
         assert decision == Park(names.REASON_UNKNOWN_KEY, reference, client, client_id, decision.facts)
-        copy = outputs.parking(given, decision, RULES, NOW)
+        copy = outputs.build_parked_copy(given, decision, RULES, NOW)
         assert (copy.then.queue if copy.then else None) == (client and client.inbox("info"))
 
 
@@ -284,7 +284,7 @@ def test_poison_is_parked_from_the_eighth_return_on_without_decoding(monkeypatch
             given = delivery(payload, redelivered=True, headers={"x-delivery-count": count})
             decision = decide(given, RULES, NOW)
             assert decision == Park(names.REASON_POISON, reference, SAMU, SAMU.id, decision.facts)
-            copy = outputs.parking(given, decision, RULES, NOW)
+            copy = outputs.build_parked_copy(given, decision, RULES, NOW)
             assert copy.body is payload and copy.then is not None and copy.then.queue == SAMU.inbox("info")
 
 
@@ -414,7 +414,7 @@ def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
     given = delivery(payload, key, role=role, queue=QUEUES[role], exchange=exchange, raw=raw, redelivered=redelivered)
     decision = decide(given, RULES, now)
     made: list[outputs.Output | None] = [outputs.retry(given, "reason", now)]
-    made.append(outputs.parking(given, park(given, RULES, "reason"), RULES, now))
+    made.append(outputs.build_parked_copy(given, park(given, RULES, "reason"), RULES, now))
     if isinstance(decision, Forward):
         assert given.body is payload
         made.append(outputs.forward(given, decision, RULES, now))
@@ -422,7 +422,7 @@ def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
         assert decision.cause.count(" / ") >= 1 and decision.reference
         made.append(outputs.refusal(given, decision, RULES, now))
     elif isinstance(decision, Park):
-        made.append(outputs.parking(given, decision, RULES, now))
+        made.append(outputs.build_parked_copy(given, decision, RULES, now))
     else:
         assert isinstance(decision, Wait | Discard)
     for output in (*made, *(one.then for one in made if one is not None)):

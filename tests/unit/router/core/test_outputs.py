@@ -161,7 +161,7 @@ def test_a_report_to_another_vhost_names_the_id_that_its_client_gave() -> None:
 
 def parked(given: Delivery, reason: str = "poison") -> tuple[Output, ...]:
     """The copy, and the report that follows its confirm."""
-    copy = outputs.parking(given, park(given, RULES, reason), RULES, NOW)
+    copy = outputs.build_parked_copy(given, park(given, RULES, reason), RULES, NOW)
     return (copy,) if copy.then is None else (copy, copy.then)
 
 
