@@ -16,6 +16,7 @@ from deploy.local import LocalCluster, LocalClusterError, Shape, state_root, tem
 from router.broker.management import Management, ManagementError, NotFound, management_of
 from router.core.assignment import shard_of
 from router.core.clients import Client, Format
+from router.core.overdue import Deadline
 from router.core.vhosts import HEALTH, Vhost
 from router.names import HUB_PREFIXES, PARKED, PROBE
 from router.settings.config import Config, load_config
@@ -28,6 +29,8 @@ OLDER: Final = f"{VHOST}-v2"
 MIB: Final = 1024 * 1024
 MARKED_BY: Final = "fr.health.bench.mark"
 MARKER_INBOX: Final = "fr.health.bench.marker"
+NO_DEADLINES: Final = (Deadline("*", 0),)
+"""The recipients of a load send no functional acknowledgements."""
 RESTING: Final = (PARKED, PROBE)
 """Queues that may hold messages while the hub has nothing to do."""
 
@@ -108,6 +111,7 @@ class BenchHub:
         shard_max_bytes: int = 256 * MIB,
         all_packs: bool = False,
         vhosts: Sequence[Vhost] = (),
+        deadlines: Sequence[Deadline] = NO_DEADLINES,
         sections: dict[str, Any] | None = None,
     ) -> None:
         self.cluster, self.folder, self.vhost = cluster, folder, vhost
@@ -116,7 +120,9 @@ class BenchHub:
         folder.mkdir(parents=True, exist_ok=True)
         idle_vhosts = (Vhost(f"{vhost}-{pack}", pack, HEALTH) for pack in idle)
         self.vhosts, self.shards = tuple(vhosts) or (Vhost(vhost, PACK.name, HEALTH), *idle_vhosts), shards
-        write_directory(folder / "clients.toml", self.clients, vhosts=self.vhosts, shards=shards)
+        write_directory(
+            folder / "clients.toml", self.clients, vhosts=self.vhosts, shards=shards, deadlines=tuple(deadlines)
+        )
         self._sections: dict[str, Any] = {
             "hub": {"vhost": f"{vhost}-hub"},
             "ihm": {"vhosts": [each.name for each in self.vhosts]},

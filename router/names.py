@@ -24,6 +24,7 @@ DEAD_SHARD: Final = "hub.dead.shard"  # fanout -> queue of the same name
 DEAD_PARKED: Final = "hub.dead.parked"  # fanout -> queue of the same name
 PARKED: Final = "hub.parked"  # fanout -> queue of the same name
 UNREADABLE: Final = "hub.unreadable"  # fanout -> queue of the same name, which nobody consumes
+OVERDUE: Final = "hub.overdue"  # fanout -> hub.dead.parked, whose reports are tried until there is room
 PROBE: Final = "hub.probe"  # fanout -> queue of the same name
 EVENTS: Final = "hub.events"  # fanout -> queue of the same name, in the hub's own vhost; `hubex watch` reads it
 
@@ -97,6 +98,7 @@ HEADER_VHOST: Final = "x-hub-vhost"  # str: the vhost that its sender published 
 HEADER_REASON: Final = "x-hub-reason"  # str: why it is parked
 HEADER_DEATH: Final = "x-hub-death"  # str: why and in which queue it was dead-lettered
 HEADER_UNREPORTED: Final = "x-hub-unreported"  # str: why it was parked; its report has found no room yet
+HEADER_NOT_FINAL: Final = "x-hub-not-final"  # bool, always true: a report about a message that may still arrive
 HEADER_HISTORY: Final = "x-hub-history"  # str: short, without payload
 HEADER_REFERENCE: Final = "x-hub-reference"  # str: distributionID, or its placeholder
 HEADER_PARKED_AT: Final = "x-hub-parked-at"  # int: ms since the epoch
@@ -119,6 +121,8 @@ REASON_STRICT_ORDER: Final = "strict_order"
 
 # ---- reasons for discarding that the log and the metrics distinguish ------------------------------
 REASON_PARKED_EXPIRED: Final = "parked_expired"
+REASON_OVERDUE: Final = "overdue"
+"""The watch's request for an overdue notice; also the value of HEADER_UNREPORTED in it."""
 REASON_REPORT_RETRIED: Final = "report_retried"
 """A copy of a parked message that only served to try its report again."""
 

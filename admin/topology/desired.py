@@ -58,7 +58,7 @@ def _own_vhost(config: Config) -> DesiredVhost:
     rights = (
         Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
         Rights(config.broker.user, NOTHING, EVENTS_ONLY, DIRECTORY_READ),
-        Rights(config.watch.user, NOTHING, NOTHING, EVENTS_ONLY),
+        Rights(config.watch.user, NOTHING, NOTHING, names.exactly(names.EVENTS, names.DIRECTORY)),
         *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
     )
     return DesiredVhost(
@@ -105,6 +105,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
         rights=(
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),
+            Rights(config.watch.user, NOTHING, names.exactly(names.OVERDUE), NOTHING),
             *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
             *(client_rights(client, *renamed[client.id]) for client in let_in),
         ),
@@ -134,6 +135,7 @@ def is_client_permission(rights: Rights) -> bool:
 
 
 def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
+    yield Binding(names.OVERDUE, names.DEAD_PARKED, "")
     yield Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "")
     for name in (
         *names.DEAD_QUEUES,

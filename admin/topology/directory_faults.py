@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from router.core.clients import Client, faults_of
 from router.core.routes import served_perimeters
 from router.core.sharing import GROUP, policy_faults
-from router.core.version import Content, Entry, Former, name_of
+from router.core.version import Content, Former, name_of
 from router.core.vhosts import perimeters_by_name
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
@@ -24,8 +24,7 @@ def directory_faults(
     """
     ids = {client.id for client in content.clients}
     removed = {each.client.id: replace(each.client, speaks_for=()) for each in former if each.client.id not in ids}
-    tables: tuple[Entry, ...] = (*content.vhosts, *content.perimeters, *content.links)
-    for name, count in Counter(map(name_of, tables)).items():
+    for name, count in Counter(map(name_of, content.tables)).items():
         if count > 1:
             yield SettingsFault(name, "is listed more than once", "one table")
     yield from _vhost_faults(config, content)

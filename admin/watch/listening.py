@@ -27,6 +27,8 @@ class Batch(Struct, frozen=True):
     number: int
     events: list[MessageEvent]
     body: bytes
+    complete_until: float = 0.0
+    """With it the worker's events are complete up to this time, in seconds since 1970; 0: more are on their way."""
 
 
 class Listener:
@@ -53,7 +55,7 @@ class Listener:
 
     async def run(self) -> None:
         """Consume until cancelled, and reconnect after errors."""
-        backoff = Backoff()
+        backoff = Backoff(most_seconds=2.0)
         while True:
             try:
                 async with connected(self.login) as connection, refusals(self.login):
@@ -89,9 +91,9 @@ class Listener:
             await channel.basic_ack(messages[-1].delivery_tag or 0, multiple=True)
 
     def _decode(self, message: DeliveredMessage) -> Batch | None:
-        stream, _, number = (message.routing_key or "").rpartition(":")
         try:
-            return Batch(stream, int(number), decode_events(message.body), message.body)
+            stream, number, complete_until_ms = (message.routing_key or "").split(":")
+            return Batch(stream, int(number), decode_events(message.body), message.body, int(complete_until_ms) / 1000)
         except ValueError:  # msgspec's errors too
             self.unreadable += 1
             return None

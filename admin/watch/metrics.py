@@ -14,6 +14,7 @@ from prometheus_client.registry import Collector
 
 from admin.watch.index import Index
 from admin.watch.listening import Listener
+from admin.watch.notices import Notices
 from admin.watch.store import AGES_SECONDS, Store
 from router.observe.catalogue import METRICS, Home, MetricType
 
@@ -26,8 +27,8 @@ Sample = tuple[tuple[str, ...], float]
 class WatchMetrics(Collector):
     """The counts since the watch started. Its event loop writes them, and the server's threads read them."""
 
-    def __init__(self, listener: Listener, open_store: Callable[[], Store]) -> None:
-        self._listener, self._open_store = listener, open_store
+    def __init__(self, listener: Listener, notices: Notices, open_store: Callable[[], Store]) -> None:
+        self._listener, self._notices, self._open_store = listener, notices, open_store
         self.events = self.forgotten = self.lost_spans = 0
         self._buckets = defaultdict[str, list[int]](lambda: [0] * (len(ACKNOWLEDGEMENT_BOUNDS_SECONDS) + 1))
         self._waited_seconds = defaultdict[str, float](float)
@@ -53,7 +54,7 @@ class WatchMetrics(Collector):
         with closing(self._open_store()) as store:
             index, now = Index(store.database), time.time()
             plain = {
-                "hubex_watch_connected": not self._listener.why,
+                "hubex_watch_connected": not self._listener.why and self._notices.is_working,
                 "hubex_watch_heard_age_seconds": self._listener.silent_seconds,
                 "hubex_watch_events_total": self.events,
                 "hubex_watch_events_kept": index.last + 1 - index.oldest,
@@ -65,6 +66,7 @@ class WatchMetrics(Collector):
             # While no events arrive, the figures of waiting messages are out of date: leave them out.
             waiting = {vhost: store.waiting(vhost, now) for vhost in store.vhosts() if self._listener.hears}
         samples = defaultdict[str, list[Sample]](list, {name: [((), value)] for name, value in plain.items()})
+        samples["hubex_watch_notices_total"] += [((why,), count) for why, count in self._notices.sent.items()]
         for vhost, each in waiting.items():
             samples["hubex_watch_waiting"].append(((vhost,), each.messages))
             samples["hubex_watch_oldest_waiting_seconds"].append(((vhost,), each.oldest_seconds))

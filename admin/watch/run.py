@@ -16,10 +16,12 @@ from admin.watch.database import Transaction
 from admin.watch.index import Index
 from admin.watch.listening import Batch, Listener
 from admin.watch.metrics import WatchMetrics
+from admin.watch.notices import Notices
 from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from client.connect import watch_login
 from router.broker.connection import cancelled
+from router.broker.monitor import monitor_of
 from router.observe.events import MessageEvent
 from router.settings.config import Config
 from router.settings.sections import OtlpConfig
@@ -47,7 +49,8 @@ class Watch:
         login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
         open_store = partial(Store, config.watch.file)
         self._listener = Listener(login, self.take, _say)
-        self.metrics = WatchMetrics(self._listener, open_store)
+        self._notices = Notices(store.database, login, monitor_of(config), _say)
+        self.metrics = WatchMetrics(self._listener, self._notices, open_store)
         self._pages = WatchPages(self._listener, self.metrics, open_store)
         self._pages.last_number = self._index.last
         self._spans = _spans(config.otlp)
@@ -57,7 +60,8 @@ class Watch:
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
         server.serve(self._pages.routes())
-        tasks = [asyncio.create_task(work) for work in (stop.wait(), self._listener.run(), self._trim_often())]
+        work = stop.wait(), self._listener.run(), self._notices.run(), self._trim_often()
+        tasks = [asyncio.create_task(each) for each in work]
         done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         await cancelled(*pending)
         if self._spans is not None:
@@ -80,6 +84,8 @@ class Watch:
                     self._index.add(batch, now)
                     waited += self._store.take(batch.events)
                     events += batch.events
+                if batch.complete_until:
+                    self._store.owed.hear(batch.stream, batch.complete_until)
         self._pages.last_number = self._index.last
         self.metrics.events += len(events)
         self.metrics.forgotten += forgotten

@@ -94,8 +94,7 @@ def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], 
 def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
     last = own[-1]
     subject = max(own, key=lambda event: (bool(event.recipient), bool(event.inbox_vhost), bool(event.use_case)))
-    vhosts = {event.inbox_vhost or event.vhost for event in own}
-    answers = [answer for answer in answers if answer.vhost in vhosts and _is_from_recipient(answer, subject)]
+    answers = [answer for answer in answers if _is_from_recipient(answer, subject)]
     delivered_at = _delivered_at(own, answers)
     if delivered_at is not None and any(event.action == Action.FORWARDED and event.at < delivered_at for event in own):
         # It was sent again. Earlier answers are void if they end in a refusal.

@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch import recent
+from admin.watch import owed, recent
 from admin.watch.database import Transaction, open_database
 from admin.watch.state import State, Status, is_answer
 from router.core.message_ids import ABOUT_ANOTHER
@@ -90,7 +90,8 @@ class Store:
     def __init__(self, file: Path, *, messages_max: int = MESSAGES_MAX) -> None:
         """Open the file. Raises SettingsError if it is no database or cannot be written."""
         self._messages_max = messages_max
-        self._database = open_database(file, "watch.file", _SCHEMA + recent.SCHEMA)
+        self._database = open_database(file, "watch.file", _SCHEMA + recent.SCHEMA + owed.SCHEMA)
+        self.owed = owed.OwedMessages(self._database)
 
     def close(self) -> None:
         self._database.close()
@@ -114,6 +115,7 @@ class Store:
         """Write a delivered message's row. Return its vhost and its wait if it has just been acknowledged."""
         if status.delivered_at is None:
             return None
+        self.owed.note(status)
         subject, sent_at = status.subject, status.delivered_at.timestamp()
         key, vhost = (subject.distribution_id, subject.client, subject.recipient), subject.inbox_vhost or subject.vhost
         ended_at = (status.answer or status.events[-1]).at.timestamp()
@@ -140,11 +142,13 @@ class Store:
                     (count - self._messages_max,),
                 ).fetchall()
             database.execute(_DROP_UNUSED_EVENTS, {"before": now - ENDED_SECONDS, "most": self._messages_max})
+            self.owed.trim(now)
             return gone.count((None,))
 
     def forget(self) -> int:
         """Drop all waiting messages, because their answers may have been missed. Return how many there were."""
         with Transaction(self._database) as database:
+            self.owed.forget()
             database.execute("DELETE FROM recent WHERE id IN (SELECT id FROM delivery WHERE ended_at IS NULL)")
             return database.execute("DELETE FROM delivery WHERE ended_at IS NULL").rowcount
 

@@ -133,6 +133,14 @@ class Monitor:
         """Return every queue with its depth. This is the expensive question: ask it rarely."""
         return self._list(QueueDepth, "queues", vhost)
 
+    def depth(self, vhost: str, queue: str) -> int | None:
+        """Return the ready and unacknowledged messages of a queue, as counted up to 5 s ago; None if it was not."""
+        try:
+            messages = self._api.get("queues", vhost, queue, columns="messages").get("messages")
+        except NotFound:
+            return None
+        return messages if isinstance(messages, int) else None
+
     def queue_names(self, vhost: str) -> list[str]:
         return [queue.name for queue in self._list(Named, "queues", vhost, disable_stats="true")]
 

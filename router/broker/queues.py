@@ -47,6 +47,7 @@ def hub_exchanges() -> Iterable[Exchange]:
         *(delay.name for delay in names.RETRY_QUEUES),
     ):
         yield Exchange(queue, "fanout")
+    yield Exchange(names.OVERDUE, "fanout")
     yield Exchange(names.SHARD_EXCHANGE, "direct")
     yield Exchange(names.INBOX_EXCHANGE, "direct")
     yield Exchange(names.ENTRANCE, "topic")
@@ -98,6 +99,7 @@ def hub_policies(config: Config) -> Iterable[Policy]:
 def events_policy() -> Policy:
     """Return the policy of the watch's queue. It drops the oldest events, so a hub without a watch is not held up."""
     limits: dict[str, str | int] = {"overflow": "drop-head", "message-ttl": names.KEPT_MAX_MS}
+    limits["max-length"] = 500_000  # heartbeats have no body, so the byte limit does not bound them
     return _queue_policy("events", names.exactly(names.EVENTS), EVENTS_MAX_BYTES, **limits)
 
 

@@ -55,6 +55,12 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     speaks_for: tuple[str, ...] = ()
     """For a partner hub, the parties behind it: ids or prefixes (`fr.fire` covers every `fr.fire.…`). It publishes and
     receives for them, unless they are clients themselves. Empty: it speaks only for itself."""
+    phone: Annotated[str, Meta(pattern=r"^[0-9A-Za-z +().,/-]{0,64}$")] = ""
+    """The telephone number of its control room, for overdue notices and the operator's pages."""
+    notices: bool = True
+    """False: it gets no overdue notices about its messages."""
+    acknowledges: bool = True
+    """False: it never sends functional acknowledgements, so a missing one causes no notice."""
 
     @property
     def wire_format(self) -> Format:

@@ -9,6 +9,7 @@ format if its recipient reads that one.
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
+import msgspec
 from msgspec import Struct
 
 from router import names
@@ -55,6 +56,7 @@ from router.core.message_ids import (
     read_reference,
     redacted,
 )
+from router.core.overdue import Overdue, overdue_cause
 from router.core.perimeter import is_leaving_report, kept_inside
 from router.core.routes import Route
 from router.core.sharing import EXERCISE, Sharing
@@ -469,11 +471,28 @@ def _from_dead_parked(delivery: Delivery, rules: Rules, now: float) -> Decision:
     reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
     facts = Facts(distribution_id=redacted(reference))
     unreported = properties.text(names.HEADER_UNREPORTED) if properties is not None else ""
+    if unreported == names.REASON_OVERDUE:
+        return _overdue_notice(delivery, rules, now, client)
     reason = names.REASON_REPORT_RETRIED if unreported else names.REASON_PARKED_EXPIRED
     if client is None or delivery.left_ms(now) < -names.KEPT_MAX_MS:
         return Discard(reason, client_id, facts)
     text = parked_cause(delivery, unreported)
-    return Discard(reason, client_id, facts, Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts))
+    is_final = not unreported or delivery.died_in_inbox
+    report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, is_final=is_final)
+    return Discard(reason, client_id, facts, report)
+
+
+def _overdue_notice(delivery: Delivery, rules: Rules, now: float, client: Client | None) -> Decision:
+    """Make the report that the watch asks for (docs/delivery.md#overdue)."""
+    overdue, clients = msgspec.json.decode(delivery.body, type=Overdue), rules.directory.routes.clients
+    reference, client_id = overdue.distributionID, delivery.publisher
+    facts = Facts(redacted(reference), redacted(overdue.senderID), redacted(overdue.recipient))
+    if client is None or delivery.left_ms(now) <= 0:
+        return Discard(names.REASON_OVERDUE, client_id, facts)
+    phone = clients[overdue.recipient].phone if overdue.recipient in clients else ""
+    text, identity = overdue_cause(overdue, phone), f"{reference} {overdue.recipient}"
+    notice = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", False, identity)
+    return Discard(names.REASON_OVERDUE, client_id, facts, notice)
 
 
 _BY_ROLE: Final[dict[Role, Callable[[Delivery, Rules, float], Decision]]] = {

@@ -159,6 +159,10 @@ class Refuse(Struct, frozen=True):
     client_id: str
     facts: Facts
     rule: str = ""
+    is_final: bool = True
+    """False: the message may still arrive."""
+    identity: str = ""
+    """If set, reports with the same one have the same distributionID."""
 
 
 class Wait(Struct, frozen=True):

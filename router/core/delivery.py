@@ -166,6 +166,12 @@ class Delivery(Struct, eq=False):
         return names.KEPT_MAX_MS - max(0, now_ms - (self.first_seen_ms or now_ms))
 
     @property
+    def only_asks_for_a_report(self) -> bool:
+        """Whether it is the watch's request for a notice, or the copy by which a report is tried again."""
+        properties = self.properties if self.role is Role.DEAD_PARKED else None
+        return properties is not None and bool(properties.text(names.HEADER_UNREPORTED))
+
+    @property
     def died_in_inbox(self) -> bool:
         """Whether it is the dead letter of an inbox, or the parked copy of one."""
         if self.role is Role.DEAD_PARKED and self.properties is not None:

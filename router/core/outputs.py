@@ -24,6 +24,7 @@ from router.core.report import Report, report, report_id
 from validators import Pack
 
 _POSSIBLE_DUPLICATE: Final = entry(names.HEADER_POSSIBLE_DUPLICATE, True)
+_NOT_FINAL: Final = entry(names.HEADER_NOT_FINAL, True)
 _FIRST_SEEN: Final = entry(names.HEADER_FIRST_SEEN, 0)[:-8]
 """The encoded header without its 8-byte value."""
 _FORWARD: Final = OutputKind.FORWARD  # looked up once, as in `delivery`
@@ -128,7 +129,7 @@ def refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> O
     client = decision.client
     if client is None:
         return None
-    return _report(OutputKind.REPORT, delivery, client, (decision.code, decision.cause, decision.reference), rules, now)
+    return _report(OutputKind.REPORT, delivery, client, decision, rules, now)
 
 
 def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Output:
@@ -144,7 +145,9 @@ def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: flo
     halves = numbered(properties, headers, _parked_ms(delivery, decision, rules.pack, now))
     copy = Output(OutputKind.PARK, delivery, names.PARKED, names.PARKED, *halves, delivery.body)
     if decision.client is not None:
-        said = (Code.DEAD_LETTER_QUEUED, parked_cause(delivery, decision.reason), decision.reference)
+        text, is_final = parked_cause(delivery, decision.reason), delivery.died_in_inbox
+        client, facts = decision.client, decision.facts
+        said = Refuse(Code.DEAD_LETTER_QUEUED, text, decision.reference, client, client.id, facts, is_final=is_final)
         copy.then = _report(OutputKind.PARKED_REPORT, delivery, decision.client, said, rules, now)
     return copy
 
@@ -236,22 +239,24 @@ def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> in
     return most_ms if most_ms < names.KEPT_MAX_MS else None
 
 
-def _report(
-    kind: OutputKind, delivery: Delivery, client: Client, said: tuple[Code, str, str], rules: Rules, now: float
-) -> Output:
+def _report(kind: OutputKind, delivery: Delivery, client: Client, said: Refuse, rules: Rules, now: float) -> Output:
     """Return the publish of a report, by the route of the client whose key was used. Where that is a partner hub, the
     report is addressed to the sender behind it."""
-    code, cause, reference = said
+    code, cause, reference = said.code, said.cause, said.reference
     directory = rules.home_directory(delivery.home)
     route, recipient = directory.report_route(client), client.id
     if delivery.home:
         reference = own_id(reference)
     if client.speaks_for and directory.routes.speaks_for(client, sender := scan_sender(delivery.body)):
         recipient = sender
-    identifier = report_id(directory.hub_id, delivery.body, delivery.publish_key, now)
+    if said.identity:
+        identifier = report_id(directory.hub_id, said.identity.encode(errors="replace"), client.id, 0.0)
+    else:
+        identifier = report_id(directory.hub_id, delivery.body, delivery.publish_key, now)
     about = Report(route.reader, recipient, code, str(cause), reference)  # JSON encoders take no `Cause`
     content_type, body = report(about, identifier, rules.pack_in(route.vhost), now)
-    halves = numbered(own(content_type), _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"", None)
+    headers = (_POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"") + (b"" if said.is_final else _NOT_FINAL)
+    halves = numbered(own(content_type), headers, None)
     made = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)
     made.vhost = "" if route.vhost == rules.vhost else route.vhost
     return made

@@ -15,6 +15,7 @@ from msgspec.structs import fields, replace
 from router.core.assignment import SHARDS_MAX
 from router.core.clients import Client, force_of
 from router.core.directory import Directory
+from router.core.overdue import Deadline
 from router.core.routes import Routes, with_routes_kept
 from router.core.sharing import Policy
 from router.core.vhosts import PartnerLink, Perimeter, Vhost, perimeters_by_name
@@ -26,7 +27,7 @@ FORMER_SECONDS: Final = 24 * 3600
 switch over."""
 REMOVALS_KEPT: Final = 1000
 
-Entry = Client | Vhost | Perimeter | PartnerLink | Policy | int
+Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Policy | int
 
 
 def name_of(entry: Entry) -> str:
@@ -38,6 +39,8 @@ def name_of(entry: Entry) -> str:
             return f"vhost {entry.name}"
         case Perimeter():
             return f"perimeter {entry.name}"
+        case Deadline():
+            return f"deadline {entry.use_case}"
         case PartnerLink():
             return f"link {entry.client} ({entry.vhost})"
     return SHARING if isinstance(entry, Policy) else SHARDS
@@ -55,19 +58,27 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True):
     # One queue keeps about one core of the broker busy; eight suit a small cluster.
     shards: Annotated[int, Meta(ge=1, le=SHARDS_MAX)] = 8
     """Dispatch queues in each vhost."""
+    deadlines: tuple[Deadline, ...] = field(default=(), name="deadline")
+    """Beside the default ones."""
 
     @classmethod
     def of(cls, entries: Iterable[Entry]) -> "Content":
         """Make the content that has these entries. They include one policy and one number of shards."""
-        found: dict[type, list[Any]] = {kind: [] for kind in (Client, Vhost, Perimeter, PartnerLink, Policy, int)}
+        kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Policy, int)
+        found: dict[type, list[Any]] = {kind: [] for kind in kinds}
         for entry in entries:
             found[type(entry)].append(entry)
-        clients, vhosts, perimeters, links, (sharing,), (shards,) = map(tuple, found.values())
-        return cls(clients, sharing, vhosts, perimeters, links, shards)
+        clients, vhosts, perimeters, links, deadlines, (sharing,), (shards,) = map(tuple, found.values())
+        return cls(clients, sharing, vhosts, perimeters, links, shards, deadlines)
+
+    @property
+    def tables(self) -> tuple[Vhost | Perimeter | PartnerLink | Deadline, ...]:
+        """The entries that are neither clients nor the policy."""
+        return (*self.vhosts, *self.perimeters, *self.links, *self.deadlines)
 
     def entries(self) -> dict[str, Entry]:
         """Return all entries, by `name_of`."""
-        entries: tuple[Entry, ...] = (*self.vhosts, *self.perimeters, *self.links, *self.clients, self.sharing)
+        entries: tuple[Entry, ...] = (*self.tables, *self.clients, self.sharing)
         return {name_of(entry): entry for entry in (self.shards, *entries)}
 
     def vhost(self, name: str) -> Vhost | None:
@@ -189,9 +200,8 @@ def changes(before: Content, after: Content) -> tuple[str, ...]:
 
 
 def _tables(content: Content) -> dict[str, Struct]:
-    others: tuple[Vhost | Perimeter | PartnerLink, ...] = (*content.vhosts, *content.perimeters, *content.links)
     return {
-        **{name_of(entry): entry for entry in others},
+        **{name_of(entry): entry for entry in content.tables},
         **{f"client {client.id}": client for client in content.clients},
         **{f"rule {rule.name}": rule for rule in content.sharing.rule},
     }

@@ -191,7 +191,8 @@ METRICS: Final = (
     ),
     Metric("hubex_build_info", _G, ("version",), "1, labelled with the hub's version", _SUPERVISOR),
     # `hubex watch`, on its own page.
-    Metric("hubex_watch_connected", _G, (), "1 while the watch is subscribed to `hub.events`", _WATCH),
+    Metric("hubex_watch_connected", _G, (), "1 while the watch reads its queue and can send notices", _WATCH),
+    Metric("hubex_watch_notices_total", _C, ("reason",), "Overdue notices that the watch asked for", _WATCH),
     Metric("hubex_watch_heard_age_seconds", _G, (), "Time since the last batch of any worker", _WATCH),
     Metric("hubex_watch_events_total", _C, (), "Events heard", _WATCH),
     Metric("hubex_watch_spans_lost_total", _C, (), "Spans that the collector of `otlp.url` did not take", _WATCH),

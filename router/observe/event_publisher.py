@@ -1,7 +1,8 @@
 """Publishes a worker's events to `hub.events` in the hub's own vhost, on a connection of its own.
 
 The broker slows a publisher down by not reading its socket. With a separate connection that stops only the events,
-never a message. The routing key of a batch is `<stream>:<number>`; the stream's name is new for each worker process.
+never a message. The routing key of a batch is `<stream>:<number>:<ms>`. The stream's name is new for each worker
+process. With this batch its events are complete up to `<ms>` since 1970; 0 means that more of them wait.
 """
 
 import asyncio
@@ -30,6 +31,8 @@ class EventLink(PersistentLink):
 
     max_body_bytes = 2 * BATCH_MAX_BYTES
     """A batch comes back if the queue is missing."""
+    tick_seconds = 0.25
+    pause_max_seconds = 2.0
 
     def __init__(self, url: URL, stream: EventStream, tls: Callable[[], ssl.SSLContext | None]) -> None:
         super().__init__(url, tls)
@@ -48,7 +51,9 @@ class EventLink(PersistentLink):
 
         def write(number: int, body: bytes) -> None:
             self._was_returned = False
-            pieces = [writer.publish_method(channel.number, EVENTS, f"{self._name}:{number}", mandatory=True)]
+            complete_until_ms = 0 if self._stream.is_behind else int(time.time() * 1000)
+            key = f"{self._name}:{number}:{complete_until_ms}"
+            pieces = [writer.publish_method(channel.number, EVENTS, key, mandatory=True)]
             writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)
             link.write(b"".join(pieces))
 

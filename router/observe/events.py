@@ -110,7 +110,7 @@ class MessageEvent(Event):
     An outcome has the time of its `received` event, and `duration_ns` runs from the delivery to the last confirm. So
     an event always has a later time than the event that caused it.
 
-    The recorder passes the fields up to `traceparent` by position, for speed: keep their order.
+    The recorder passes the fields up to `life_ms` by position, for speed: keep their order.
     """
 
     distribution_id: str = ""
@@ -154,6 +154,8 @@ class MessageEvent(Event):
     """The recipient's vhost, if it is another one. The answer and a dead letter are logged there."""
     traceparent: str = ""
     """The sender's W3C trace context, if it is well-formed."""
+    life_ms: int = 0
+    """For how long after `at` its inbox keeps it; 0: for as long as it keeps any message."""
     status_code: int = 0
     """The code of the error report to its sender."""
     reason: str = ""

@@ -32,6 +32,7 @@ from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
 _TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
+_DEAD_PARKED: Final = Role.DEAD_PARKED  # looked up once, as in `delivery`
 _RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
 _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 
@@ -73,6 +74,8 @@ class Recorder:
 
     def received(self, delivery: Delivery, wall: float) -> None:
         """Record a delivery that was just decided. `wall` is seconds since 1970."""
+        if delivery.role is _DEAD_PARKED and delivery.only_asks_for_a_report:
+            return
         self._received.n += 1
         self._tallies.received(delivery, wall)
         if wall - self._at_seconds >= 0.001 or wall < self._at_seconds:
@@ -113,6 +116,9 @@ class Recorder:
         decision: Decision = delivery.decision
         if not isinstance(decision, (Forward, Relay)):
             assert not isinstance(decision, Wait | Convert)  # a waiting message is not settled
+            if delivery.only_asks_for_a_report:
+                self._reported(decision)
+                return
             self._tallies.ended(decision)
             self._settled_otherwise(delivery, decision, int(latency_seconds * 1e9))
             return
@@ -168,8 +174,16 @@ class Recorder:
             facts.ack_step,
             inbox_vhost,
             _traceparent(delivery),
+            decision.expiration_ms or 0,
         )
         self._write(event)
+
+    def _reported(self, decision: Decision) -> None:
+        """Log a report that was sent apart from its message. It is no step of that message, whose state stays."""
+        if isinstance(decision, Discard) and decision.report is not None:
+            self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
+            facts = {"distribution_id": decision.facts.distribution_id, "client": cut(decision.client_id)}
+            self.notice("info", decision.reason, "a sender was told that its message has not arrived yet", **facts)
 
     def _warned(self, warning: Fault) -> None:
         """Count a code outside its nomenclature. Both labels come from the pack: the field and the list."""
@@ -188,8 +202,6 @@ class Recorder:
             action, fields = Action.PARKED, {"queue": names.PARKED, "status_code": code, "reason": decision.reason}
         elif isinstance(decision, Discard):
             self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
-            if decision.reason == names.REASON_REPORT_RETRIED:
-                return  # the message itself is still parked
             action, fields = Action.DISCARDED, {"reason": decision.reason}
             if decision.reason == names.REASON_PARKED_EXPIRED:
                 action = Action.EXPIRED

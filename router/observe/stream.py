@@ -19,6 +19,9 @@ RETRY_SECONDS: Final = 1.0
 HEARTBEAT_SECONDS: Final = 10.0
 """An idle worker sends an empty batch so often, so that the watch can tell an idle hub from a broken stream."""
 
+JUDGED_HEARTBEAT_SECONDS: Final = 0.7
+"""The same while the watch sends overdue notices: it judges only up to the time of each worker's last batch."""
+
 Write = Callable[[int, bytes], None]
 """Publishes a batch, given its number and its body."""
 
@@ -36,6 +39,7 @@ class EventStream:
         self.published = 0
         """The count of events that the broker has confirmed."""
         self.dropped = 0
+        self.heartbeat_seconds = HEARTBEAT_SECONDS
         self._write: Write | None = None
         self._lines: deque[bytes] = deque()
         self._buffered_bytes = 0
@@ -50,6 +54,11 @@ class EventStream:
     def is_sending(self) -> bool:
         """Whether a confirm is awaited."""
         return self._is_in_flight
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether events wait behind the batch that is being sent."""
+        return bool(self._lines)
 
     def opened(self, write: Write) -> None:
         """Go on with a new channel in confirm mode."""
@@ -84,7 +93,7 @@ class EventStream:
     def tick(self, now: float) -> None:
         """Send a refused batch again, or a heartbeat, if it is time. `now` is monotonic seconds."""
         self._now = now
-        if now - self._sent_at >= (HEARTBEAT_SECONDS if self._batch is None else RETRY_SECONDS):
+        if now - self._sent_at >= (self.heartbeat_seconds if self._batch is None else RETRY_SECONDS):
             self._send()
 
     def _send(self) -> None:

@@ -26,6 +26,7 @@ from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, read_
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.clients import DirectoryError
 from router.core.decisions import Rules
+from router.core.overdue import has_deadlines
 from router.core.version import content_of
 from router.observe.crash_output import hide_values, report_unawaited, traceback_of
 from router.observe.event_publisher import EventLink
@@ -33,7 +34,7 @@ from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
-from router.observe.stream import EventStream
+from router.observe.stream import HEARTBEAT_SECONDS, JUDGED_HEARTBEAT_SECONDS, EventStream
 from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import AFTER_CRASH_VARIABLE, SupervisorLink, refuse, replica_name, supervised_workers
 from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
@@ -151,7 +152,9 @@ class Worker:
         faults += [f"vhost {name} is not served yet: {self._why[name]}" for name in sorted(self._joining)]
         content = content_of(version)
         faults += memory_faults(self._config, len(content.vhosts))
-        layout = Layout(version.number if version else 0, content.vhosts, content.links, content.shards)
+        needs_watch = version is not None and has_deadlines(content.deadlines)
+        self._events.heartbeat_seconds = JUDGED_HEARTBEAT_SECONDS if needs_watch else HEARTBEAT_SECONDS
+        layout = Layout(version.number if version else 0, content.vhosts, content.links, content.shards, needs_watch)
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------

@@ -114,6 +114,7 @@ def _csv_client(
         id=row["client_id"],
         editor=row["editor"],
         naming=Naming.FLAT,
+        notices=False,  # its software was made for a hub that sends none
         format=Format.XML if flags["useXML"] else Format.JSON,
         vhosts=tuple(dict.fromkeys((*vhosts, *fire_vhosts))) if flags["directCISU"] else vhosts,
     )
@@ -174,7 +175,11 @@ def import_clients_yaml(text: str, perimeters: Mapping[str, str], ids: IdRules =
             ::-1
         ]
         receives = first_of_each_perimeter(newest_first, perimeters)
-        clients.append(Client(told.client_id, told.editor, Naming.FLAT, form, vhosts=tuple(vhosts), receives=receives))
+        clients.append(
+            Client(
+                told.client_id, told.editor, Naming.FLAT, form, vhosts=tuple(vhosts), receives=receives, notices=False
+            )
+        )
     if wrong := (*faults, *faults_of(clients, ids)):
         raise DirectoryFileError(*wrong)
     return tuple(clients)

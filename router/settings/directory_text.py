@@ -19,7 +19,13 @@ from router.core.version import Content
 
 _HEADER: Final = re.compile(r"\s*\[")
 _NUMBER: Final = re.compile(r"[ \t]*(version|shards)[ \t]*=")
-_KEYS: Final = {"vhost": ("name",), "perimeter": ("name",), "link": ("client", "vhost"), "client": ("id",)}
+_KEYS: Final = {
+    "vhost": ("name",),
+    "perimeter": ("name",),
+    "link": ("client", "vhost"),
+    "deadline": ("use_case",),
+    "client": ("id",),
+}
 """The lists of tables in the order in which they are written, and the keys that identify a table."""
 
 

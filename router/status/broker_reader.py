@@ -19,7 +19,7 @@ from router.broker.monitor import Monitor
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
-from router.names import UNREADABLE, shard_queue
+from router.names import EVENTS, UNREADABLE, shard_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.health import Health, Layout, Part, PartKind
@@ -110,6 +110,8 @@ class BrokerReader:
         for vhost in (each.name for each in self._layout().vhosts):
             yield _Source(PartKind.QUEUES, vhost, partial(self._read_queues, monitor, vhost, Movement()))
             yield _Source(PartKind.POLICIES, vhost, partial(self._read_policies, monitor, vhost))
+        if self._layout().needs_watch:
+            yield _Source(PartKind.WATCH, "hubex watch", partial(self._read_watch, monitor))
         if self._layout().links:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
@@ -119,6 +121,12 @@ class BrokerReader:
         ]
         workers = {worker for of_vhost in seen for queue in of_vhost.values() for worker in queue.workers}
         return _Reading(self._replicas.parts(workers, self._replica, self._clock()))
+
+    def _read_watch(self, monitor: Monitor) -> _Reading:
+        if any(each.queue.name == EVENTS for each in monitor.consumers(self._config.hub.vhost)):
+            return _Reading([Part(PartKind.WATCH, "hubex watch", Health.UP)])
+        why = "none runs, so no sender is told of an overdue message: start it"
+        return _Reading([Part(PartKind.WATCH, "hubex watch", Health.DEGRADED, why)])
 
     def _read_nodes(self, monitor: Monitor) -> _Reading:
         nodes = monitor.nodes()

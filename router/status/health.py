@@ -40,6 +40,8 @@ class Layout(Struct, frozen=True):
     vhosts: tuple[Vhost, ...] = ()
     links: tuple[PartnerLink, ...] = ()
     shards: int = 0
+    needs_watch: bool = False
+    """Whether senders expect overdue notices."""
 
 
 class WorkerStatus(Struct, frozen=True):
@@ -97,6 +99,7 @@ class PartKind(StrEnum):
     QUEUES = "queues"
     POLICIES = "policies"
     LINK = "link"
+    WATCH = "watch"
     BALANCER = "balancer"
     LOG = "log"
     FILE = "file"

@@ -19,7 +19,7 @@ import msgspec
 from msgspec.structs import replace
 from pamqp import commands
 
-from bench.hub import BenchHub
+from bench.hub import NO_DEADLINES, BenchHub
 from bench.job import ring
 from bench.load import LoadRun
 from deploy.local import LocalCluster
@@ -31,6 +31,7 @@ from router.broker.monitor import Monitor
 from router.broker.queue_consumers import group_by_queue
 from router.core.assignment import QueueConsumers, shard_number, shard_of
 from router.core.clients import Client, Format, Naming
+from router.core.overdue import Deadline
 from router.core.vhosts import HEALTH, PartnerLink, Vhost
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
@@ -122,6 +123,7 @@ class Hub:
         other_vhosts: Sequence[dict[str, str]] = (),
         links: Sequence[dict[str, Any]] = (),
         shards: int = SHARDS,
+        deadlines: Sequence[Deadline] = NO_DEADLINES,
         **sections: dict[str, Any],
     ) -> None:
         """`pack`: one that ships with the hub, or one in `folder`/packs. `other_vhosts` and `links` are tables of the
@@ -144,7 +146,9 @@ class Hub:
         )
         self.links = tuple(msgspec.convert(json.loads(json.dumps(each, default=str)), PartnerLink) for each in links)
         self._packs = {each.name: load_pack(pack_folder(each.pack, folder / "packs")) for each in self.vhosts}
-        self.bench = BenchHub(cluster, folder, (), vhost=vhost, shards=shards, vhosts=self.vhosts, sections=merged)
+        self.bench = BenchHub(
+            cluster, folder, (), vhost=vhost, shards=shards, vhosts=self.vhosts, deadlines=deadlines, sections=merged
+        )
         """The same hub as the bench sees it: the loaded configuration, the management API, the target of a load."""
         self.bench.api = self.management
         self.config = self.bench.config_file

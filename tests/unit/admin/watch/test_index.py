@@ -16,6 +16,7 @@ from admin.watch.api import Events, IndexedEvent, Query, WatchClient
 from admin.watch.index import KEPT_SECONDS, NEW_FILE_SECONDS, Index
 from admin.watch.listening import Batch, Listener
 from admin.watch.metrics import WatchMetrics
+from admin.watch.notices import Notices
 from admin.watch.pages import WatchPages
 from admin.watch.run import Watch
 from admin.watch.store import Store
@@ -47,7 +48,11 @@ def index(tmp_path: Path) -> Index:
 
 def pages_of(folder: Path) -> WatchPages:
     listener, file = Listener(Login("127.0.0.1", 1, "v", "u", "p"), print, print), folder / "watch.sqlite"
-    return WatchPages(listener, WatchMetrics(listener, lambda: Store(file)), lambda: Store(file))
+    return WatchPages(
+        listener,
+        WatchMetrics(listener, Notices(sqlite3.connect(":memory:"), listener.login, None, print), lambda: Store(file)),
+        lambda: Store(file),
+    )
 
 
 def ids(events: Events) -> list[str]:

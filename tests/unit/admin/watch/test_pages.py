@@ -1,5 +1,6 @@
 """What the watch shows: no actor's name in a metric, no claim about what it cannot hear."""
 
+import sqlite3
 import time
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -11,6 +12,7 @@ import pytest
 from admin.watch.index import Index
 from admin.watch.listening import BLIND_SECONDS, Listener
 from admin.watch.metrics import WatchMetrics
+from admin.watch.notices import Notices
 from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from client.connect import Login
@@ -35,7 +37,9 @@ def port(listener: Listener, tmp_path: Path) -> Iterator[int]:
     store.take(
         [message_event("forwarded", at=old, vhost="v", distribution_id="a_1", sender="a", recipient="b", kind="Report")]
     )
-    metrics = WatchMetrics(listener, lambda: Store(file))
+    metrics = WatchMetrics(
+        listener, Notices(sqlite3.connect(":memory:"), listener.login, None, print), lambda: Store(file)
+    )
     metrics.count_acknowledgement("v", 2.0)
     metrics.count_acknowledgement("v", 9999.0)
     with served(WatchPages(listener, metrics, lambda: Store(file)).routes()) as port:

@@ -1,0 +1,123 @@
+"""The overdue notice: when a sender is told that its message is not acknowledged, and why (docs/delivery.md#overdue).
+
+`hubex watch` judges each message with `judge`, and asks a worker for the notice. The worker reports it like all else.
+"""
+
+from collections.abc import Iterable
+from datetime import UTC, datetime
+from enum import StrEnum
+from fnmatch import fnmatchcase
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+
+from router.cause import Cause
+
+UNREAD_SECONDS: Final = 10.0
+"""The time for a message whose inbox nobody reads, or whose link is down."""
+DEADLINE_MAX_SECONDS: Final = 3600
+
+
+class Deadline(Struct, frozen=True, forbid_unknown_fields=True):
+    """The time for the functional acknowledgement of a use case; 0: none. `*` in the use case stands for any text."""
+
+    use_case: str
+    seconds: Annotated[int, Meta(ge=0, le=DEADLINE_MAX_SECONDS)]
+
+
+DEFAULT_DEADLINES: Final = tuple(Deadline(use_case, 60) for use_case in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI"))
+
+
+def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
+    """Return a use case's time, 0 if it has none. A site's own deadline with the longest name wins over the others."""
+    ordered = (*sorted(own, key=lambda each: -len(each.use_case)), *DEFAULT_DEADLINES)
+    return next((each.seconds for each in ordered if fnmatchcase(use_case, each.use_case)), 0)
+
+
+def has_deadlines(own: tuple[Deadline, ...]) -> bool:
+    return any(deadline_seconds(own, each.use_case) for each in (*own, *DEFAULT_DEADLINES))
+
+
+class Reason(StrEnum):
+    NOT_CONNECTED = "not_connected"
+    NOT_READING = "not_reading"
+    TAKEN = "taken"
+    LINK_DOWN = "link_down"
+    UNKNOWN = "unknown"
+    """The broker's figures do not tell where the message is."""
+
+
+class Situation(Struct, frozen=True):
+    """What is known of an unacknowledged message. Times are seconds since 1970.
+
+    `in_inbox` is None when it is not known. `unread_since` is None while its inbox has a consumer and its link is up.
+    """
+
+    delivered_at: float
+    deadline_at: float
+    in_inbox: bool | None = None
+    unread_since: float | None = None
+    is_linked: bool = False
+    is_connected: bool = True
+    acknowledges: bool = True
+
+
+def due_at(delivered_at: float, deadline_at: float, unread_since: float | None) -> float:
+    """Return the earliest time for a notice. A client that reconnects within `UNREAD_SECONDS` causes none."""
+    return deadline_at if unread_since is None else min(deadline_at, max(delivered_at, unread_since) + UNREAD_SECONDS)
+
+
+def judge(case: Situation, now: float) -> Reason | None:
+    """Return why the sender must be told now; None if it need not."""
+    if case.unread_since is not None and case.in_inbox is not False:
+        if now < due_at(case.delivered_at, case.deadline_at, case.unread_since):
+            return None
+        return Reason.LINK_DOWN if case.is_linked else Reason.NOT_READING if case.is_connected else Reason.NOT_CONNECTED
+    if now < case.deadline_at:
+        return None
+    if case.in_inbox:
+        return Reason.NOT_READING
+    if not case.acknowledges:
+        return None
+    return Reason.UNKNOWN if case.in_inbox is None else Reason.TAKEN
+
+
+class Overdue(Struct, frozen=True):
+    """The watch's request for a notice. Its first two fields are named as in an envelope, where reports look for them.
+    `since` (seconds since 1970) is that of NOT_CONNECTED and LINK_DOWN."""
+
+    distributionID: str
+    senderID: str
+    recipient: str
+    reason: Reason
+    since: int = 0
+
+
+_WHY: Final = {
+    Reason.NOT_CONNECTED: (
+        "{recipient} n'est pas connecté, au moins depuis {since}.",
+        "{recipient} is not connected, at least since {since}.",
+    ),
+    Reason.NOT_READING: (
+        "{recipient} est connecté mais ne lit pas ses messages.",
+        "{recipient} is connected and does not read its messages.",
+    ),
+    Reason.TAKEN: (
+        "Le message a été pris pour {recipient}, qui ne l'a pas acquitté.",
+        "The message was taken for {recipient}, who has not acknowledged it.",
+    ),
+    Reason.LINK_DOWN: (
+        "La liaison vers {recipient} est coupée ou bloquée, au moins depuis {since}.",
+        "The link to {recipient} is down or blocked, at least since {since}.",
+    ),
+    Reason.UNKNOWN: ("{recipient} n'a pas acquitté le message.", "{recipient} has not acknowledged the message."),
+}
+_MAY_ARRIVE: Final = ("Le message peut encore arriver.", "The message may still arrive.")
+_CALL: Final = ("Téléphone : {phone}.", "Telephone: {phone}.")
+
+
+def overdue_cause(overdue: Overdue, phone: str) -> Cause:
+    """Return the notice's `errorCause`. `phone` is the recipient's telephone number, or ""."""
+    french, english = map(" ".join, zip(_WHY[overdue.reason], _MAY_ARRIVE, *[_CALL] * bool(phone), strict=True))
+    since = f"{datetime.fromtimestamp(overdue.since, UTC):%Y-%m-%d %H:%M:%S} UTC"
+    return Cause.of_sentences((french, english), {"recipient": overdue.recipient, "since": since, "phone": phone})

@@ -1,0 +1,109 @@
+"""A sender gets one notice with the true reason, and its message still arrives (docs/delivery.md#overdue)."""
+
+import json
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from router.core.clients import Client, Format
+from router.core.overdue import Deadline
+from tests.support.hub import FENCE, Hub
+from tests.support.messages import in_seconds
+from tests.support.party import error_of
+from tests.support.waiting import wait_until
+from tests.support.watch import Watch
+
+HERE, THERE = "overdue", "overdue-15-18"
+SENDER, DECLINES = "fr.health.sends", "fr.health.declines"
+ABSENT, HUNG, BEHIND, TAKES, ANSWERS, NEVER = (f"fr.health.r{number}" for number in range(6))
+ELSEWHERE, PARTNER = "fr.fire.elsewhere", "fr.fire.partner"
+PHONE = "02 33 00 00 15"
+CLIENTS = (
+    *(Client(each, vhosts=(HERE,)) for each in (SENDER, HUNG, BEHIND, TAKES, ANSWERS, FENCE)),
+    Client(ABSENT, vhosts=(HERE,), phone=PHONE),
+    Client(DECLINES, vhosts=(HERE,), notices=False),
+    Client(NEVER, vhosts=(HERE,), acknowledges=False),
+    Client(ELSEWHERE, format=Format.JSON, vhosts=(THERE,)),
+    Client(PARTNER, format=Format.JSON, vhosts=(HERE,), speaks_for=("fr.fire",)),
+)
+CUT_LINK = {
+    "client": PARTNER,
+    "host": "127.0.0.1",
+    "port": 1,
+    "vhost": HERE,
+    "ca_file": "/no",
+    "certificate_file": "/no",
+}
+
+
+@pytest.fixture
+def hub(make_hub: Callable[..., Hub]) -> Hub:
+    others = [{"name": THERE, "pack": "v3"}]
+    deadlines = [Deadline("RC-EDA", 25)]
+    made = make_hub(CLIENTS, vhost=HERE, other_vhosts=others, links=[CUT_LINK], deadlines=deadlines, shards=2)
+    made.start()
+    return made
+
+
+@pytest.fixture
+def watch(hub: Hub) -> Iterator[Watch]:
+    made = Watch(hub)
+    yield made
+    made.kill()
+    print(hub.tail())
+
+
+def watch_part(hub: Hub) -> str:
+    parts = json.loads(hub.get("/health")[1])["parts"]
+    return str(next((part["health"] + part["why"] for part in parts if part["kind"] == "watch"), ""))
+
+
+def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch) -> None:
+    wait_until("health says that no watch runs", lambda: watch_part(hub).startswith("DEGRADEDnone runs"))
+    watch.spawn()
+    wait_until("health has the watch", lambda: watch_part(hub) == "UP")
+    sender, declines, answers = hub.party(SENDER), hub.party(DECLINES), hub.party(ANSWERS)
+    for client_id in (HUNG, ANSWERS):
+        party = hub.party(client_id)
+        party.amqp.consume(party.inbox("message"), 100)
+    declines.send(declines.message(BEHIND))
+    bodies = {to: sender.message(to) for to in (ANSWERS, NEVER, TAKES, ABSENT, HUNG, ELSEWHERE, "fr.fire.far")}
+    bodies[BEHIND] = sender.message(BEHIND) | {"dateTimeExpires": in_seconds(9)}
+    for to, body in bodies.items():
+        sender.send(body)
+        if to == ANSWERS:
+            assert (arrived := answers.amqp.next()) is not None
+            answers.amqp.ack(arrived)
+            answers.send(answers.message(sender, "Ack", about=body["distributionID"]))
+        elif to in (NEVER, TAKES):
+            hub.party(to).take("message")
+    expected = {
+        ABSENT: "is not connected, at least since",
+        BEHIND: "is not connected",
+        ELSEWHERE: "is not connected",
+        "fr.fire.far": "The link to fr.fire.far is down",
+        HUNG: "is connected and does not read",
+        TAKES: "who has not acknowledged it",
+    }
+    recipients = {body["distributionID"]: to for to, body in bodies.items()}
+    causes: dict[str, str] = {}
+    while causes.keys() < expected.keys():
+        arrived = sender.take("info", 120)
+        error = error_of(json.loads(arrived.body))
+        to = recipients[error["referencedDistributionID"]]
+        assert to in expected and to not in causes, error
+        assert (error["errorCode"]["statusCode"], arrived.headers["x-hub-not-final"]) == (500, True)
+        causes[to] = error["errorCause"]
+    hub.party(HUNG).close()
+    assert {to: words in causes[to] for to, words in expected.items()} == dict.fromkeys(expected, True), causes
+    assert PHONE in causes[ABSENT] and "Telephone" not in causes[HUNG]
+
+    # The next notice comes behind any that the restarted watch would repeat, or send for the others.
+    watch.kill()
+    watch.spawn()
+    sender.send(last := sender.message(ABSENT))
+    assert error_of(json.loads(sender.take("info", 120).body))["referencedDistributionID"] == last["distributionID"]
+    assert declines.amqp.get(declines.inbox("info")) is None
+    for to in (ABSENT, HUNG, ELSEWHERE):
+        assert json.loads(hub.party(to).take("message").body)["distributionID"] == bodies[to]["distributionID"]
+    assert hub.events("notice", level="error") == []
