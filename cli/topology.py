@@ -74,7 +74,8 @@ def apply(force: Force = False, take: Take = False, replace: Replace = False, co
         api = management_of(settings)
         done = apply_file(settings, api, others=_others(take, replace), force=force, say=say, progress=bar)
     if done.kept:
-        fail(f"{'; '.join(map(str, done.kept))}; `--force` sends them back")
+        advice = "it must read these reports first" if force else "`--force` sends them back"
+        fail(f"{'; '.join(map(str, done.kept))}; {advice}")
 
 
 def reshard(config: ConfigFile = None) -> None:

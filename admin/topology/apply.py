@@ -237,7 +237,9 @@ def _planned(
     leaving = tuple(
         each for each in going if routes_first and each.client.id in staying and each.client.receives_on(each.vhost)
     )
-    kept = () if options.force else tuple(_kept(api, writer, (each for each in going if each not in leaving)))
+    # A report cannot go back to anybody. So even `force` leaves a client that stays on the hub its unread reports.
+    asked = (each for each in going if each not in leaving and (not options.force or each.client.id in staying))
+    kept = tuple(_kept(api, writer, asked, (names.INFO,) if options.force else names.KINDS))
     if faults := tuple(kept_faults(now, wanted, (each.membership.client for each in kept))):
         raise TopologyRefused(*faults)
     content = _with_kept(wanted, (*leaving, *(each.membership for each in kept)))
@@ -323,9 +325,9 @@ def _with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
     return replace(wanted, clients=tuple(clients.values()))
 
 
-def _kept(api: Management, writer: Writer, going: Iterable[Membership]) -> Iterable[KeptClient]:
+def _kept(api: Management, writer: Writer, going: Iterable[Membership], kinds: Sequence[str]) -> Iterable[KeptClient]:
     for member in going:
-        held = {inbox: _count_messages(api, writer, member.vhost, inbox) for inbox in member.client.inboxes}
+        held = {inbox: _count_messages(api, writer, member.vhost, inbox) for inbox in map(member.client.inbox, kinds)}
         if any(held.values()):
             reason = ", ".join(f"{inbox} holds {count} messages" for inbox, count in held.items() if count)
             yield KeptClient(member, reason)

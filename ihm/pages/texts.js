@@ -64,7 +64,7 @@ const TEXTS = {
   updated: ["mis à jour à ", "updated at "], UP: ["EN SERVICE", "UP"], DEGRADED: ["DÉGRADÉ", "DEGRADED"], DOWN: ["ARRÊTÉ", "DOWN"],
   "part replica": ["réplique", "replica"], "part broker node": ["nœud du broker", "broker node"], "part balancer": ["répartiteur", "balancer"],
   "part log": ["journal", "log"], "part file": ["fichier", "file"], "part queues": ["files", "queues"], "part policies": ["politiques", "policies"],
-  "part pack": ["modèles", "model pack"], "part link": ["liaison", "link"], "part directory": ["annuaire", "directory"],
+  "part pack": ["modèles", "model pack"], "part link": ["liaison", "link"], "part watch": ["veille", "watch"], "part directory": ["annuaire", "directory"],
 };
 
 let english = localStorage.getItem("language") === "en";

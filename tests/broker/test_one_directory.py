@@ -194,8 +194,12 @@ def test_a_client_that_left_a_vhost_gets_its_reports_in_the_new_one(operator: Op
     leaves, peer = operator.party(LEAVES, V2), operator.party(OLD_PEER, V2)
     identifier = send(leaves, case(leaves, peer))
     wait_until("it is delivered", lambda: peer.amqp.depth(peer.inbox("message")))
+    refused = send(leaves, {**case(leaves, peer), "dateTimeExpires": "2020-01-01T00:00:00+00:00"})
+    wait_until("it is reported", lambda: leaves.amqp.depth(leaves.inbox("info")))
     operator.edit(LEAVES, {"vhosts": (V3,)})
     assert f"route of {LEAVES}, 15-15: {V2} -> {V3}" in operator.run("topology", "plan")
+    assert "must read these reports" in operator.run("topology", "apply", "--force", code=2)
+    leaves.reported(400, refused)
     operator.run("topology", "apply")
     next_id(peer, settle="reject")
     operator.party(LEAVES, V3).reported(500, identifier, "rejected")
@@ -242,7 +246,7 @@ def test_a_parked_converted_copy_is_reported_when_there_is_room_and_can_be_repla
 
     def limit(vhost: str, queue: str) -> None:
         """Let the queue take one message and refuse all others."""
-        definition = {"max-length": 0, "overflow": "reject-publish"}
+        definition = api.get("queues", vhost, queue)["effective_policy_definition"] | {"max-length": 0}
         api.put(
             "policies", vhost, queue, body={"pattern": names.exactly(queue), "definition": definition, "priority": 200}
         )

@@ -110,8 +110,13 @@ def test_what_is_no_end_ends_nothing(store: Store) -> None:
     other.recipient = "fr.health.other"  # to somebody else than the sender
     nothing = about(1)
     nothing.references = ""
-    store.take([sent(1), other, nothing, msgspec.structs.replace(about(1), vhost="w")])
+    store.take([sent(1), other, nothing])
     assert waiting(store) == 1
+
+
+def test_a_recipient_may_answer_on_another_vhost_than_it_receives_on(store: Store) -> None:
+    store.take([sent(1), msgspec.structs.replace(about(1), vhost="w")])
+    assert waiting(store) == 0
 
 
 def test_acknowledgements_and_reports_wait_for_nothing(store: Store) -> None:
