@@ -115,7 +115,7 @@ class Story(RuleBasedStateMachine):
     @rule(data=st.data())
     def clients_speak_for_others(self, data: Any) -> None:
         """Let each client acknowledge in the name of another party of its force."""
-        to = self._pick(data, [party for party in PARTIES if is_health(party)])
+        to = self._pick(data, [client for client in self._clients if is_health(client)])
         for client, vhost in self._ways:
             others = [party for party in PARTIES if party != client and is_health(party) is is_health(client)]
             self._do("send", Message(client, vhost, to, "RC-REF", "Ack", speaks_as=self._pick(data, others)))
