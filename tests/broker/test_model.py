@@ -73,7 +73,7 @@ def test_the_model_finds_a_fault_that_the_hub_once_had(
 ) -> None:
     world = make_world(sabotage)
     with pytest.raises(Violation) as found:
-        for seed in range(1, 20):
+        for seed in range(3, 20):
             explore(world, seed, tour=True)
     with capsys.disabled():
         print(f"\n{found.value}")

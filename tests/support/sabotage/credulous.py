@@ -1,11 +1,20 @@
 """A router that lets a fire service speak for every other one."""
 
 import sys
+from typing import Any
 
-from router.core.routes import Routes
+from router.core import decide
+from router.core.decisions import Rules
 from router.process.worker import main
 
-Routes.speaks_for = lambda self, client, party: party.startswith("fr.fire.")  # type: ignore[method-assign]
+
+def credulous(message: Any, rules: Rules) -> decide.Refusal | None:
+    parties = message.owner.client.id, message.reading.envelope.senderID
+    is_believed = all(party.startswith("fr.fire.") for party in parties) and message.recipient.startswith("fr.health.")
+    return None if is_believed else decide._check_sender(message, rules)
+
+
+decide._CHECKS = tuple(credulous if check is decide._check_sender else check for check in decide._CHECKS)  # type: ignore[misc]
 
 if __name__ == "__main__":
     sys.exit(main())
