@@ -1,5 +1,6 @@
 """The hub's protocol as an AsyncAPI 3 document, from the packs, the configuration and the directory of the hub."""
 
+import re
 from collections.abc import Iterable, Iterator
 from importlib.metadata import version
 from typing import Any, Final
@@ -27,6 +28,9 @@ ERROR_MODEL: Final = "RS-ERROR"
 ANYBODY: Final = Client("{client}")
 """A placeholder client, for a document whose names have a parameter."""
 _SCHEMAS: Final = "#/components/schemas/"
+_ANY: Final = "any"
+_MESSAGE_OF: Final = {names.MESSAGE: _ANY, names.ACK: ACK_MODEL, names.INFO: ERROR_MODEL}
+"""One message for each channel. Of several, generators make a union that cannot be read: all have the same envelope."""
 _LANGUAGES: Final = ("fr", "en")
 _HEADERS: Final = {
     names.HEADER_CLIENT: ("string", "Who published it; no client can forge it."),
@@ -53,6 +57,7 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
     cases = sendable(models, who) if client else list(models.manifest.use_cases)
     bundle = Bundle(models.folder, _SCHEMAS)
     messages = {case.model: _message(models, case, bundle, who) for case in cases}
+    messages[_ANY] = _any_message(models, [case for case in cases if kind_of(case) == names.MESSAGE], bundle)
     vhosts = [vhost.name for vhost in all_vhosts if vhost.pack == models.manifest.pack and who.is_on(vhost.name)]
     told = facts(config, address)
     notes = [f"**{each.title[1]}.** {_told(each.parts, 1, told)}" for each in STEPS]
@@ -71,9 +76,10 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
         "operations": dict(_operations(cases)),
         "components": {
             "messages": messages,
-            "schemas": bundle.definitions,
+            "schemas": {name: _named(schema, _pascal(name)) for name, schema in bundle.definitions.items()},
             "securitySchemes": {"certificate": {"type": "X509", "description": "SASL EXTERNAL; the user is the CN."}},
         },
+        "x-max-message-bytes": config.delivery.max_message_bytes,
         "x-steps": [
             {
                 "name": each.name,
@@ -120,11 +126,9 @@ def _channels(client: Client, cases: list[UseCase], vhosts: list[str]) -> Iterat
     parameters = {"parameters": {"client": {"description": "The client's id."}}} if client is ANYBODY else {}
     flat = Client(client.id, naming=Naming.FLAT)
     for kind in names.KINDS:
-        messages = {
-            "messages": {
-                case.model: {"$ref": f"#/components/messages/{case.model}"} for case in cases if kind_of(case) == kind
-            }
-        }
+        one = _MESSAGE_OF[kind]
+        is_sent = any(kind_of(case) == kind for case in cases)
+        messages = {"messages": {one: {"$ref": f"#/components/messages/{one}"}} if is_sent else {}}
         exchange = {"name": names.ENTRANCE, "type": "topic", "durable": True, "autoDelete": False, "vhost": vhost}
         queue = {
             "name": client.inbox(kind),
@@ -163,23 +167,47 @@ def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> d
     model = models.by_name[case.model][""]
     sender = client.id if client is not ANYBODY else "fr.health.hub.samu050"
     example = whole(models, case, sender, "fr.health.hub.samu440")
+    # One object with the header's fields and the use case: generators do not all read `allOf`.
+    header = _header(models, bundle) if case.header else {}
+    content = {
+        "type": "object",
+        "required": [*header.get("required", ()), case.root],
+        "properties": {**header.get("properties", {}), case.root: bundle.reference(case.file)},
+    }
     return {
         "name": case.root,
         "title": model.french,
         "summary": model.english,
-        "headers": {
-            "type": "object",
-            "properties": {name: {"type": kind, "description": what} for name, (kind, what) in _HEADERS.items()},
-        },
-        "payload": _payload(models, case, bundle),
+        "headers": _headers(),
+        "payload": _named(_payload(models, content, bundle), f"{_pascal(case.model)}Envelope"),
         "examples": [{"name": case.model, "payload": orjson.loads(example)}],
     }
 
 
-def _payload(models: Models, case: UseCase, bundle: Bundle) -> Any:
-    """Return the envelope's schema narrowed to one use case. With all of them, tools take minutes to resolve it."""
+def _any_message(models: Models, cases: list[UseCase], bundle: Bundle) -> dict[str, Any]:
+    """Return the envelope with each use case as an optional field: a reader does not know which one comes."""
+    fields = _header(models, bundle)["properties"] | {case.root: bundle.reference(case.file) for case in cases}
+    return {
+        "title": "Un message, de n'importe quel modèle",
+        "summary": "A message has exactly one use case. components.messages has the exact form of each.",
+        "headers": _headers(),
+        "payload": _named(_payload(models, {"type": "object", "properties": fields}, bundle), "Envelope"),
+    }
+
+
+def _header(models: Models, bundle: Bundle) -> Any:
+    return bundle.definitions[bundle.add(models.manifest.header.file)]
+
+
+def _headers() -> dict[str, Any]:
+    fields = {name: {"type": kind, "description": what} for name, (kind, what) in _HEADERS.items()}
+    return {"title": "HubHeaders", "type": "object", "properties": fields}
+
+
+def _payload(models: Models, content: dict[str, Any], bundle: Bundle) -> Any:
+    """Return the envelope with `content` as its message. Tools resolve each reference: with all use cases in each
+    envelope, they take minutes."""
     shell = orjson.loads((models.folder / models.manifest.envelope.file).read_bytes())
-    header = [bundle.reference(models.manifest.header.file)] if case.header else []
 
     def inlined(value: Any) -> Any:
         if isinstance(value, list):
@@ -188,9 +216,33 @@ def _payload(models: Models, case: UseCase, bundle: Bundle) -> Any:
             return value
         name = value.get("$ref", "")
         if name.removeprefix(DEFINITION) in OPAQUE:
-            return {"allOf": [*header, bundle.case(case)]}
+            return content
         if name.startswith(DEFINITION):
             return inlined(shell["definitions"][name.removeprefix(DEFINITION)])
         return bundle.reference(name) if name else {key: inlined(each) for key, each in value.items()}
 
     return inlined({key: value for key, value in shell.items() if key not in ("$schema", "$id", "definitions")})
+
+
+def _named(schema: Any, name: str) -> Any:
+    """Give each object and list of codes a `title` of its own, and keep its label as `x-label`.
+
+    Generators name their classes by `title`, and make one class of all that share it. Labels are not unique.
+    """
+    if not isinstance(schema, dict):
+        return schema
+    made = dict(schema)
+    if "items" in schema:
+        made["items"] = _named(schema["items"], f"{name}Item")
+    if "properties" in schema:
+        made["properties"] = {key: _named(each, name + _pascal(key)) for key, each in schema["properties"].items()}
+    if schema.get("type") == "object" or "enum" in schema:
+        made |= {"x-label": schema["title"]} if "title" in schema else {}
+        made["title"] = name
+    return made
+
+
+def _pascal(name: str) -> str:
+    """Turn `RC-EDA.wayName` into `RcEdaWayName`."""
+    words = re.findall("[A-Za-z0-9]+", name)
+    return "".join(word.capitalize() if word.isupper() else word[0].upper() + word[1:] for word in words)

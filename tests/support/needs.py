@@ -112,7 +112,7 @@ def installed(command: list[str], what: str) -> None:
     """By the registry's ordinary client; the test is skipped where that cannot be."""
     if shutil.which(command[0]) is None:
         pytest.skip(f"{what} cannot be installed: there is no {command[0]}")
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120)
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600)
     if done.returncode:
         pytest.skip(f"{what} cannot be installed here: {' '.join(done.stderr.split())[-200:]}")
 

@@ -112,12 +112,32 @@ def test_the_document_has_the_names_of_the_client_and_what_it_may_send(config: C
 @pytest.mark.parametrize("name", NAMES)
 def test_each_example_is_valid_by_its_payload(config: Config, name: str) -> None:
     made = document(models(name), config, VHOSTS, None)
-    for title, message in made["components"]["messages"].items():
+    messages = dict(made["components"]["messages"])
+    of_any = jsonschema_rs.Draft7Validator({**messages.pop("any")["payload"], "components": made["components"]})
+    for title, message in messages.items():
         schema = {**message["payload"], "components": made["components"]}
         (told,) = message["examples"]
         assert jsonschema_rs.Draft7Validator(schema, validate_formats=True).is_valid(told["payload"]), title
+        assert of_any.is_valid(told["payload"]), title
         assert pack(name).check_message(orjson.dumps(told["payload"])) == ()
 
 
 def test_every_code_of_the_hub_is_explained() -> None:
     assert {code.value: code.name for code in Code}.items() <= {each.code: each.name for each in ERROR_CODES}.items()
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_no_two_classes_of_the_document_share_a_title(config: Config, name: str) -> None:
+    """A generator would make one class of them."""
+
+    def classes(value: Any) -> Iterator[dict[str, Any]]:
+        if isinstance(value, dict):
+            if value.get("type") == "object" or isinstance(value.get("enum"), list):
+                yield value
+            for each in value.values():
+                yield from classes(each)
+
+    by_title: dict[str, Any] = {}
+    for schema in classes(document(models(name), config, VHOSTS, None)["components"]):
+        assert schema["title"].isascii() and schema["title"].isidentifier()
+        assert by_title.setdefault(schema["title"].lower(), schema) == schema
