@@ -28,6 +28,34 @@ SECRET: Final = ("cle.pem", "certificat.p12")
 """Files that only their owner may read."""
 _FIRST: Final = ("RC-EDA", "RS-EDA")
 _SAMPLES: Final = "exemples"
+_CLIENTS: Final = """\
+3. Lancez un des trois clients, un seul à la fois. Il envoie un exemple, lit vos files et acquitte :
+
+   ```sh
+   pip install pika && python client.py
+   npm install amqplib @xmldom/xmldom && node client.js
+   mvn -q dependency:copy-dependencies -DoutputDirectory=lib && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java
+   ```
+
+   Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut pas se connecter) et
+   xmldom {XMLDOM} ; amqp-client {AMQP_CLIENT} et gson {GSON}.
+4. Vous devez lire `envoyé`, puis `acquitté`. Un message refusé donne `non remis`, avec sa cause.
+5. Envoyez vos messages : `python client.py mon-message.json`. Le client leur donne un identifiant et des dates.
+   `exemples/` en a un de chaque modèle.
+
+## Les cinq règles
+
+Les trois clients les tiennent : cherchez « règle » dans leur code. Leur dossier `boite/` tient lieu de base de données.
+Il garde les messages en clair et ne se vide pas seul.
+
+| règle | ce que fait le client |
+|---|---|
+| 1. Publier avec confirmation | garde le message dans `a-envoyer/`, et le renvoie tel quel après une coupure ou 30 s |
+| 2. Lire les trois files | ne fait `basic.ack` qu'une fois le message dans `recus/` |
+| 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/` |
+| 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
+| 5. Montrer les erreurs | écrit `non remis`, le code et la cause |
+"""
 
 
 def kit(
@@ -41,7 +69,8 @@ def kit(
     first = next((name for model in _FIRST for name in samples if name.startswith(f"{model}.")), next(iter(samples)))
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     has_steps = "step" in models.by_name[ACK_MODEL]
-    facts = clients.facts(client, directory.vhost, address, f"{_SAMPLES}/{first}", has_steps=has_steps)
+    sample, max_bytes = f"{_SAMPLES}/{first}", config.delivery.max_message_bytes
+    facts = clients.facts(client, directory.vhost, address, sample, has_steps=has_steps, max_bytes=max_bytes)
     authorities = Path(config.broker.ca_file).read_bytes() if config.broker.ca_file else b""
     return {
         "LISEZMOI.md": _readme(client, facts, bool(identity), bool(authorities)).encode(),
@@ -109,11 +138,7 @@ def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_aut
     else:
         yield "2. Mettez ici l'autorité du broker, `autorite.pem`, et pour Java `autorite.p12`."
     yield f"   Mot de passe des fichiers `.p12` : `{PASSWORD}`."
-    yield "3. Essayez un des trois clients. Il envoie un exemple, lit vos files et acquitte :\n"
-    yield "   ```sh\n   pip install pika && python client.py\n   npm install amqplib && node client.js"
-    yield '   java -cp "lib/*" Client.java   # avec amqp-client et slf4j-api dans lib/\n   ```\n'
-    yield "4. Vous devez lire `envoyé`, puis `reçu`. Un `reçu Error` dit dans `errorCause` ce qui ne va pas."
-    yield "5. Envoyez les messages de votre logiciel. `exemples/` en a un de chaque modèle ; RC-REF acquitte.\n"
+    yield _CLIENTS.format(**clients.OLDEST)
     yield "## Si le broker refuse\n"
     yield "| réponse | cause | que faire |\n|---|---|---|"
     yield (

@@ -11,18 +11,23 @@ from client.send import publish_key
 from router import names
 from router.core.clients import Client
 
-NAMES: Final = ("client.py", "client.js", "Client.java")
+NAMES: Final = ("client.py", "client.js", "Client.java", "pom.xml")
+OLDEST: Final = {"PIKA": "1.2.0", "AMQPLIB": "0.10.7", "XMLDOM": "0.8.10", "AMQP_CLIENT": "5.7.3", "GSON": "2.8.9"}
+"""The oldest version of each library with which the clients pass their conformance test."""
+_FACT: Final = re.compile("@([A-Z_]+)@")
 
 
 def template(name: str) -> str:
-    return (Path(__file__).parent / name).read_text("utf-8")
+    """Return a client's source, with the versions of its libraries filled in."""
+    source = (Path(__file__).parent / name).read_text("utf-8")
+    return _FACT.sub(lambda found: OLDEST.get(found[1], found[0]), source)
 
 
 def filled(name: str, facts: Mapping[str, str]) -> str:
-    return re.sub("@([A-Z_]+)@", lambda found: facts[found[1]], template(name))
+    return _FACT.sub(lambda found: facts[found[1]], template(name))
 
 
-def facts(client: Client, vhost: str, address: str, sample: str, *, has_steps: bool) -> dict[str, str]:
+def facts(client: Client, vhost: str, address: str, sample: str, *, has_steps: bool, max_bytes: int) -> dict[str, str]:
     """Return the values for a client's templates. `address` is `host:port`; `sample` is the first file to send."""
     host, _, port = address.rpartition(":")
     return {
@@ -31,6 +36,7 @@ def facts(client: Client, vhost: str, address: str, sample: str, *, has_steps: b
         "VHOST": vhost,
         "CLIENT": client.id,
         "SAMPLE": sample,
+        "MAX_BYTES": str(max_bytes),
         "STEP": RECEIVED if has_steps else "",
         **{f"KEY_{kind.upper()}": publish_key(client, kind) for kind in names.KINDS},
         **{f"QUEUE_{kind.upper()}": client.inbox(kind) for kind in names.KINDS},

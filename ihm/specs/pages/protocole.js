@@ -16,6 +16,7 @@ export async function show(main, here) {
 
   function program() {
     const [host, port] = server.host.split(/:(?=\d+$)/), facts = { HOST: host, PORT: port ?? "5671", VHOST: vhost, CLIENT: typed.client, SAMPLE: "exemples/RC-EDA.json" };
+    facts.MAX_BYTES = api["x-max-message-bytes"];
     facts.STEP = api.components.schemas["RC-REF"].properties.step ? "RECU" : "";
     for (const kind of KINDS) [facts[`KEY_${kind.toUpperCase()}`], facts[`QUEUE_${kind.toUpperCase()}`]] = names(kind);
     return sources[typed.program].replace(/@([A-Z_]+)@/g, (_, name) => facts[name]);

@@ -2,14 +2,13 @@
 
 import io
 import json
-import os
-import shutil
+import re
 import subprocess
 import sys
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from threading import Timer
 from typing import Final
 
 import pytest
@@ -17,27 +16,31 @@ from cryptography import x509
 
 from deploy.local import LocalCluster
 from deploy.local.ports import free_base_port
+from ihm.specs.clients import OLDEST
 from router.core.clients import Client
 from router.settings.config import load_config
+from tests.support.amqp import Properties
 from tests.support.hub import FENCE, A, Hub, started
-from tests.support.needs import in_java, in_node, installed
+from tests.support.messages import Body, encoded, inner, message
+from tests.support.needs import in_node, installed
 from tests.support.pages import Guest, page
 from tests.support.waiting import wait_until
 from tests.unit.validators.support import pack
+from validators.documents import judge
 
 NEW, FIRE = "fr.health.kit", "fr.fire.kit"
-SECONDS: Final = 60
+SECONDS: Final = 120
 
 
 @pytest.fixture(scope="module")
 def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     ihm = {"port": free_base_port("127.0.0.1"), "vhosts": ["kit"]}
     clients = Client(A, test=True), Client(FENCE)
-    with Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm) as running:
-        running.apply()
-        running.start()
-        yield running
-        assert running.stop() == 0, running.tail()
+    with Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm) as made:
+        made.apply()
+        made.start()
+        yield made
+        assert made.stop() == 0, made.tail()
 
 
 @pytest.fixture(scope="module")
@@ -55,56 +58,152 @@ def written(hub: Hub, client_id: str, *options: str) -> Path:
     return target
 
 
-def run(folder: Path, *command: str, **environment: str) -> None:
-    """Until the client has sent its sample to itself, received and acknowledged it, and read the acknowledgement."""
-    with subprocess.Popen(
-        command,
-        cwd=folder,
-        env=os.environ | environment,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    ) as running:
-        assert running.stdout is not None
-        watchdog = Timer(SECONDS, running.kill)
-        watchdog.start()
-        told: dict[str, set[str]] = {"envoyé": set(), "reçu Report": set(), "reçu Ack": set()}
-        lines = []
-        for line in running.stdout:
-            lines.append(line)
-            what, _, identifier = line.strip().rpartition(" ")
-            told.get(what, set()).add(identifier)
-            if told["envoyé"] & told["reçu Report"] and told["envoyé"] & told["reçu Ack"]:
-                break
-        else:
-            pytest.fail("".join(lines))
-        watchdog.cancel()
-        running.kill()
+class Program:
+    """One of the kit's clients while it runs."""
+
+    def __init__(self, output: Path, process: subprocess.Popen[bytes]) -> None:
+        self._output, self._process = output, process
+
+    def said(self, words: str) -> list[str]:
+        """Return the rest of each line that begins with `words`."""
+        text = self._output.read_text("utf-8", "replace").rpartition("\n")[0]
+        assert self._process.poll() is None, text
+        lines = (line.strip() for line in text.splitlines())
+        return [line.removeprefix(words).strip() for line in lines if line.startswith(words)]
+
+    def wait(self, words: str, count: int = 1) -> list[str]:
+        try:
+            while (have := len(self.said(words))) < count:
+                wait_until(f"line {have + 1} of '{words}'", lambda: len(self.said(words)) > have, SECONDS)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{self._output.read_text()[-3000:]}") from None
+        return self.said(words)
 
 
-def test_the_client_in_python_runs_as_it_stands(hub: Hub, folder: Path, tmp_path: Path) -> None:
-    installed([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(tmp_path), "pika"], "pika")
-    run(folder, sys.executable, "client.py", PYTHONPATH=str(tmp_path))
-    reads_xml = written(hub, "fr.health.kit-xml", "--format", "xml", "--naming", "flat")
-    run(reads_xml, sys.executable, "client.py", PYTHONPATH=str(tmp_path))
+@contextmanager
+def running(folder: Path, *command: str) -> Iterator[Program]:
+    output = folder / "output.txt"
+    with (
+        output.open("wb") as file,
+        subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file) as process,
+    ):
+        try:
+            yield Program(output, process)
+        finally:
+            process.kill()
 
 
-@pytest.mark.covers("ihm/specs")
-def test_the_client_in_node_runs_as_it_stands(folder: Path, tmp_path: Path) -> None:
-    run(folder, "node", "client.js", NODE_PATH=str(in_node(tmp_path, "amqplib")))
+def python(folder: Path, oldest: bool) -> list[str]:
+    pika = f"pika=={OLDEST['PIKA']}" if oldest else "pika"
+    installed([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), pika], pika)
+    return [sys.executable, "client.py"]
 
 
-@pytest.mark.covers("ihm/specs")
-def test_the_client_in_java_runs_as_it_stands_and_opens_both_stores(folder: Path) -> None:
-    if shutil.which("keytool") is None:
-        pytest.skip("there is no JDK")
-    for store, kind in ("certificat.p12", "PrivateKeyEntry"), ("autorite.p12", "trustedCertEntry"):
-        listed = ["keytool", "-list", "-keystore", store, "-storepass", "changeit"]
-        done = subprocess.run(listed, cwd=folder, env=os.environ | {"LANG": "C"}, capture_output=True, text=True)
-        assert done.returncode == 0 and kind in done.stdout, done
-    in_java(folder)
-    run(folder, "java", "-cp", "lib/*", "Client.java")
+def node(folder: Path, oldest: bool) -> list[str]:
+    for package, version in ("amqplib", OLDEST["AMQPLIB"]), ("@xmldom/xmldom", OLDEST["XMLDOM"]):
+        in_node(folder, f"{package}@{version if oldest else 'latest'}")
+    return ["node", "client.js"]
+
+
+def java(folder: Path, oldest: bool) -> list[str]:
+    versions = [f"-Damqp-client.version={OLDEST['AMQP_CLIENT']}", f"-Dgson.version={OLDEST['GSON']}"] if oldest else []
+    copy = ["mvn", "-B", "-q", "-f", str(folder / "pom.xml"), "dependency:copy-dependencies", "-DoutputDirectory=lib"]
+    installed([*copy, *versions], "the libraries of pom.xml")
+    return ["java", "-Dfile.encoding=UTF-8", "-cp", "lib/*", "Client.java"]
+
+
+Install = Callable[[Path, bool], list[str]]
+LONG: Final = pytest.mark.covers("ihm/specs/clients")
+
+
+@pytest.mark.parametrize("install", [python, pytest.param(node, marks=LONG), pytest.param(java, marks=LONG)])
+def test_a_client_gets_its_sample_acknowledged_and_prints_the_cause_of_a_refusal(hub: Hub, install: Install) -> None:
+    """With the newest libraries, for a client that reads XML and has the flat names."""
+    folder = written(hub, f"fr.health.kit-{install.__name__}", "--format", "xml", "--naming", "flat")
+    sample = (folder / "exemples" / "RC-EDA.xml").read_text()
+    (folder / "wrong.xml").write_text(re.sub("<caseId>[^<]*</caseId>", "", sample, count=1))
+    with running(folder, *install(folder, False), "exemples/RC-EDA.xml", "wrong.xml") as program:
+        good, wrong = program.wait("envoyé", 2)[:2]
+        assert program.wait("acquitté") == [good] and program.wait("non remis") == [wrong]
+        assert "caseId : champ obligatoire absent" in program.wait("300")[0]
+        wait_until("nothing is left to acknowledge", lambda: not any((folder / "boite/sans-acquittement").iterdir()))
+
+
+def awkward(body: Body, is_xml: bool) -> bytes:
+    """Return a valid message that only a real parser reads: prefixes and references in XML, escapes in JSON."""
+    if not is_xml:
+        text = json.dumps(dict(reversed(body.items())), indent=1)
+        return text.replace('"distributionID"', '"\\u0064istributionID"').replace("/", "\\/").encode()
+    text = pack().xml.write_message(encoded(body)).decode()
+    text = re.sub("<(/?)(distributionID|senderID|distributionKind)>", r"<\1e:\2>", text)
+    prefix = 'xmlns:e="urn:oasis:names:tc:emergency:EDXL:DE:2.0"'
+    decoy = "<!-- <distributionID>decoy</distributionID> -->"
+    return text.replace("<edxlDistribution ", f"{decoy}<edxlDistribution {prefix} ").replace("é", "&#233;").encode()
+
+
+@LONG
+def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker(hub: Hub) -> None:
+    """The conformance test, with the oldest libraries. The messages are put into the inboxes, to mix both formats."""
+    sender, ids = hub.party(A), {f"fr.health.{each.__name__}": each for each in (python, node, java)}
+    folders = {name: written(hub, name) for name in ids}
+    commands = {name: install(folders[name], True) for name, install in ids.items()}
+    sent = {name: [f'{A}_{name}/{number} "é" <&>' for number in range(200)] for name in ids}
+
+    def send(numbers: range) -> None:
+        for name in ids:
+            for number in numbers:
+                form = ("json", "xml")[number % 2]
+                body = awkward(sender.message(name) | {"distributionID": sent[name][number]}, form == "xml")
+                assert not judge(pack(), body).faults
+                properties = Properties(content_type=f"application/{form}", delivery_mode=2)
+                hub.admin.publish("", f"{name}.in.message", body, properties)
+        assert hub.admin.confirm(SECONDS)
+
+    def reports(program: Program) -> list[str]:
+        return sorted(each for each in program.said("reçu Report") if each.startswith(A))
+
+    send(range(120))
+    with ExitStack() as stack:
+        programs = {name: stack.enter_context(running(folders[name], *commands[name])) for name in ids}
+        for program in programs.values():
+            program.wait(f"reçu Report {A}")
+        hub.disconnect()
+        hub.cluster.ctl("stop_app")
+        try:
+            for name, program in programs.items():
+                program.wait("reconnexion", 2)
+                unsent = encoded(message(name, A) | {"distributionID": f"{name}_while-away"})
+                (folders[name] / "boite/draft").write_bytes(unsent)
+                (folders[name] / "boite/draft").rename(folders[name] / "boite/a-envoyer/0")
+        finally:
+            hub.cluster.ctl("start_app")
+        hub.wait_ready(SECONDS)
+        send(range(100, 200))
+        for name, program in programs.items():
+            program.wait(f"reçu Report {A}", 200)
+            program.wait("doublon", 20)
+            program.wait(f"envoyé {name}_while-away")
+            assert reports(program) == sorted(sent[name])
+        unacknowledged = {each for all_of_one in sent.values() for each in all_of_one}
+        for program in programs.values():
+            program.wait("envoyé", 220)
+        while unacknowledged:
+            for ack in sender.take_many("ack", len(unacknowledged)):
+                unacknowledged.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
+        arrived: set[str] = set()
+        while len(arrived) < len(ids):
+            arrived.add(json.loads(sender.take("message", SECONDS).body)["distributionID"])
+        assert arrived == {f"{name}_while-away" for name in ids}
+
+    # Killed and started again, each one still knows what it has processed, and what nobody has acknowledged.
+    send(range(1))
+    for name, folder in folders.items():
+        (folder / "silent.json").write_bytes(encoded(message(name, A)))
+        with running(folder, *commands[name], "silent.json") as program:
+            program.wait(f"doublon {sent[name][0]}")
+            assert reports(program) == []
+        with running(folder, *commands[name]) as program:
+            assert program.wait("sans acquittement")[0].startswith(f"{name}_")
 
 
 def test_samples_are_valid_and_only_those_that_the_client_may_send(hub: Hub, folder: Path) -> None:

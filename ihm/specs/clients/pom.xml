@@ -1,0 +1,16 @@
+<!-- Les bibliothèques de Client.java : mvn -q dependency:copy-dependencies -DoutputDirectory=lib -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>exemple</groupId>
+  <artifactId>client</artifactId>
+  <version>1</version>
+  <properties>
+    <amqp-client.version>5.25.0</amqp-client.version>
+    <gson.version>2.11.0</gson.version>
+  </properties>
+  <dependencies>
+    <dependency><groupId>com.rabbitmq</groupId><artifactId>amqp-client</artifactId><version>${amqp-client.version}</version></dependency>
+    <dependency><groupId>com.google.code.gson</groupId><artifactId>gson</artifactId><version>${gson.version}</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>1.7.36</version></dependency>
+  </dependencies>
+</project>
