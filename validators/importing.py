@@ -14,7 +14,7 @@ import orjson
 
 from validators.loading import CODES_FOLDER
 from validators.manifest import MANIFEST, Manifest
-from validators.schema import DEFINITION
+from validators.schema import DEFINITION, NOTE
 
 SUFFIX: Final = ".schema.json"
 DRAFT: Final = "http://json-schema.org/draft-07/schema#"
@@ -264,7 +264,7 @@ class _CodeLists:
 
     def _kept(self, schema: Mapping[str, Any]) -> Schema:
         return {
-            keyword: value
+            NOTE if keyword == "description" else keyword: value
             for keyword, value in schema.items()
             if not (keyword in _LEFT_OUT or keyword.startswith("x-") or (keyword == "required" and value == []))
         }

@@ -86,6 +86,20 @@ def matcher(pattern: str) -> Matcher:
     return compiled.match if anchored else compiled.search
 
 
+def shortest_match(pattern: str) -> str:
+    """Return a short text that the pattern takes, of letters and digits where it can be. Raises PatternError."""
+
+    def text(parts: _Parts) -> str:
+        return "".join((text(part.options[0]) if part.options else plainest(part.first)) * part.low for part in parts)
+
+    def plainest(chars: Chars) -> str:
+        return min(chars, key=lambda char: (not char.isalnum(), not char.isprintable(), char), default="")
+
+    reader = _Reader(pattern)
+    reader.take("^")
+    return text(reader.sequence())
+
+
 class _Reader:
     """Reads a pattern from its beginning; `rest` is what has not been read."""
 

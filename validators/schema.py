@@ -15,8 +15,10 @@ Schema = Mapping[str, Any]
 
 DEFINITION: Final = "#/definitions/"
 NOMENCLATURE: Final = "x-nomenclature"
+NOTE: Final = "x-note"
+"""What goes into a field: the `description` of a published schema. In a pack, that keyword is the English label."""
 _ANNOTATIONS: Final = frozenset(
-    ("$schema", "$id", "$comment", "title", "description", "default", "example", "examples", "definitions")
+    ("$schema", "$id", "$comment", "title", "description", "default", "example", "examples", "definitions", NOTE)
 )
 _KEYWORDS: Final[Mapping[str, frozenset[str]]] = {
     "string": frozenset(("enum", "pattern", "format")),

@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, Literal
 
 from validators.faults import Fault
+from validators.pattern_words import described
 from validators.reading import COMPRESSED, WIDE
 from validators.xml.parsing import BLANKS_FIRST
 
@@ -86,7 +87,7 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "required": lambda f: f"champ obligatoire absent (attendu : {_fr(f.expected)})",
     "unknown": lambda f: f"champ inconnu (champs permis : {_listed(f.expected) or 'aucun'})",
     "enum": lambda f: f"code hors de sa liste (codes permis : {_listed(f.expected)})",
-    "pattern": lambda f: f"texte non conforme au motif {_listed(f.expected)}",
+    "pattern": lambda f: f"attendu : {described(f.expected, 'fr')}",
     "format": lambda f: "attendu : date et heure RFC 3339 avec décalage horaire, comme 2024-01-31T12:00:00+01:00",
     "min_items": lambda f: f"trop peu d'éléments (minimum : {f.expected})",
     "max_items": lambda f: f"trop d'éléments (maximum : {f.expected})",
@@ -121,7 +122,7 @@ _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
     "required": lambda f: f"required field missing (expected: {_en(f.expected)})",
     "unknown": lambda f: f"unknown field (allowed fields: {_listed(f.expected) or 'none'})",
     "enum": lambda f: f"code outside its list (allowed codes: {_listed(f.expected)})",
-    "pattern": lambda f: f"text does not match the pattern {_listed(f.expected)}",
+    "pattern": lambda f: f"expected: {described(f.expected, 'en')}",
     "format": lambda f: "expected: RFC 3339 date and time with its offset, such as 2024-01-31T12:00:00+01:00",
     "min_items": lambda f: f"too few items (minimum: {f.expected})",
     "max_items": lambda f: f"too many items (maximum: {f.expected})",

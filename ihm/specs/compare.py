@@ -16,6 +16,7 @@ from msgspec import Struct, structs
 from ihm.specs import words
 from ihm.specs.fields import Field, Models
 from validators import Lang
+from validators.pattern_words import rule_of
 from validators.patterns import matcher
 
 _SENTENCES: Final[Mapping[str, tuple[str, str]]] = {
@@ -30,6 +31,7 @@ _SENTENCES: Final[Mapping[str, tuple[str, str]]] = {
     "cardinality": ("passe de {old} à {new}", "goes from {old} to {new}"),
     "type": ("change de type : {old} → {new}", "changes its type: {old} → {new}"),
     "pattern": ("change de forme : {old} → {new}", "changes its pattern: {old} → {new}"),
+    "pattern_detail": ("change un détail de sa forme ({new})", "changes a detail of its pattern ({new})"),
     "filled": ("n'accepte plus de liste vide", "takes no empty list any more"),
     "emptied": ("accepte une liste vide", "takes an empty list"),
     "codes_added": ("accepte de nouveaux codes : {new}", "takes new codes: {new}"),
@@ -66,7 +68,12 @@ class Change(Struct, frozen=True):
         if self.what == "type":
             old, new = (words.shape(each, lang) for each in (old, new))
         elif self.what == "pattern":
-            old, new = (each or ("any text" if lang == "en" else "tout texte") for each in (old, new))
+            anything = "any text" if lang == "en" else "tout texte"
+            old, new = (rule_of(each, lang) if each else anything for each in (old, new))
+            if old == new:
+                return _SENTENCES["pattern_detail"][lang == "en"].format(new=new)
+        elif self.what == "list_opened":
+            new = new and f" ({rule_of(new, lang)})"
         return _SENTENCES[self.what][lang == "en"].format(old=old, new=new).strip()
 
 
@@ -153,7 +160,7 @@ def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
     if before.codes is None:
         yield Change("", "", "list_closed", True, False)
     elif after.codes is None:
-        yield Change("", "", "list_opened", False, True, new=after.pattern and f" ({after.pattern})")
+        yield Change("", "", "list_opened", False, True, new=after.pattern)
     if gone := [code for code in before.codes or () if not _takes(after, code)]:
         yield Change("", "", "codes_removed", True, False, old=_listed(gone))
     if come := [code for code in after.codes or () if not _takes(before, code)]:

@@ -6,38 +6,17 @@ from functools import cache
 from importlib.resources import files
 from typing import Any, Final
 
-import interegular
 import orjson
 
 from client.messages import Fresh, new_id, new_message
 from ihm.specs.fields import Field, Models
 from validators.manifest import UseCase
+from validators.pattern_words import DATE_TIME, example_of
 from validators.patterns import matcher
 
-DATE: Final = "2026-01-12T08:42:10+01:00"
 _UNIQUE: Final = "4f0c"
 _NUMBER: Final = 1
 _FREE: Final = {"note": "contenu libre"}
-_TEXTS: Final = (
-    "fr.health.samu440.DRFR154402403210120",
-    "fr.health.samu440",
-    "fr.health.samu440.patient.DRFR154402403210120.1",
-    "fr.health.samu440.medicalNote.DRFR154402403210120.1",
-    "fr.health.samu440.resource.SMUR1",
-    "fr.health.samu440.request.DRFR154402403210120.1",
-    "50502",
-    "+33612345678",
-    "1975-04-02",
-    "P51Y",
-    "I21.0",
-    "R20",
-    "C02.11.02",
-    "L02.01.00",
-    "M03.05",
-    "samu440@example.org",
-    "810000000000",
-)
-"""Candidate texts for the patterns of the national models."""
 
 
 def example(models: Models, root: str) -> Any:
@@ -52,7 +31,7 @@ def example(models: Models, root: str) -> Any:
 
 def whole(models: Models, case: UseCase, sender: str, recipient: str, fresh: Fresh | None = None) -> bytes:
     """Return an example as a whole message. Without `fresh`, its id and date are always the same."""
-    fresh = fresh or Fresh(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE))
+    fresh = fresh or Fresh(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
     kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(case.model, "Report")
     content = {case.root: example(models, case.root)}
     return new_message(fresh, recipient, kind, "Exercise", content, has_header=case.header)
@@ -61,19 +40,12 @@ def whole(models: Models, case: UseCase, sender: str, recipient: str, fresh: Fre
 def text_for(field: Field) -> str:
     """Return a text that is valid for the field."""
     if field.is_date:
-        return DATE
+        return DATE_TIME
     if field.codes:
         return next((text for text in _told_of(field) if text in field.codes), field.codes[0])
     fits = matcher(field.pattern) if field.pattern else lambda _: True
-    known = (*_told_of(field), *(_TEXTS if field.pattern else ()))
-    return next((text for text in known if isinstance(text, str) and fits(text)), "") or _shortest(field)
-
-
-def _shortest(field: Field) -> str:
-    if not field.pattern:
-        return field.french
-    automaton: Any = interegular.parse_pattern(field.pattern.removeprefix("^").removesuffix("$")).to_fsm()
-    return "".join(map(str, next(automaton.strings(), "")))
+    told = next((text for text in _told_of(field) if isinstance(text, str) and fits(text)), "")
+    return told or (example_of(field.pattern) if field.pattern else field.french)
 
 
 def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:

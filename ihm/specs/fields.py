@@ -1,7 +1,7 @@
 """A pack's models as fields with their labels: what people read, compare and search. Read from the pack's own schemas,
 so it says what the hub enforces."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
@@ -9,8 +9,9 @@ from typing import Any, Final
 import orjson
 from msgspec import Struct
 
+from ihm.specs.notes import note_of
 from validators.manifest import MANIFEST, Manifest, ModelEntry, UseCase, read_manifest
-from validators.schema import DEFINITION, NOMENCLATURE
+from validators.schema import DEFINITION, NOMENCLATURE, NOTE
 
 KINDS: Final = {"string": "text", "object": "group"}
 
@@ -35,6 +36,8 @@ class Field(Struct, frozen=True):
     nomenclature: str = ""
     is_open: bool = False
     """For a group, whether it allows fields that it does not list."""
+    note: tuple[str, str] = ("", "")
+    """What goes into it, in French and English, where its label is not enough."""
 
     @property
     def name(self) -> str:
@@ -94,10 +97,11 @@ class Models:
         is_list = node["type"] == "array"
         item = self._resolved(node["items"], schema) if is_list else node
         codes = item.get("enum")
+        title = node.get("title") or item.get("title") or (path[-1] if path else "")
         return Field(
             path,
-            node.get("title") or item.get("title") or (path[-1] if path else ""),
-            node.get("description") or item.get("description") or (path[-1] if path else ""),
+            title,
+            node.get("description") or item.get("description") or title,
             KINDS.get(item["type"], item["type"]),
             max(1, node.get("minItems", 1)) if is_required else 0,
             node.get("maxItems") if is_list else 1,
@@ -108,6 +112,7 @@ class Models:
             None if codes is None else tuple(codes),
             item.get(NOMENCLATURE, ""),
             item["type"] == "object" and item.get("additionalProperties", True) is not False,
+            (own, own) if (own := node.get(NOTE) or item.get(NOTE)) else note_of(schema.get("$id", ""), path),
         )
 
     def _resolved(self, node: Any, schema: Any) -> Any:
@@ -117,3 +122,14 @@ class Models:
         if reference.startswith(DEFINITION):
             return self._resolved(schema["definitions"][reference.removeprefix(DEFINITION)], schema)
         return orjson.loads((self.folder / reference).read_bytes())
+
+
+def parents(code: str, labels: Mapping[str, str]) -> list[str]:
+    """Return the labels above a code, the highest first: of C04.00.00 and C04.02.00 for C04.02.01, of SMUR for
+    SMUR.PED."""
+    steps = code.split(".")
+    found = []
+    for depth in range(1, len(steps)):
+        short, padded = ".".join(steps[:depth]), ".".join(steps[:depth] + ["00"] * (len(steps) - depth))
+        found.append(labels.get(short) or ("" if padded == code else labels.get(padded, "")))
+    return [label for label in found if label]

@@ -19,7 +19,7 @@ from ihm.specs import clients, schema, words, xsd
 from ihm.specs.asyncapi import document
 from ihm.specs.compare import compare
 from ihm.specs.examples import example, text_for
-from ihm.specs.fields import Field, Models
+from ihm.specs.fields import Field, Models, parents
 from ihm.specs.text import as_json
 from router.conversions.convert import PIVOT
 from router.core.perimeter import MAY_LEAVE
@@ -28,6 +28,7 @@ from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from validators import Pack, load_pack
 from validators.manifest import ModelEntry, UseCase
+from validators.pattern_words import rule_of
 
 PAGES: Final = Path(str(files("ihm.specs") / "pages"))
 SHARED: Final = (
@@ -140,12 +141,13 @@ def _field(field: Field, listed: str | None, count: int) -> dict[str, Any]:
         "path": field.name,
         "fr": field.french,
         "en": field.english,
+        "note": dict(zip(("fr", "en"), field.note, strict=True)) if field.note[0] else None,
         "times": field.cardinality,
         "kind": words.shape_of(field).removesuffix("[]"),
         "is_list": field.is_list,
         "is_open": field.is_open,
         "pattern": field.pattern,
-        "asks": {lang: words.pattern(field.pattern, lang) for lang in ("fr", "en")} if field.pattern else None,
+        "asks": {lang: rule_of(field.pattern, lang) for lang in ("fr", "en")} if field.pattern else None,
         "fits": text_for(field) if field.pattern else "",
         "codes": listed,
         "count": count,
@@ -173,7 +175,7 @@ def _named_lists(models: Models) -> dict[str, Codes]:
 
 
 def _lists(models: Models) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield each code list with its labels and the fields that use it."""
+    """Yield each code list with its labels, those of each code's parents, and the fields that use it."""
     for name, key in _named_lists(models).items():
         labels = models.codes_of(key[1]) if key[1] else {}
         codes = key[0] if key[0] is not None else tuple(labels)
@@ -183,14 +185,14 @@ def _lists(models: Models) -> Iterator[tuple[str, dict[str, Any]]]:
             for field in fields.values()
             if (field.codes, field.nomenclature) == key
         ]
-        listed = [[code, labels.get(code.strip(), "")] for code in dict.fromkeys(codes)]
+        listed = [[code, labels.get(code.strip(), ""), *parents(code.strip(), labels)] for code in dict.fromkeys(codes)]
         yield name, {"codes": listed, "fields": used, "is_closed": key[0] is not None}
 
 
 def _codes_table(models: Models) -> Iterator[tuple[str, ...]]:
     yield ("liste", "code", "libellé")
     for name, found in _lists(models):
-        yield from ((name, code, label) for code, label in found["codes"])
+        yield from ((name, code, label) for code, label, *_ in found["codes"])
 
 
 # ---- files ---------------------------------------------------------------------------------------

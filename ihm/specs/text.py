@@ -1,6 +1,7 @@
 """Models and comparisons as text: for a terminal, and as Markdown."""
 
 from collections.abc import Iterable, Iterator
+from textwrap import wrap
 from typing import Any, Final
 
 import orjson
@@ -10,6 +11,7 @@ from ihm.specs.compare import Change
 from ihm.specs.examples import text_for
 from ihm.specs.fields import Field, Models
 from validators import Lang
+from validators.pattern_words import rule_of
 
 _SIDES: Final = (
     (True, True, "casse les expéditeurs et les destinataires", "breaks senders and recipients"),
@@ -18,6 +20,7 @@ _SIDES: Final = (
     (False, False, "ne casse personne", "breaks nobody"),
 )
 _MOST_CODES: Final = 400
+_COLUMNS: Final = 80
 _XML_TYPES: Final = {"text": "xs:string", "number": "xs:decimal", "integer": "xs:int", "boolean": "xs:boolean"}
 
 
@@ -103,10 +106,12 @@ def details(models: Models, root: str, field: Field, lang: Lang) -> Iterator[str
     english = lang == "en"
     entry = models.entries[root]
     yield f"{label(field, lang)}  {field.cardinality}  {_type(field, lang, False)}"
+    if note := field.note[english]:
+        yield from wrap(note, _COLUMNS, initial_indent="  ", subsequent_indent="  ")
     yield f"  JSON  {root}.{field.name}"
     yield f"  XML   /{root}/{'/'.join(field.path)}  {entry.namespace}"
     if field.pattern:
-        yield f"  {'pattern' if english else 'forme'}  {field.pattern}  {words.pattern(field.pattern, lang)}"
+        yield f"  {'pattern' if english else 'forme'}  {field.pattern}  {rule_of(field.pattern, lang)}"
     if field.kind == "text":
         yield f"  {'such as' if english else 'exemple'}  {orjson.dumps(text_for(field)).decode()}"
     listed = models.codes_of(field.nomenclature) if field.nomenclature else {}

@@ -3,7 +3,7 @@
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
 import { missing } from "./missing.js";
-import { broken, plain, say } from "./words.js";
+import { broken, lineage, plain, say } from "./words.js";
 
 const LONG = 12, MOST = 150, MOST_DIFFERENT = 30;
 const asked = new Map();
@@ -16,7 +16,7 @@ export function codeList(codes, key) {
     const found = codes.filter((each) => words.every((word) => plain(each.join(" ")).includes(word)));
     render(html`
       ${codes.length > LONG ? html`<input type="search" placeholder="${say("findCode")} (${codes.length})" aria-label=${say("findCode")} .value=${asked.get(key) ?? ""} @input=${(event) => { asked.set(key, event.target.value); draw(); }}>` : ""}
-      <ul class="code-list">${found.slice(0, MOST).map(([code, text]) => html`<li><code>${code}</code> ${text === code ? "" : text}</li>`)}</ul>
+      <ul class="code-list">${found.slice(0, MOST).map((each) => html`<li><code>${each[0]}</code> ${each[1] === each[0] ? "" : lineage(each)}</li>`)}</ul>
       ${found.length ? "" : html`<p>${say("nothing")}</p>`}
       ${found.length > MOST ? html`<p class="quiet">${found.length - MOST} ${say("more")}</p>` : ""}`, holder);
   };

@@ -18,9 +18,16 @@ export async function show(main, here) {
   const choose = (name, other, go) => html`<label>${say(name)} <select @change=${(event) => { location.hash = go(event.target.value); }}>${names.map((each) => html`<option ?selected=${each === other}>${each}</option>`)}</select></label>`;
   // A field is shown in the pack that has it.
   const there = here.all.find((each) => each.name === now), before = here.all.find((each) => each.name === old);
-  const link = (change) => to({ ...here, pack: change.what.endsWith("removed") && change.what !== "codes_removed" ? before : there }, change.model, ...(change.field ? [change.field] : []));
+  const packOf = (change) => (change.what.endsWith("removed") && change.what !== "codes_removed" ? before : there);
+  const fields = { [old]: await load(`data/${old}/models.json`), [now]: await load(`data/${now}/models.json`) };
+  const labels = (change) => {
+    const all = fields[packOf(change).name][change.model] ?? fields[old][change.model] ?? [], steps = change.field.split(".");
+    const above = steps.map((_, at) => all.find((field) => (field.path ?? "") === steps.slice(0, at + 1).join(".")));
+    return above.filter(Boolean).map(label).join(" › ");
+  };
+  const link = (change) => to({ ...here, pack: packOf(change) }, change.model, ...(change.field ? [change.field] : []));
   const named = (change) => {
-    const name = html`<b>${change.model}</b> <code>${change.field}</code>`;
+    const name = html`<b>${change.model}</b> ${labels(change)} <code>${change.field}</code>`;
     return change.what === "namespace" ? name : html`<a href=${link(change)}>${name}</a>`;
   };
   const found = SIDES.map((name) => [name, changes.filter((change) => side(change) === name)]).filter(([, all]) => all.length);

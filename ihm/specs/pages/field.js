@@ -16,6 +16,7 @@ export async function details(here, model, field, by, changes, earlier) {
   const labels = path.map((_, at) => label(by.get(path.slice(0, at + 1).join("."))));
   return html`<article class="stack" aria-label=${label(field)}>
     <h2>${labels.join(" › ")}</h2>
+    ${field.note ? html`<p>${label(field.note)}</p>` : ""}
     <dl class="facts">
       <dt>JSON</dt><dd><code>${broken(`${model.root}.${field.path}`)}</code></dd>
       <dt>XML</dt><dd><code>${broken(`/${model.root}/${path.join("/")}`)}</code><br><span class="quiet">${say("namespace")}</span> <code>${broken(model.namespace)}</code></dd>

@@ -13,7 +13,7 @@ const narrow = matchMedia("(max-width: 900px)");
 
 let shown = { key: "", open: new Set(), required: false, earlier: null };
 let redraw = () => {};
-narrow.addEventListener("change", () => redraw());
+narrow.addEventListener("change", () => { if (document.querySelector("main .tree")) redraw(); }); // not over another page
 
 const above = (path) => path.split(".").slice(0, -1).map((_, at, steps) => steps.slice(0, at + 1).join("."));
 const isRequired = (field) => !field.times.startsWith("0");

@@ -11,7 +11,7 @@ paper.className = "paper";
 export const printed = (of) => { what = of; };
 
 function type(field) {
-  const kind = say(field.kind), form = field.pattern ? label(field.asks) || field.pattern : "";
+  const kind = say(field.kind), form = field.pattern ? label(field.asks) : "";
   return [form.startsWith(kind) ? "" : kind, field.codes, form].filter(Boolean).join(", ");
 }
 

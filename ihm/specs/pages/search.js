@@ -2,7 +2,7 @@
 
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
-import { label, plain, say } from "./words.js";
+import { label, lineage, plain, say } from "./words.js";
 
 const MOST = 200;
 const indexes = new Map();
@@ -17,7 +17,10 @@ async function index(here) {
       for (const field of fields) found.push({ own: plain(`${field.fr} ${field.en}`), all: plain(`${field.fr} ${field.en} ${model} ${field.path}`), parts: field.path ? [model, field.path] : [model], field });
     }
     for (const [list, { codes }] of Object.entries(lists)) {
-      for (const [code, text] of codes) found.push({ own: plain(`${text} ${code}`), all: plain(`${text} ${code} ${list}`), parts: ["codes", list, code], code, text });
+      for (const each of codes) {
+        const [code, own] = each, text = lineage(each);
+        found.push({ own: plain(`${own} ${code}`), all: plain(`${text} ${code} ${list}`), parts: ["codes", list, code], code, text });
+      }
     }
     indexes.set(here.pack.name, found);
   }

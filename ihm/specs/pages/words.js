@@ -44,6 +44,9 @@ export const label = (both) => both[language()];
 /** Without case and accents, for searching. */
 export const plain = (text) => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
 
+/** A code's label behind those of its parents. */
+export const lineage = ([, text, ...parents]) => [...parents, text].join(" › ");
+
 /** A long name, to be broken after its marks. */
 export const broken = (name) => name.split(/(?<=[./:])/).map((part) => html`${part}<wbr>`);
 

@@ -276,6 +276,19 @@ def test_what_is_not_there_is_said_with_the_nearest_names(tab: Tab, place: str, 
 
 
 @pytest.mark.covers("ihm/specs", "schemas")
+def test_notes_parents_and_labels_are_shown_and_a_narrowed_window_keeps_its_page(tab: Tab) -> None:
+    page = tab.open("#/RS-EDA/location.city.inseeCode")
+    expect(page.locator("article")).to_contain_text("non son code postal")
+    page.locator("search input").fill("incendie habitation")
+    expect(page.locator(".found")).to_contain_text("Incendie d'un bâtiment / local › Bâtiment d’habitation C04.02.01")
+    page.goto(page.url.partition("#")[0] + "#/comparer/v2/v3")
+    expect(page.locator(".changes a", has_text="Ressource › Type de vecteur").first).to_be_visible()
+    page.set_viewport_size({"width": 390, "height": 800})
+    page.evaluate("new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))")
+    assert "casse les" in page.inner_text("main") and "\\d" not in page.inner_text("main")
+
+
+@pytest.mark.covers("ihm/specs", "schemas")
 def test_a_found_code_is_shown_in_its_list(tab: Tab, files: Path) -> None:
     lists = json.loads((files / "data/v3/codes.json").read_text())
     last = lists["HubSante.lieu"]["codes"][-1][0]

@@ -1,0 +1,36 @@
+"""What the specifications say of a field beyond its label."""
+
+import json
+from pathlib import Path
+
+from ihm.specs.fields import Models, parents
+from ihm.specs.notes import MODELS, NOTES
+from tests.unit.validators.published_form import published
+from tests.unit.validators.support import PACK_FOLDER, pack
+from validators import load_pack
+from validators.importing import import_models
+
+
+def test_each_note_is_about_a_field() -> None:
+    models = Models(PACK_FOLDER)
+    names = {f".{model}.{name}" for model in MODELS for name in models.by_name[model]}
+    assert [end for end in NOTES if not any(name.endswith(f".{end}") for name in names)] == []
+    assert models.by_name["RS-EDA"]["patient.patientId"].note == NOTES["patient.patientId"]
+    assert models.by_name["RS-EDA"]["decision.patientId"].note == NOTES["patientId"]
+
+
+def test_the_description_of_an_imported_field_is_its_note_and_not_its_label(tmp_path: Path) -> None:
+    files, manifest = published(PACK_FOLDER), pack().manifest
+    files["RS-DR.schema.json"]["properties"]["caseId"] |= {"title": "Dossier", "description": "À valoriser avec…"}
+    bodies = {name: json.dumps(content).encode() for name, content in files.items()}
+    for name, content in import_models(bodies, tmp_path.name, manifest, manifest.base_namespace).items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(json.dumps(content))
+    load_pack(tmp_path)
+    field = Models(tmp_path).by_name["RS-DR"]["caseId"]
+    assert (field.french, field.english, field.note[0]) == ("Dossier", "Dossier", "À valoriser avec…")
+
+
+def test_a_code_has_the_labels_of_its_parents() -> None:
+    labels = {"C04.00.00": "fire", "C04.02.00": "building", "C04.02.01": "home", "SMUR": "team", "SMUR.PED": "child"}
+    assert [parents(code, labels) for code in labels] == [[], ["fire"], ["fire", "building"], [], ["team"]]
