@@ -63,14 +63,7 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
 
     The hub is taken to know nothing of the case's vehicles.
     """
-    message = _addressed(rules, sender, recipient, body, now)
-    read = summary(message)
-    first, last = numbered(own(read.content_type), b"", None)
-    key, properties = publish_key(client, read.kind or names.MESSAGE), first + pack_number(0) + last
-    delivery = Delivery("", Role.SHARD, 1, False, names.ENTRANCE, key, properties, message, 0.0)
-    decision = decide(delivery, rules, now.timestamp())
-    if isinstance(decision, Convert):
-        decision = convert_for_reader(decision, None, rules)
+    decision = decision_about(rules, client, _addressed(rules, sender, recipient, body, now), now)
     match decision:
         case Refuse():
             facts = [("refused", f"{decision.code:d} {decision.code.name}"), ("cause", decision.cause)]
@@ -83,8 +76,20 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
             conversion = f"{decision.conversion}, {decision.format}"
             facts = [("inbox", f"{decision.queue} in {decision.vhost}"), ("conversion", conversion)]
             return Answer(True, [*facts, *_listed("lost", decision.lost), *_listed("filled", decision.filled)])
-    assert isinstance(decision, Retry)  # the client is known, and it is a first delivery
     return Answer(False, [("retried", decision.reason)])
+
+
+def decision_about(rules: Rules, client: Client, message: bytes, now: datetime) -> Forward | Relay | Refuse | Retry:
+    """Return the router's decision if the client published this message now, as it stands and with the fitting key."""
+    read = summary(message)
+    first, last = numbered(own(read.content_type), b"", None)
+    key, properties = publish_key(client, read.kind or names.MESSAGE), first + pack_number(0) + last
+    delivery = Delivery("", Role.SHARD, 1, False, names.ENTRANCE, key, properties, message, 0.0)
+    decision = decide(delivery, rules, now.timestamp())
+    if isinstance(decision, Convert):
+        return convert_for_reader(decision, None, rules)
+    assert isinstance(decision, Forward | Refuse | Retry)  # the client is known, and it is a first delivery
+    return decision
 
 
 def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: datetime) -> bytes:

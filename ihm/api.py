@@ -28,6 +28,7 @@ from ihm.history import Message
 from ihm.hub import Hub
 from ihm.operations import flows, operations, overview
 from ihm.parties import Party
+from ihm.preview import preview
 from ihm.requests import COOKIE, Wrong, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import connection_steps, facts, message_steps
 from router.core.clients import Format as ClientFormat
@@ -231,10 +232,14 @@ async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) ->
 
 
 async def peers(request: Request) -> Response:
-    """List the clients that this client can write to."""
+    """Return to whom a client can write: the clients of its vhost, then those of others that it has a route to."""
     party = await party_of(request)
     directory = await hub_of(request).parties.directory(party.vhost)
-    return answer([client_id for client_id in directory.by_id if client_id != party.client.id])
+    everybody = (
+        client_id for each in (await hub_of(request).parties.directories()).values() for client_id in each.by_id
+    )
+    known = dict.fromkeys((*directory.by_id, *filter(directory.route, everybody)))
+    return answer([client_id for client_id in known if client_id != party.client.id])
 
 
 async def draft(request: Request) -> Response:
@@ -288,6 +293,7 @@ ROUTES: Final = [
     Route("/api/c/{client}/stream", stream),
     Route("/api/c/{client}/peers", peers),
     Route("/api/c/{client}/draft", draft),
+    Route("/api/c/{client}/preview", preview, methods=["POST"]),
     Route("/api/c/{client}/facts", sheet),
     Route("/api/operations", operations),
     Route("/api/overview", overview),

@@ -8,7 +8,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from ihm.requests import answer
 
-MESSAGE_PATHS: Final = re.compile(r"/check|/convert|/api/c/[^/]+/messages")
+MESSAGE_PATHS: Final = re.compile(r"/check|/convert|/api/c/[^/]+/(messages|preview)")
 """Their body is a message, and has the hub's own limit."""
 OTHER_MAX_BYTES: Final = 512
 """The largest other body is an invitation's token."""

@@ -8,8 +8,10 @@ from msgspec import Struct
 
 from client.connect import directory_in_force
 from router.core.clients import Client
+from router.core.decisions import Rules
 from router.core.directory import Directory
 from router.core.version import Version
+from router.process.rules import rules_of
 from router.settings.config import Config
 from router.settings.directory_file import listed_content
 from router.settings.packs import Packs
@@ -46,6 +48,7 @@ class Parties:
         self._files = Packs(config.packs.folder)
         self._version: Version | None = None
         self._directories: dict[str, Directory] = {}
+        self._rules: dict[str, Rules] = {}
         self._read_at = float("-inf")
         self._one = asyncio.Lock()
 
@@ -57,6 +60,7 @@ class Parties:
                 if version != self._version:
                     for vhost in version.content.vhosts:
                         _, self.packs[vhost.name] = await asyncio.to_thread(self._files.load, vhost.pack)
+                    self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
                     self._version, self._directories = version, version.directories(self.config.hub.id)
                     self.vhosts = version.content.vhosts
                 self._read_at = time.monotonic()
@@ -65,6 +69,11 @@ class Parties:
     async def directory(self, vhost: str) -> Directory:
         """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as `directories`."""
         return (await self.directories()).get(vhost) or Directory((), vhost)
+
+    async def rules(self, vhost: str) -> Rules | None:
+        """Return the rules that the router follows in a vhost. Raises as `directories`."""
+        await self.directories()
+        return self._rules.get(vhost)
 
     async def of(self, client_id: str) -> list[Party]:
         """Return a party for each of a client's vhosts: playable ones first, and among them those where it receives."""

@@ -1,141 +1,121 @@
 // A form for any use case of a pack, from its JSON Schema. It shows what is filled or required; the rest can be added.
+// The message is the truth: each control shows what the message has, and a field that nobody filled is not in it.
 
 import { html, nothing } from "/vendor/lit-html.js";
-import { label, labels } from "./model.js";
-import { text } from "./texts.js";
+import { control, now } from "./controls.js";
+import { label } from "./model.js";
+import { text, told } from "./texts.js";
 
-const FEW_CODES = 12;
-const known = new Map(); // nomenclature → its codes with labels, once they were asked for
+/** What a form remembers between two drawings: empty fields that were added, fields that were left, a code's search. */
+export const newMemory = () => ({ added: new Set(), left: new Set(), search: null });
 
 /**
- * `value` is the object of the use case, changed in place; `changed` is called after each change. `faults` are those of
- * the whole message, `path` is where `value` stands in it.
+ * `value` is the object of the use case, changed in place; `changed(true)` is called after each change, `changed(false)`
+ * to draw again. `faults` are those of the whole message, `path` is where `value` stands in it. `model` is that of
+ * `guided`, and `author` the client that writes. Call `synchronise` after each rendering.
  */
-export function form(value, model, pack, path, faults, changed) {
-  const codes = (name) => {
-    if (!known.has(name)) {
-      known.set(name, []);
-      labels(pack, name).then((found) => { known.set(name, found); changed(false); });
-    }
-    return known.get(name);
-  };
+export function form(value, model, { path, faults, changed, memory, author }) {
+  const guide = (at) => model.guide.get(at.slice(path.length + 1).replace(/\[\d+\]/g, "")) ?? {};
 
   function object(given, node, at) {
     const properties = node.properties ?? {}, required = new Set(node.required ?? []);
-    const shown = Object.keys(properties).filter((name) => name in given || required.has(name));
+    const shown = Object.keys(properties).filter((name) => name in given || required.has(name) || memory.added.has(`${at}.${name}`));
     const strange = Object.keys(given).filter((name) => !(name in properties));
     const others = Object.keys(properties).filter((name) => !shown.includes(name));
-    return html`${[...shown, ...strange].map((name) => field(given, name, properties[name] ?? {}, required.has(name), `${at}.${name}`))}
-      ${others.length ? html`<select class="more" aria-label=${text("add")} @change=${(event) => { add(given, node, event.target.value); event.target.value = ""; }}>
+    return html`${[...shown, ...strange].map((name) => field(given, node, name, required.has(name), `${at}.${name}`))}
+      ${others.length ? html`<select class="more" aria-label=${text("add")} @change=${(event) => { add(given, node, event.target.value, at); event.target.value = ""; }}>
           <option value="">${text("add")}…</option>
           ${others.map((name) => html`<option value=${name}>${title(properties[name], name)}</option>`)}</select>` : ""}`;
   }
 
-  function field(owner, name, raw, isRequired, at) {
-    const node = model.resolve(raw), inside = node.items ? model.resolve(node.items) : node, given = owner[name];
-    const words = title(raw, name);
-    const remove = isRequired && given === undefined ? "" : html`<button class="plain" aria-label=${`${text("remove")} ${words}`} @click=${() => { delete owner[name]; changed(true); }}>✕</button>`;
-    if (Array.isArray(given) || node.type === "array") {
-      const items = Array.isArray(given) ? given : [];
-      return html`<fieldset><legend><span class=${isRequired ? "needed" : ""}>${words}</span> ${remove}</legend>
-          ${items.map((item, index) => html`${isObject(item) ? html`<fieldset>${object(item, inside, `${at}[${index}]`)}</fieldset>` : one(items, index, inside, `${words} ${index + 1}`, `${at}[${index}]`, false)}
-            <button class="plain" @click=${() => { items.splice(index, 1); changed(true); }}>${text("remove")} ${index + 1}</button>`)}
-          <button class="plain" @click=${() => { owner[name] = [...items, fresh(inside)]; changed(true); }}>${text("add")}</button>${wrong(at)}
+  function field(owner, ownerNode, name, isRequired, at) {
+    const raw = ownerNode.properties?.[name] ?? {}, node = model.resolve(raw), inside = node.items ? model.resolve(node.items) : node;
+    const given = owner[name], words = title(raw, name), put = (inner) => { write(owner, ownerNode, name, inner); changed(true); };
+    const remove = isRequired && (given === undefined || isObject(given) || Array.isArray(given)) ? "" : html`<button class="plain" aria-label=${`${text("remove")} ${words}`} @click=${() => { forget(at); if (isRequired) memory.left.add(at); put(undefined); }}>✕</button>`;
+    const legend = html`<legend><span class=${isRequired ? "needed" : ""}>${words}</span> ${remove}</legend>${note(at)}`;
+    if (Array.isArray(given) || (node.type === "array" && given === undefined)) {
+      const items = given ?? [];
+      const item = (each, index) => (isObject(each) ? html`<fieldset>${object(each, inside, `${at}[${index}]`)}</fieldset>`
+        : one(each, inside, `${words} ${index + 1}`, `${at}[${index}]`, (inner) => { items[index] = inner ?? ""; changed(true); }));
+      return html`<fieldset>${legend}
+          ${items.map((each, index) => html`${item(each, index)}
+            <button class="plain" @click=${() => { forget(at); put(items.length > 1 ? items.filter((_, other) => other !== index) : undefined); }}>${text("remove")} ${index + 1}</button>`)}
+          <button class="plain" @click=${() => put([...items, fresh(model, inside, name, author) ?? ""])}>${text("add")}</button>${wrong(at)}
         </fieldset>`;
     }
-    if (isObject(given) || node.type === "object") {
-      return html`<fieldset><legend><span class=${isRequired ? "needed" : ""}>${words}</span> ${remove}</legend>
-          ${isObject(given) ? object(given, node, at) : html`<button class="plain" @click=${() => { owner[name] = fresh(node); changed(true); }}>${text("add")}</button>`}${wrong(at)}
+    if (isObject(given) || (node.type === "object" && given === undefined)) {
+      return html`<fieldset>${legend}
+          ${given ? object(given, node, at) : html`<button class="plain" @click=${() => put(fresh(model, node, name, author))}>${text("add")}</button>`}${wrong(at)}
         </fieldset>`;
     }
-    return one(owner, name, node, words, at, isRequired, remove);
-  }
-
-  function one(owner, name, node, words, at, isRequired, remove = "") {
-    const id = at.replace(/[^\w]/g, "_"), given = owner[name];
-    const set = (event) => {
-      owner[name] = read(event.target.value, node);
-      fillLabel(owner, name, node);
-      changed(true);
+    const set = (inner) => {
+      memory.added.add(at); // an emptied field stays in sight
+      // A label beside a code is that of the code.
+      const found = name === "code" && ownerNode.properties?.label && guide(at).codes?.find(([code]) => code === inner);
+      if (found) write(owner, ownerNode, "label", found[1]);
+      put(inner);
     };
-    return html`<div class="field"><label for=${id} class=${isRequired ? "needed" : ""}>${words}</label>${input(id, given, node, set, at)}${remove || html`<span></span>`}${wrong(at)}</div>`;
+    return one(given, node, words, at, set, isRequired, remove, note(at));
   }
 
-  function input(id, given, node, set, at) {
-    const bad = faults.errors.some((fault) => fault.path === at) || nothing, list = options(node);
-    if (node.type === "boolean" || (node.enum && list.length <= FEW_CODES)) {
-      const choices = node.type === "boolean" ? [{ code: "true", label: "✓ true" }, { code: "false", label: "✕ false" }] : list;
-      const shown = given === undefined ? "" : String(given);
-      return html`<select id=${id} aria-invalid=${bad} @change=${set}>
-          ${choices.some((choice) => choice.code === shown) ? "" : html`<option selected>${shown}</option>`}
-          ${choices.map((choice) => html`<option value=${choice.code} ?selected=${choice.code === shown}>${choice.label || choice.code}</option>`)}</select>`;
-    }
-    const shown = given === undefined || given === null ? "" : String(given);
-    if (list.length) {
-      return html`<span><input id=${id} list=${`${id}_codes`} aria-invalid=${bad} .value=${shown} @change=${set} placeholder=${text("possible")}>
-          <datalist id=${`${id}_codes`}>${list.map((each) => html`<option value=${each.code}>${each.label}</option>`)}</datalist></span>`;
-    }
-    if (shown.length > 60) return html`<textarea id=${id} rows="3" aria-invalid=${bad} .value=${shown} @change=${set}></textarea>`;
-    return html`<input id=${id} inputmode=${["number", "integer"].includes(node.type) ? "decimal" : nothing} aria-invalid=${bad} .value=${shown} @change=${set}>`;
+  function one(given, node, words, at, set, isRequired = false, remove = "", hint = "") {
+    const id = idOf(at), isWrong = faults.errors.some((fault) => fault.path === at);
+    const about = { id, at, words, given, node, guide: guide(at), set, memory, draw: () => changed(false), bad: isWrong || nothing };
+    return html`<div class="field" data-path=${at}><label for=${id} class=${isRequired ? "needed" : ""}>${words}</label>${control(about)}${remove || html`<span></span>`}${hint}${wrong(at)}</div>`;
   }
 
-  function options(node) {
-    const found = node["x-nomenclature"] ? codes(node["x-nomenclature"]) : [];
-    return node.enum ? node.enum.map((code) => ({ code: String(code), label: found.find((each) => each.code === code)?.label ?? "" })) : found;
-  }
-
-  /** A label beside a code is that of the code. */
-  function fillLabel(owner, name, node) {
-    if (name !== "code" || Array.isArray(owner)) return;
-    const found = options(node).find((each) => each.code === owner.code || each.label === owner.code);
-    if (!found) return;
-    owner.code = found.code;
-    if (found.label) owner.label = found.label;
-  }
-
-  function add(owner, node, name) {
+  function add(owner, node, name, at) {
     if (!name) return;
-    const raw = model.resolve(node.properties[name]);
-    owner[name] = raw.type === "array" ? [fresh(model.resolve(raw.items))] : fresh(raw);
-    // In the order of the model, as XML needs it and people expect it.
-    const order = Object.keys(node.properties), entries = Object.entries(owner);
-    entries.sort(([one], [other]) => order.indexOf(one) - order.indexOf(other));
-    for (const [key] of entries) delete owner[key];
-    Object.assign(owner, Object.fromEntries(entries));
+    memory.added.add(`${at}.${name}`);
+    write(owner, node, name, fresh(model, model.resolve(node.properties[name]), name, author));
     changed(true);
   }
 
-  /** An empty value with what it requires. */
-  function fresh(node) {
-    if (node.type === "object") {
-      return Object.fromEntries((node.required ?? []).map((name) => {
-        const inner = model.resolve(node.properties[name]);
-        return [name, inner.type === "array" ? [fresh(model.resolve(inner.items))] : fresh(inner)];
-      }));
+  /** Forgets a field and all that is in it: other items take the places of a removed one. */
+  function forget(at) {
+    for (const paths of [memory.added, memory.left]) {
+      for (const each of paths) if (each === at || each.startsWith(`${at}.`) || each.startsWith(`${at}[`)) paths.delete(each);
     }
-    if (node.enum?.length === 1) return node.enum[0];
-    if (node.format === "date-time") return now();
-    return node.type === "boolean" ? true : node.type === "number" || node.type === "integer" ? 0 : "";
   }
 
   const title = (raw, name) => label(model.resolve(raw), name, model.resolve);
-  const wrong = (at) => [...faults.errors.map((fault) => [fault, "fault"]), ...faults.warnings.map((fault) => [fault, "warn"])]
-    .filter(([fault]) => fault.path === at).map(([fault, kind]) => html`<span class=${kind === "warn" ? "fault warn" : "fault"}>${fault.message}</span>`);
+  const note = (at) => (guide(at).note ? html`<p class="hint">${told(guide(at).note)}</p>` : "");
+  const wrong = (at) => [...faults.errors.map((fault) => [fault, "fault"]), ...faults.warnings.map((fault) => [fault, "fault warn"])]
+    .filter(([fault]) => fault.path === at).map(([fault, kind]) => html`<span class=${kind}>${fault.rule === "required" ? text("toFill") : fault.message}</span>`);
 
   return object(value, model.schema, path);
 }
 
-const isObject = (value) => value !== null && typeof value === "object" && !Array.isArray(value);
+export const idOf = (path) => path.replace(/[^\w]/g, "_");
+export const isObject = (value) => value !== null && typeof value === "object" && !Array.isArray(value);
 
-function read(written, node) {
-  if (node.type === "boolean") return written === "true" ? true : written === "false" ? false : written;
-  if ((node.type === "number" || node.type === "integer") && written.trim() && Number.isFinite(Number(written.replace(",", ".")))) return Number(written.replace(",", "."));
-  return written;
+/** Sets a field, or takes it out for `undefined`. A new one takes its place in the order of the model. */
+function write(owner, node, name, value) {
+  if (value === undefined) return void delete owner[name];
+  const order = Object.keys(node.properties ?? {}), isNew = !(name in owner);
+  owner[name] = value;
+  for (const later of isNew ? order.slice(order.indexOf(name) + 1).filter((each) => each in owner) : []) {
+    const moved = owner[later];
+    delete owner[later];
+    owner[later] = moved;
+  }
 }
 
-/** 2026-01-12T08:42:10+01:00 */
-export function now(moment = new Date()) {
-  const offset = -moment.getTimezoneOffset(), two = (number) => String(Math.trunc(Math.abs(number))).padStart(2, "0");
-  const local = new Date(moment.getTime() + 60_000 * offset).toISOString().slice(0, 19);
-  return `${local}${offset < 0 ? "-" : "+"}${two(offset / 60)}:${two(offset % 60)}`;
+/** A new value with its required parts open, and its own ids and times. `undefined` for what a person must say. */
+export function fresh(model, node, name, author) {
+  if (node.type === "array") return [fresh(model, model.resolve(node.items), name, author) ?? ""];
+  if (node.type === "object") {
+    const parts = (node.required ?? []).map((inner) => [inner, known(name, inner, author) ?? fresh(model, model.resolve(node.properties[inner]), inner, author)]);
+    return Object.fromEntries(parts.filter(([, value]) => value !== undefined));
+  }
+  if (node.enum?.length === 1) return node.enum[0];
+  return node.format === "date-time" ? now() : undefined;
+}
+
+/** The value of a required field that needs no question. An id that refers to another message is not made up. */
+function known(group, name, author) {
+  const unique = Array.from(crypto.getRandomValues(new Uint8Array(4)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  if (name === `${group}Id`) return `${author}.${group}.${unique}`; // patient, medicalNote, resource, request
+  if (name === "locID" || (name === "id" && group.endsWith("Alert"))) return unique;
+  return { caseId: `${author}.EX${unique}`, owner: author, organization: author, country: "FR", referenceVersion: "1.3" }[name];
 }

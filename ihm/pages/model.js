@@ -1,14 +1,14 @@
 // A pack's models, read from its own JSON Schemas: nine keywords, no alternatives, no recursion.
 
 import { get } from "./api.js";
-import { language } from "./texts.js";
+import { language, told } from "./texts.js";
 
 const files = new Map();
-const file = (pack, name) => {
-  const address = `/packs/${encodeURIComponent(pack)}/${name}`;
+const once = (address) => {
   if (!files.has(address)) files.set(address, get(address));
   return files.get(address);
 };
+const file = (pack, name) => once(`/packs/${encodeURIComponent(pack)}/${name}`);
 
 export const manifest = (pack) => file(pack, "manifest.json");
 
@@ -34,14 +34,25 @@ export async function schemaOf(pack, name) {
   return { schema, resolve };
 }
 
-/** Codes of a nomenclature with their labels; [] where the pack has none. */
-export async function labels(pack, nomenclature) {
-  try {
-    return (await file(pack, `nomenclatures/${nomenclature}.json`)).codes;
-  } catch {
-    return [];
-  }
+/** The model with its `guide`: by path, what the specifications say of each field, and its codes as [code, label, …parents]. */
+export async function guided(pack, root) {
+  const data = `/specs/data/${encodeURIComponent(pack)}`;
+  const [found, fields, lists] = await Promise.all([model(pack, root), once(`${data}/models.json`), once(`${data}/codes.json`)]);
+  return found && { ...found, guide: new Map(fields[found.name].map((field) => [field.path ?? "", { ...field, codes: lists[field.codes]?.codes }])) };
 }
+
+/** "Lieu › Commune" for `location.city`, with or without the use case's root before it; "" for no field of the model. */
+export function labelsOf(known, path) {
+  const steps = path.replace(/\[\d*\]/g, "").split(".");
+  steps.splice(0, steps.indexOf(known?.root) + 1);
+  const fields = steps.map((_, at) => known?.guide.get(steps.slice(0, at + 1).join(".")));
+  return fields.every(Boolean) ? fields.map(told).join(" › ") : "";
+}
+
+const HEADER = new Set(["messageId", "sender", "sentAt", "kind", "status", "recipient"]);
+/** The header and the use case of a whole message. */
+export const contentOf = (message) => message?.content?.[0]?.jsonContent?.embeddedJsonContent?.message;
+export const rootOf = (message) => Object.keys(contentOf(message) ?? {}).find((name) => !HEADER.has(name)) ?? "";
 
 /** A field's label: titles are French, descriptions English; a list has its own, or that of its items. */
 export function label(node, name, resolve) {

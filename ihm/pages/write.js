@@ -3,18 +3,20 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get, getText, post, postText } from "./api.js";
 import { marks, summary } from "./check.js";
-import { form } from "./form.js";
-import { manifest, model } from "./model.js";
+import { synchronise } from "./controls.js";
+import { form, fresh, idOf, isObject, newMemory } from "./form.js";
+import { contentOf, guided, labelsOf, manifest, rootOf } from "./model.js";
 import { short } from "./names.js";
 import { place } from "./places.js";
+import { causeOf, preview, withModel } from "./preview.js";
 import { language, text, told } from "./texts.js";
 import { isXml } from "./editor.js";
 
-const PAUSE_MS = 250;
-const HEADER = new Set(["messageId", "sender", "sentAt", "kind", "status", "recipient"]);
+const PAUSE_MS = 250, LEFT_MS = 600;
 const STATUSES = ["Exercise", "Actual", "Test", "System"];
 const MADE_ELSEWHERE = ["RC-DE", "RC-REF", "RS-ERROR"]; // the header that others have, acknowledgements, error reports
-const NO_FAULTS = { errors: [], warnings: [] };
+
+const isBareXml = (written) => isXml(written) && new DOMParser().parseFromString(written.trimStart(), "text/xml").documentElement.localName !== "edxlDistribution";
 
 export async function show(main, { client, of }) {
   main.className = "";
@@ -22,15 +24,14 @@ export async function show(main, { client, of }) {
   const asked = new URLSearchParams(location.search), about = asked.get("case") ?? "";
   const [peers, groups, { use_cases }] = await Promise.all([get(`${address}/peers`), get("/api/stories"), manifest(client.pack)]);
   let to = asked.get("to") ?? peers[0] ?? "", message = null, root = "", known = null, verdict = null, problem = "", sending = false;
-  let timer = 0, number = 0;
+  let timer = 0, number = 0, memory = newMemory(), outcome = null;
+  let isPatient = false; // while the form alone is used, a missing field is no error until it was left
 
   render(html`<div class="writing"><div class="tools"></div><div class="form"></div><div class="text"><hub-editor></hub-editor></div><div class="verdict"></div></div>`, main);
   const frame = main.firstElementChild, [tools, left, right, below] = frame.children, editor = right.firstElementChild;
 
   // ---- the text is the truth; the form shows what it parses to ----
-  function inside() {
-    return message?.content?.[0]?.jsonContent?.embeddedJsonContent?.message;
-  }
+  const inside = () => contentOf(message);
   async function typed() {
     const written = editor.value;
     sessionStorage.setItem(kept, written);
@@ -51,15 +52,24 @@ export async function show(main, { client, of }) {
       problem = written.trim() ? `${text("brokenText")} ${editor.lineOf(at ? Number(at[1]) : written.length)}` : "";
       return draw();
     }
+    const [only, ...others] = isObject(message) ? Object.keys(message) : [];
+    if (!others.length && use_cases.some((each) => each.root === only)) return wrap(only, written);
     to = String(message?.descriptor?.explicitAddress?.explicitAddressValue ?? to);
     await findModel();
     draw();
   }
+  /** Puts a bare use case into an envelope. */
+  async function wrap(name, written) {
+    const envelope = JSON.parse(await draft({ root: name }));
+    if (editor.value !== written) return; // typed on meanwhile
+    contentOf(envelope)[name] = JSON.parse(written)[name];
+    await begin(JSON.stringify(envelope));
+  }
   async function findModel() {
-    const found = Object.keys(inside() ?? {}).find((name) => !HEADER.has(name)) ?? "";
-    if (found === root) return;
-    root = found;
-    known = root ? await model(client.pack, root) : null;
+    const found = rootOf(message);
+    if (found === root && known) return;
+    const loaded = found ? await guided(client.pack, found) : null;
+    if (found === rootOf(message)) [root, known, memory] = [found, loaded, newMemory()];
   }
   function changed(really) {
     if (really) {
@@ -69,17 +79,22 @@ export async function show(main, { client, of }) {
   }
   async function check() {
     const written = editor.value, mine = ++number;
-    if (!written.trim()) verdict = null;
+    if (!written.trim()) verdict = outcome = null;
     else {
       try {
         const answer = await post(`/check?pack=${client.pack}&lang=${language()}`, written);
+        if (answer.valid && isBareXml(written) && editor.value === written) return begin(postText(`/convert?pack=${client.pack}`, written));
+        const decided = answer.valid && (isXml(written) || inside()) ? await withModel(await post(`${address}/preview`, written)) : null;
         if (mine !== number) return;
-        verdict = answer;
+        [verdict, outcome] = [answer, decided];
       } catch (error) {
         problem = error.message;
       }
     }
-    editor.marks = marks(written, verdict);
+    mark();
+  }
+  function mark() {
+    editor.marks = marks(editor.value, due());
     draw();
   }
 
@@ -99,18 +114,19 @@ export async function show(main, { client, of }) {
    * client's page they are on. */
   async function tell(group, story) {
     const key = `case ${group.name}`, goesOn = story !== group.stories[0];
+    isPatient = true;
     await begin(draft({ story: story.name, case: about || (goesOn && localStorage.getItem(key)) || "" }));
     const id = inside()?.[root]?.caseId;
     if (id) localStorage.setItem(key, id);
     left.querySelector("input, select")?.focus(); // the card that had the focus is gone
   }
   async function blank(chosen) {
+    isPatient = true;
     await begin(draft({ root: chosen }));
-    const body = inside()?.[root];
-    if (about && body && known.schema.properties.caseId) {
-      body.caseId = about;
-      changed(true);
-    }
+    if (!known || root !== chosen) return;
+    const body = (inside()[root] = fresh(known, known.schema, root, client.id));
+    if (about && known.schema.properties?.caseId) body.caseId = about;
+    await begin(JSON.stringify(message));
     left.querySelector("input, select")?.focus();
   }
   function readdress(id) {
@@ -128,6 +144,16 @@ export async function show(main, { client, of }) {
   }
   async function send() {
     if (sending || !editor.value.trim()) return;
+    if (isPatient) {
+      await check(); // of the last change
+      const [first] = verdict?.errors.filter(waits) ?? [];
+      isPatient = false;
+      if (first) { // shows what is missing; a second click sends it as it is
+        mark();
+        return lead(first);
+      }
+    }
+    if (sending) return;
     sending = true;
     problem = "";
     draw();
@@ -143,20 +169,31 @@ export async function show(main, { client, of }) {
   }
 
   // ---- drawing ----
+  const waits = (fault) => isPatient && fault.rule === "required" && !memory.left.has(fault.path);
+  const due = () => ({ errors: verdict?.errors.filter((fault) => !waits(fault)) ?? [], warnings: verdict?.warnings ?? [] });
+  const named = (fault) => labelsOf(known, fault.path) || fault.path.split(".").at(-1);
+  function status() {
+    const waiting = verdict.errors.filter(waits);
+    if (outcome?.refused) return html`<span class="bad" role="status"><b>${text("wouldBeRefused")}</b> : ${causeOf(outcome.refused)}</span>`;
+    if (!waiting.length || due().errors.length) return html`<b class=${verdict.valid ? "good" : "bad"} role="status">${summary(due())}</b>`;
+    return html`<span role="status">${text("stillToFill")} <button class="plain" @click=${() => lead(waiting[0])}>${named(waiting[0])}</button>${waiting.length > 1 ? `(+${waiting.length - 1})` : ""}</span>`;
+  }
   function draw() {
     const started = Boolean(editor.value.trim());
     render(html`<div class="row">
         <label>${text("to")} <select @change=${(event) => readdress(event.target.value)}>${[...new Set([...peers, to])].map((id) => html`<option value=${id} .selected=${id === to} title=${id}>${short(id)}</option>`)}</select></label>
         ${peers.length ? "" : html`<span class="warn">${text("noOne")}</span>`}
         ${message?.distributionStatus ? html`<select aria-label=${text("exercise")} @change=${(event) => setStatus(event.target.value)}>${STATUSES.map((status) => html`<option .selected=${status === message.distributionStatus}>${status}</option>`)}</select>` : ""}
-        <label class="file">${text("file")}<input type="file" accept=".json,.xml" @change=${async (event) => { editor.value = await event.target.files[0].text(); typed(); }}></label>
-        ${started ? html`<button @click=${() => { editor.value = ""; message = null; root = ""; typed(); }}>${text("emptyOne")}</button>` : ""}
+        <label class="file">${text("file")}<input type="file" accept=".json,.xml" @change=${async (event) => { editor.value = await event.target.files[0].text(); edited(); }}></label>
+        ${started ? html`<button @click=${() => { editor.value = ""; message = null; root = ""; verdict = outcome = null; typed(); }}>${text("emptyOne")}</button>` : ""}
       </div>`, tools);
     render(started ? fields() : cards(), left);
-    const wrong = verdict?.errors ?? [];
+    synchronise(left);
+    const wrong = due().errors;
     render(html`
-      ${verdict ? html`<b class=${verdict.valid ? "good" : "bad"} role="status">${summary(verdict)}</b>` : ""}
-      ${wrong.length ? html`<div class="faults">${wrong.map((fault) => html`<button class="plain fault" @click=${() => lead(fault)}>${fault.path.split(".").at(-1)} : ${fault.message}</button>`)}</div>` : ""}
+      ${preview(outcome, known, to, draw)}
+      ${verdict ? status() : ""}
+      ${wrong.length ? html`<div class="faults">${wrong.map((fault) => html`<button class="plain fault" @click=${() => lead(fault)}>${named(fault)} : ${fault.message}</button>`)}</div>` : ""}
       ${problem ? html`<span class="bad" role="alert">${problem}</span>` : ""}
       <button class="main push" ?disabled=${sending || !started} title="Ctrl+Enter" @click=${send}>${text("send")}</button>`, below);
   }
@@ -165,7 +202,8 @@ export async function show(main, { client, of }) {
     const content_ = inside();
     if (!known || !content_ || typeof content_[root] !== "object" || content_[root] === null) return "";
     const path = `$.content[0].jsonContent.embeddedJsonContent.message.${root}`;
-    return html`<h1>${known.name} ${language() === "fr" ? known.schema.title : known.schema.description}</h1>${form(content_[root], known, client.pack, path, verdict ?? NO_FAULTS, changed)}`;
+    return html`<h1>${known.name} ${told(known.guide.get(""))}</h1>
+      ${form(content_[root], known, { path, faults: due(), changed, memory, author: client.id })}`;
   }
   function cards() {
     const bothHealth = [client.id, to].every((id) => id.startsWith("fr.health."));
@@ -181,12 +219,26 @@ export async function show(main, { client, of }) {
   }
   /** To the field of a fault, in the form where it has one, else in the text. */
   function lead(fault) {
-    const input = left.querySelector(`#${fault.path.replace(/[^\w]/g, "_")}`);
+    const input = left.querySelector(`#${idOf(fault.path)}`);
     if (input) input.focus();
     else editor.show(place(editor.value, fault.path).from);
   }
 
-  editor.addEventListener("input", typed);
+  function edited() {
+    isPatient = false;
+    typed();
+  }
+
+  editor.addEventListener("input", edited);
+  left.addEventListener("focusout", ({ target }) => {
+    const path = target.closest(".field")?.dataset.path;
+    // Later, so that an error's line moves nothing under a click, and the verdict is of what was just typed.
+    if (path) setTimeout(() => {
+      const isMissing = verdict?.errors.some((fault) => fault.path === path && waits(fault));
+      memory.left.add(path);
+      if (isMissing) mark();
+    }, LEFT_MS);
+  });
   addEventListener("keydown", (event) => {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault();

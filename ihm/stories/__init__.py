@@ -54,7 +54,7 @@ def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "
 def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
     """Build a new message with an empty use case."""
     fresh = Fresh(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())
-    return _around({root: {}}, pack, fresh, recipient, "Report")
+    return _around({root: {}}, pack, fresh, recipient, {"reference": "Ack", "error": "Error"}.get(root, "Report"))
 
 
 def _around(content: dict[str, Any], pack: Pack, fresh: Fresh, recipient: str, kind: str) -> bytes:

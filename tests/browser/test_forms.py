@@ -1,5 +1,7 @@
 """The form of "Écrire" shows all of a message, and gives back what it was given."""
 
+import re
+from datetime import datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,12 +24,17 @@ REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"
 """Published examples: bodies of use cases, where this folder is."""
 THROUGH_THE_FORM: Final = """
 async ([pack, root, value]) => {
-  const [{ form }, { model }, { render }] = await Promise.all(
-    ["/pages/form.js", "/pages/model.js", "/vendor/lit-html.js"].map((name) => import(name)));
-  const known = await model(pack, root), place = document.createElement("div");
-  render(form(value, known, pack, "$", { errors: [], warnings: [] }, () => {}), place);
-  const fields = [...place.querySelectorAll("input, textarea, select:not(.more)")];
-  for (const field of fields) field.dispatchEvent(new Event("change"));
+  const [{ form, newMemory }, { guided }, { render }, { synchronise }] = await Promise.all(
+    ["/pages/form.js", "/pages/model.js", "/vendor/lit-html.js", "/pages/controls.js"].map((name) => import(name)));
+  const known = await guided(pack, root), place = document.createElement("div");
+  const faults = { errors: [], warnings: [] };
+  render(form(value, known, { path: "$", faults, changed: () => {}, memory: newMemory(), author: "" }), place);
+  synchronise(place);
+  const fields = [...place.querySelectorAll("input:not([aria-hidden]), textarea, select:not(.more)")];
+  for (const field of fields) {
+    field.agreed = null; // as if a person had typed it
+    if (field.value) field.dispatchEvent(new Event("change"));
+  }
   return [value, fields.length];
 }
 """
@@ -38,6 +45,13 @@ def leaves(value: object) -> list[object]:
     if isinstance(value, dict | list):
         return [leaf for inner in (value.values() if isinstance(value, dict) else value) for leaf in leaves(inner)]
     return [value]
+
+
+def same_moments(value: object) -> object:
+    """Return the value with its times in UTC: a time that is typed gets the browser's offset."""
+    moment = rb"\d{4}-\d\d-\d\dT[\d:]{8}[+-]\d\d:\d\d"
+    in_utc = re.sub(moment, lambda at: b"%d" % datetime.fromisoformat(at[0].decode()).timestamp(), orjson.dumps(value))
+    return orjson.loads(in_utc)
 
 
 def bodies(pack: str) -> list[tuple[str, dict[str, Any]]]:
@@ -70,5 +84,5 @@ def test_every_sample_passes_the_form_unchanged(site: Site, browser: Browser, pa
         page.goto(f"{site.url}/verifier")
         for root, value in samples:
             after, shown = page.evaluate(THROUGH_THE_FORM, [pack, root, value])
-            assert after == value, root
+            assert same_moments(after) == same_moments(value), root
             assert shown >= len(leaves(value)), root

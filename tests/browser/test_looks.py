@@ -4,43 +4,20 @@ few bytes. The pictures are left in the artefacts' folder, to be looked at."""
 from typing import Any, Final
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, BrowserContext, Page, expect
 
-from tests.support.browser import ARTEFACTS, window
+from tests.support.browser import look, window
 from tests.support.hub import A, B, S
 from tests.support.ihm import NEW, Site, enter, say, send_story
 
 pytestmark = pytest.mark.covers("ihm")
 
-SIZES: Final = {"wide": {"width": 1280, "height": 800}, "narrow": {"width": 390, "height": 780}}
 FIRST_PAGE_BYTES: Final = 60 * 1024
 WRITING_BYTES: Final = 220 * 1024
 
 
-SIDEWAYS: Final = """() => [document.documentElement, ...document.querySelectorAll("body *")]
-  .filter((each) => each.clientWidth && each.scrollWidth > each.clientWidth)
-  .filter((each) => !each.parentElement || ["auto", "scroll"].includes(getComputedStyle(each).overflowX))
-  .map((each) => `${each.scrollWidth - each.clientWidth} px at ${each.tagName} ${each.className}`)"""
-"""What scrolls sideways: the page, or anything in it."""
-
-
-def look(page: Page, name: str, scheme: str) -> None:
-    for size, pixels in SIZES.items():
-        page.set_viewport_size(pixels)  # type: ignore[arg-type]
-        page.screenshot(path=ARTEFACTS / f"{name}-{size}-{scheme}.png")
-        assert page.evaluate(SIDEWAYS) == [], f"{name}, {size}"
-        serious = [
-            f"{found['id']} at {found['nodes'][0]['target']}"
-            for found in Axe().run(page).response["violations"]
-            if found["impact"] in ("serious", "critical")
-        ]
-        assert serious == [], f"{name}, {size}"
-
-
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
-    ARTEFACTS.mkdir(parents=True, exist_ok=True)
     # axe-core is put into the page as text, which the pages' own policy forbids; `test_pages` holds that policy.
     with window(browser, color_scheme=scheme, bypass_csp=True) as context:
         page = context.new_page()
@@ -69,10 +46,13 @@ def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
         look(page, "journal", scheme)
         page.goto(f"{site.url}/c/{S}/ecrire")
         page.get_by_role("button", name="RC-EDA", exact=True).click()
-        expect(page.locator(".verdict")).to_contain_text("5 erreurs")
+        expect(page.locator(".verdict")).to_contain_text("À remplir encore")
+        look(page, "write-blank", scheme)
+        page.get_by_role("button", name="Envoyer").click()
+        expect(page.locator(".verdict")).to_contain_text("2 erreurs")
         look(page, "write-wrong", scheme)
         page.get_by_role("button", name="Envoyer").click()
-        expect(page.locator(".reading .fault")).to_have_count(5)
+        expect(page.locator(".reading .fault")).to_have_count(2)
         expect(page.locator(".detail")).to_contain_text("↳ hub RS-ERROR 300")
         expect(page.locator(".cause")).to_contain_text("champ obligatoire absent")
         look(page, "refused", scheme)

@@ -7,7 +7,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
-from playwright.sync_api import Browser, BrowserContext, Error, expect, sync_playwright
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Browser, BrowserContext, Error, Page, expect, sync_playwright
 
 ROOT: Final = Path(__file__).parents[2]
 ARTEFACTS: Final = Path(os.environ.get("HUBEX_ARTEFACTS", ROOT / ".hubex" / "artefacts"))
@@ -47,3 +48,26 @@ def window(browser: Browser, *expected: str, **options: Any) -> Iterator[Browser
             raise
     left = [each for each in complaints if not any(word in each for word in expected)]
     assert not left, left
+
+
+SIZES: Final = {"wide": {"width": 1280, "height": 800}, "narrow": {"width": 390, "height": 780}}
+SIDEWAYS: Final = """() => [document.documentElement, ...document.querySelectorAll("body *")]
+  .filter((each) => each.clientWidth && each.scrollWidth > each.clientWidth)
+  .filter((each) => !each.parentElement || ["auto", "scroll"].includes(getComputedStyle(each).overflowX))
+  .map((each) => `${each.scrollWidth - each.clientWidth} px at ${each.tagName} ${each.className}`)"""
+"""What scrolls sideways: the page, or anything in it."""
+
+
+def look(page: Page, name: str, scheme: str) -> None:
+    """Keep a picture of the page, wide and narrow, and check it with axe-core. The window needs `bypass_csp`."""
+    ARTEFACTS.mkdir(parents=True, exist_ok=True)
+    for size, pixels in SIZES.items():
+        page.set_viewport_size(pixels)  # type: ignore[arg-type]
+        page.screenshot(path=ARTEFACTS / f"{name}-{size}-{scheme}.png")
+        assert page.evaluate(SIDEWAYS) == [], f"{name}, {size}"
+        serious = [
+            f"{found['id']} at {found['nodes'][0]['target']}"
+            for found in Axe().run(page).response["violations"]
+            if found["impact"] in ("serious", "critical")
+        ]
+        assert serious == [], f"{name}, {size}"

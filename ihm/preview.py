@@ -1,0 +1,60 @@
+"""Tells "Écrire" what the recipient of a message would get, by the router's own decision. Nothing is sent or kept."""
+
+import asyncio
+from datetime import datetime
+
+import orjson
+from msgspec import Struct
+from starlette.requests import Request
+from starlette.responses import Response
+
+from admin.route import decision_about
+from ihm.requests import Wrong, answer, hub_of, playable_of
+from router.core.clients import Client
+from router.core.decisions import Forward, Refuse, Relay, Rules
+from validators import Pack
+from validators.documents import judge
+
+
+class Preview(Struct, frozen=True):
+    """`refused` is the cause of a refusal, or "". `messages` are in JSON, in the models `pack`. `left_out` is the cause
+    of the report about vehicles that those models cannot express."""
+
+    refused: str = ""
+    pack: str = ""
+    conversion: str = ""
+    messages: tuple[object, ...] = ()
+    lost: tuple[str, ...] = ()
+    filled: tuple[str, ...] = ()
+    left_out: str = ""
+
+
+async def preview(request: Request) -> Response:
+    party = await playable_of(request)
+    rules = await hub_of(request).parties.rules(party.vhost)
+    if rules is None:
+        raise Wrong(404, "Ce vhost n'existe plus.", "This vhost is gone.")
+    # In a thread: a body made to cost may take a second.
+    return answer(await asyncio.to_thread(preview_of, rules, party.client, await request.body()))
+
+
+def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:
+    """Return what becomes of a message sent now, as if the hub knew no vehicle of its case yet."""
+    decision = decision_about(rules, client, body, datetime.now().astimezone())
+    match decision:
+        case Refuse():
+            return Preview(str(decision.cause))
+        case Forward():
+            messages = (_read(rules.pack, decision.body),)
+            return Preview("", rules.pack.name, decision.converted_to or "", messages, decision.lost)
+        case Relay():
+            pack = rules.other_vhosts[decision.vhost].pack
+            all_of_them = tuple(_read(pack, each) for each in decision.bodies)
+            left_out = str(decision.left_out.cause) if decision.left_out else ""
+            conversion = f"{decision.conversion}, {decision.format}"
+            return Preview("", pack.name, conversion, all_of_them, decision.lost, decision.filled, left_out)
+    return Preview()  # it would be retried: nothing is known yet
+
+
+def _read(pack: Pack, body: bytes) -> object:
+    return orjson.loads(judge(pack, body).json or b"null")

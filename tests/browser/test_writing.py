@@ -1,0 +1,135 @@
+"""A doctor writes a case in "Écrire" without touching its JSON, and sees what the recipient will get."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from playwright.sync_api import Browser, Page, expect
+
+from deploy.local import LocalCluster
+from router.core.clients import Client, Format
+from tests.support.browser import look, window
+from tests.support.hub import A2, FENCE, A, Hub, S
+from tests.support.ihm import Site, enter
+from tests.support.messages import inner, message
+from tests.unit.validators.support import pack
+
+pytestmark = pytest.mark.covers("ihm/pages", "ihm/preview.py", "ihm/specs")
+
+
+@pytest.fixture(scope="module")
+def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    """Two SAMU, and a fire service in the other perimeter."""
+    clients = (
+        *(Client(name, vhosts=("writing",), test=True) for name in (A, A2, FENCE)),
+        Client(S, format=Format.XML, vhosts=("writing-fire",), test=True),
+    )
+    fire = {"name": "writing-fire", "pack": "v3", "perimeter": "15-18"}
+    with Hub(cluster, tmp_path_factory.mktemp("hub"), clients, vhost="writing", other_vhosts=[fire]) as hub:
+        hub.apply()
+        hub.start()
+        made = Site(hub)
+        try:
+            made.start("watch")
+            made.start("ihm")
+            yield made
+        finally:
+            made.end()
+        hub.remove()
+
+
+@pytest.fixture
+def page(site: Site, browser: Browser) -> Iterator[Page]:
+    with window(browser, timezone_id="Europe/Paris", bypass_csp=True) as context:
+        opened = enter(context, site.invite(A))
+        opened.goto(f"{site.url}/c/{A}/ecrire?to={A2}")
+        yield opened
+
+
+def written(page: Page, root: str) -> Any:
+    return inner(json.loads(page.locator("hub-editor").evaluate("editor => editor.value")))[root]
+
+
+def add(page: Page, group: str, field: str) -> None:
+    within = page.locator("fieldset", has=page.locator(f"> legend:has-text('{group}')")).first
+    within.locator("> select.more").select_option(field)
+
+
+def test_from_a_blank_page_to_an_acknowledged_case(site: Site, page: Page) -> None:
+    page.get_by_role("button", name="RS-EDA", exact=True).click()
+    expect(page.get_by_label("Responsable du dossier", exact=True)).to_have_value(A)
+    add(page, "Qualification", "whatsHappen")
+    expect(page.locator(".verdict")).to_contain_text("À remplir encore : Qualification › Nature de fait › Code")
+    expect(page.locator(".fault")).to_have_count(0)
+    code = page.locator("input[id$=whatsHappen_code]")
+    code.focus()
+    code.blur()
+    expect(page.locator(".form .fault")).to_have_text(["À remplir."])
+    code.press_sequentially("incendie habitation")
+    found = page.get_by_role("option", name="C04.02.01")
+    expect(found).to_contain_text("Incendie › Incendie d'un bâtiment / local › Bâtiment d’habitation")
+    look(page, "write-code", "light")
+    found.click()
+    expect(page.locator("input[id$=whatsHappen_label]")).to_have_value("Bâtiment d’habitation")
+
+    creation = page.get_by_label("Date et heure de création", exact=True)
+    creation.fill("2026-12-25T14:30:00Z")
+    creation.press("Tab")
+    expect(page.locator(".verdict")).to_contain_text("au lieu de Z, écrivez +00:00")
+    page.locator("input[type=datetime-local]").fill("2026-07-14T09:05")
+    expect(creation).to_have_value("14/07/2026 09:05:00")
+    assert written(page, "createCaseHealth")["creation"] == "2026-07-14T09:05:00+02:00"
+    creation.fill("25/12/2026 14:30")
+    creation.press("Tab")
+    page.locator(".form > select.more").select_option("patient")
+    expect(page.locator(".verdict")).to_contain_text("Valide")
+    look(page, "write-case", "light")
+    page.get_by_role("button", name="Envoyer").click()
+    page.wait_for_url(re.compile("/m/"))
+
+    recipient = site.hub.party(A2)
+    arrived = json.loads(recipient.take("message").body)
+    case = inner(arrived)["createCaseHealth"]
+    assert (case["creation"], case["owner"]) == ("2026-12-25T14:30:00+01:00", A)
+    assert case["qualification"] == {"whatsHappen": {"code": "C04.02.01", "label": "Bâtiment d’habitation"}}
+    recipient.send(recipient.message(A, "Ack", about=arrived["distributionID"]))
+    expect(page.locator(".detail .acknowledged").first).to_be_visible()
+
+
+def test_the_form_shows_the_message_after_an_item_is_removed(page: Page) -> None:
+    page.get_by_role("button", name="RC-RI", exact=True).click()
+    page.locator(".form > fieldset > button", has_text="Ajouter").click()
+    first, second = (page.locator(f"select[id$=resource_{number}__vehicleType]") for number in (0, 1))
+    second.select_option("SIS")
+    for kind in ("SMUR", "SIS", "SMUR"):
+        first.select_option(kind)
+    page.locator(".form > fieldset > button", has_text="Retirer 1").click()
+    expect(second).to_have_count(0)
+    assert first.input_value() == written(page, "resourcesInfoCisu")["resource"][0]["vehicleType"] == "SIS"
+
+
+@pytest.mark.parametrize("form", ["json", "xml"])
+def test_a_bare_use_case_opens_in_an_envelope(page: Page, form: str) -> None:
+    case = inner(message(A, A2))["createCase"]
+    body = json.dumps({"createCase": case}).encode()
+    content = pack().xml.write_case(body) if form == "xml" else body
+    page.set_input_files("input[type=file]", {"name": f"case.{form}", "mimeType": "text/plain", "buffer": content})
+    expect(page.get_by_label("Identifiant partagé du dossier", exact=True)).to_have_value(case["caseId"])
+    expect(page.locator(".verdict")).to_contain_text("Valide")
+    assert written(page, "createCase") == case
+
+
+def test_the_page_shows_what_another_force_will_get_and_what_is_lost(site: Site, page: Page) -> None:
+    page.get_by_label("À qui").select_option(S)
+    draft = page.request.get(f"{site.url}/api/c/{A}/draft?story=chest-case&to={S}").body()
+    page.set_input_files("input[type=file]", {"name": "case.json", "mimeType": "text/plain", "buffer": draft})
+    page.locator(".preview summary", has_text="avec des pertes").click()
+    expect(page.locator(".preview li", has_text="Patient").first).to_be_visible()
+    expect(page.locator(".preview .reading")).to_contain_text("Version des nomenclatures")
+    look(page, "write-preview", "light")
+    shown = page.locator(".preview ul").first.locator(".code").all_inner_texts()
+    page.get_by_role("button", name="Envoyer").click()
+    told = str(site.hub.party(S).take("message").headers["x-hub-conversion"])
+    assert told.partition("lost: ")[2].partition(";")[0].split(", ") == shown

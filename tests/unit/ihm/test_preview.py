@@ -1,0 +1,16 @@
+"""What "Écrire" is told about a message before it is sent."""
+
+import json
+
+from ihm.preview import preview_of
+from ihm.requests import answer
+from tests.support.decisions import RULES
+from tests.support.messages import encoded, message
+
+
+def test_the_answer_has_the_delivered_message_or_the_cause_of_its_refusal() -> None:
+    sender = next(client for client in RULES.directory.clients if client.is_health)
+    good, late = (message(sender.id, sender.id, expires_in_seconds=seconds) for seconds in (3600, -3600))
+    told = [json.loads(bytes(answer(preview_of(RULES, sender, encoded(each))).body)) for each in (good, late)]
+    assert (told[0]["refused"], told[0]["messages"]) == ("", [good])
+    assert "dateTimeExpires" in told[1]["refused"] and told[1]["messages"] == []
