@@ -39,7 +39,9 @@ def config(tmp_path: Path) -> Config:
 def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The folder that `hubex specs build` writes."""
     root = tmp_path_factory.mktemp("site")
-    build(root / FOLDER)
+    (root / "hubex.toml").touch()
+    write_directory(root / "clients.toml", (), vhosts=(Vhost("15-v3", "v3", HEALTH),))
+    build(root / FOLDER, root / "hubex.toml")
     return root / FOLDER
 
 
