@@ -176,7 +176,9 @@ _RULES_OF_KNOWN_FIELDS: Final = frozenset(
     ("type", "required", "enum", "pattern", "format", "min_items", "max_items", "use_case", "model")
 )
 _RULES_OF_UNKNOWN_FIELDS: Final = frozenset(("unknown", "attribute"))
-_LAST_STEP: Final = re.compile(r'(?:[./]@?|\[)(?:".*|[^./"]*)\Z', re.DOTALL)
+_LAST_JSON_STEP: Final = re.compile(r'(?:\[".*|\.[^."]*)\Z', re.DOTALL)
+_LAST_XML_STEP: Final = re.compile(r"/(?:@.*|[^/]*)\Z", re.DOTALL)
+"""An XML name may contain dots, and an attribute's namespace slashes."""
 
 
 def cause(name: str, **facts: str | int) -> Cause:
@@ -203,9 +205,10 @@ def _without_free_names(fault: Fault) -> Fault:
     """Mask the names in a path that the models do not know: the sender chose them, and they may name a patient."""
     if fault.rule in _RULES_OF_KNOWN_FIELDS or len(fault.path) == 1:
         return fault
+    root, last_step, mask = ("", _LAST_XML_STEP, "/…") if fault.path[0] == "/" else ("$", _LAST_JSON_STEP, ".…")
     # Other rules also apply inside free content, where any step of the path may be the sender's.
-    parent = _LAST_STEP.sub("", fault.path) if fault.rule in _RULES_OF_UNKNOWN_FIELDS else fault.path[0].strip("/")
-    return replace(fault, path=f"{parent}{'/' if fault.path[0] == '/' else '.'}…")
+    parent = last_step.sub("", fault.path) if fault.rule in _RULES_OF_UNKNOWN_FIELDS else root
+    return replace(fault, path=parent + mask)
 
 
 def cut(identifier: str) -> str:

@@ -7,12 +7,15 @@ from typing import Any
 import msgspec
 import pytest
 
+from router.cause import Cause
 from router.core.decide import decide
+from router.core.envelope import Unread, read_xml
 from router.core.error_codes import cause, cause_of
 from router.names import REASON_UNKNOWN_KEY
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
+from tests.support.messages import encoded, message
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, error, rules, when
 from validators import Fault
 
@@ -76,8 +79,9 @@ def test_a_refusal_has_its_cause_and_the_time_of_its_delivery(tmp_path: Path) ->
         ("$.a[0].Dupont", "unknown", "$.a[0].…"),
         ('$.a["M. Dupont/Jean"]', "unknown", "$.a.…"),
         ("/a/b[1]/Dupont[2]", "unknown", "/a/b[1]/…"),
-        ('/a/"Dupont.Jean"', "unknown", "/a/…"),
-        ('/a/@"{urn:x/Dupont}b"', "attribute", "/a/…"),
+        ("/a/Dupont.Jean", "unknown", "/a/…"),
+        ("/a/@Dupont.Jean", "attribute", "/a/…"),
+        ("/a/@{urn:x/Dupont/\\u2026", "attribute", "/a/…"),
         ("$.free.Dupont.b", "repeated", "$.…"),
         ("/free/Dupont/b", "torn", "/…"),
         ("$", "doctype", "$"),
@@ -87,6 +91,15 @@ def test_a_logged_path_has_no_name_that_the_sender_chose(path: str, rule: str, l
     found = cause_of([Fault(path, rule, "", "")] * 5)
     assert found.startswith(f"{path} : ") and found.logged.startswith(f"{logged} : ")
     assert "Dupont" not in found.logged and found.logged.endswith("Further faults not listed: 2.")
+
+
+@pytest.mark.parametrize("changed", [b"<Dupont.Jean/><language>", b'<language Dupont.Jean="1">'])
+def test_a_logged_cause_has_no_xml_name_that_the_sender_chose(changed: bytes) -> None:
+    pack = rules().pack
+    xml = pack.xml.write_message(encoded(message(SAMU.id, SAMU.id)))
+    found = read_xml(xml.replace(b"<language>", changed), pack)
+    assert isinstance(found, Unread) and isinstance(found.cause, Cause)
+    assert found.cause.logged.startswith("/edxlDistribution/descriptor/") and "Dupont" not in found.cause.logged
 
 
 def test_only_a_well_formed_trace_context_is_logged(tmp_path: Path) -> None:
