@@ -25,10 +25,6 @@ CHANNEL = 1
 RULES = rules()
 HUBS_OWN = {names.HEADER_CLIENT, names.HEADER_FIRST_SEEN, names.HEADER_PUBLISH, names.HEADER_CONVERSION}
 """What a recipient sees of the hub, besides the mark of what may come twice."""
-VALUE_BYTES = {"V": 0, "D": 5} | {
-    kind: size for size, kinds in {1: "tbB", 2: "suU", 4: "Iif", 8: "lLdT"}.items() for kind in kinds
-}
-"""Of a header's value behind its kind; the others say it in four bytes."""
 
 
 def delivered(given: Hostile, key: str, exchange: str, redelivered: bool) -> bytes:

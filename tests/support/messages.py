@@ -18,7 +18,6 @@ ODD_TIMES = {
 }
 """AMQP timestamps of real software, which are no seconds since 1970 that a calendar has."""
 
-USE_CASE_OF_KIND = {"Report": "createCase", "Update": "createCase", "Cancel": "createCase", "Ack": "reference"}
 
 
 def date_time(at: datetime) -> str:
