@@ -144,7 +144,7 @@ def _advice(hub: DemoHub, invitation: str) -> list[str]:
 
 
 def _command() -> str:
-    """Return how a person calls hubex from here."""
+    """Return the command that starts hubex from the current folder, such as `./hubex`."""
     folder = checkout()
     if folder is not None and (folder / "hubex").is_file():
         return "./hubex" if folder == Path.cwd() else quote(str(folder / "hubex"))

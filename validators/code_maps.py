@@ -54,7 +54,7 @@ def read_csv(content: bytes, faults: list[str]) -> dict[str, tuple[str, str]]:
 
 
 def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
-    """Return a line for each map of an unknown name, and for each new code that the models would refuse."""
+    """Check the code maps against the models. Return a line for each unknown map and each invalid target code."""
     faults = [f"{name} is none of {', '.join(TARGETS)}" for name in maps if name not in TARGETS]
     for name, (root, field) in TARGETS.items():
         if name not in maps:

@@ -67,7 +67,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """The broken promises. A gap above its limit counts only if the fault outlasted the limit; `late` has all."""
+        """The broken promises. A client's long wait is one only if the fault itself lasted longer than the limit."""
         stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
         return (
             *self.verdict.faults,

@@ -240,8 +240,8 @@ def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> in
 
 
 def _report(kind: OutputKind, delivery: Delivery, client: Client, said: Refuse, rules: Rules, now: float) -> Output:
-    """Return the publish of a report, by the route of the client whose key was used. Where that is a partner hub, the
-    report is addressed to the sender behind it."""
+    """Build an error report for the client that published the message. If that client is a partner hub, address the
+    report to the sender behind it."""
     code, cause, reference = said.code, said.cause, said.reference
     directory = rules.home_directory(delivery.home)
     route, recipient = directory.report_route(client), client.id

@@ -208,13 +208,13 @@ class Worker:
         if monitor is None:
             return read_nothing
 
-        def told(why: str) -> None:
+        def log_reading(why: str) -> None:
             if why:
                 recorder.notice("warning", "consumers_unread", why)
             else:
                 recorder.notice("info", "consumers_read", "the management API tells again who consumes what")
 
-        return Consumers(monitor, vhost, self._config.broker.user, told).read
+        return Consumers(monitor, vhost, self._config.broker.user, log_reading).read
 
     def _url(self, vhost: str, role: str) -> URL:
         broker = self._config.broker
