@@ -19,7 +19,6 @@ ODD_TIMES = {
 """AMQP timestamps of real software, which are no seconds since 1970 that a calendar has."""
 
 
-
 def date_time(at: datetime) -> str:
     return at.isoformat(timespec="milliseconds")
 
