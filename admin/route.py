@@ -7,10 +7,10 @@ import orjson
 from msgspec import Struct
 
 from client.connect import ClientError
-from client.messages import Fresh, new_id, new_message, summary
+from client.messages import MessageIdentity, new_id, new_message, summary
 from client.send import fresh_body, publish_key
 from router import names
-from router.amqp.properties import numbered, own, pack_number
+from router.amqp.properties import encode_halves, own, pack_number
 from router.core.clients import Client
 from router.core.decide import decide
 from router.core.decisions import Convert, Forward, Refuse, Relay, Retry, Rules
@@ -82,7 +82,7 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
 def decision_about(rules: Rules, client: Client, message: bytes, now: datetime) -> Forward | Relay | Refuse | Retry:
     """Return the router's decision if the client published this message now, as it stands and with the fitting key."""
     read = summary(message)
-    first, last = numbered(own(read.content_type), b"", None)
+    first, last = encode_halves(own(read.content_type), b"", None)
     key, properties = publish_key(client, read.kind or names.MESSAGE), first + pack_number(0) + last
     delivery = Delivery("", Role.SHARD, 1, False, names.ENTRANCE, key, properties, message, 0.0)
     decision = decide(delivery, rules, now.timestamp())
@@ -101,7 +101,7 @@ def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: date
         raise ClientError("the file holds neither a message nor a use case: `hubex validate` says why")
     model = document.models[0]
     has_header = next(case.header for case in rules.pack.manifest.use_cases if case.model == model)
-    fresh, content = Fresh(new_id(sender, "route"), sender, now), orjson.loads(document.json)
+    fresh, content = MessageIdentity(new_id(sender, "route"), sender, now), orjson.loads(document.json)
     return new_message(fresh, recipient, _KINDS.get(model, "Report"), "Actual", content, has_header=has_header)
 
 

@@ -17,7 +17,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from client.connect import ClientError, directory_in_force
 from client.messages import printable, printable_body
-from router.core.message_ids import redacted
+from router.core.message_ids import redact
 from router.core.version import Version
 from router.observe.audit import Audit
 from router.settings.config import Config
@@ -67,7 +67,7 @@ def show(
         found = False
         async for held in _look(settings, vhost):
             reference = held.parked.reference
-            if id in (held.parked.id, reference, redacted(reference)):
+            if id in (held.parked.id, reference, redact(reference)):
                 found = True
                 say(formatting.details(held.parked))
                 if body:
@@ -172,7 +172,7 @@ def _vhosts(version: Version, vhost: str) -> list[str]:
 
 def _note(audit: Audit, action: str, parked: Parked) -> None:
     names = ("vhost", "id", "client", "reason", "body_sha256")
-    audit.note(action, reference=redacted(parked.reference), **{name: getattr(parked, name) for name in names})
+    audit.note(action, reference=redact(parked.reference), **{name: getattr(parked, name) for name in names})
 
 
 def _show_body(audit: Audit, action: str, held: Held) -> None:

@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import Final
 from uuid import uuid4
 
-from client.messages import Fresh, Summary, new_id, new_message
+from client.messages import MessageIdentity, Summary, new_id, new_message
 from validators import Pack
 
 RECEIVED: Final = "RECU"
@@ -37,5 +37,5 @@ def acknowledgement(
     identifier = new_id(own_id, unique)
     status = received.status if received.status in _STATUSES else _DEFAULT_STATUS
     reference = {"distributionID": received.distribution_id, **({"step": step} if step else {})}
-    fresh = Fresh(identifier, own_id, now)
+    fresh = MessageIdentity(identifier, own_id, now)
     return identifier, new_message(fresh, received.sender, "Ack", status, {"reference": reference})

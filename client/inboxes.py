@@ -19,7 +19,7 @@ from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Logi
 from client.messages import Summary, summary
 from router import names
 from router.amqp.properties import parse
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 from router.broker.transport import raw_properties
 from router.core.clients import Client
 from router.errors import MalformedProperties
@@ -173,7 +173,7 @@ class Inboxes:
     async def _close(self) -> None:
         """Close the channel without cancelling its consumers, so that unacknowledged messages keep their order."""
         if self._guard is not None:
-            await cancelled(self._guard)
+            await cancel_all(self._guard)
         if self._channel is not None:
             await close_quietly(self._channel)
 

@@ -85,7 +85,7 @@ class Summary(Struct, frozen=True):
         return KIND_OF_DISTRIBUTION.get(self.distribution_kind)
 
 
-class Fresh(Struct, frozen=True):
+class MessageIdentity(Struct, frozen=True):
     """The identity of a new message."""
 
     distribution_id: str
@@ -194,7 +194,7 @@ def party(client_id: str) -> dict[str, str]:
 
 
 def new_message(
-    fresh: Fresh, recipient: str, kind: str, status: str, content: dict[str, Any], *, has_header: bool = True
+    fresh: MessageIdentity, recipient: str, kind: str, status: str, content: dict[str, Any], *, has_header: bool = True
 ) -> bytes:
     """Wrap a use case (`{"createCase": …}`) in a JSON envelope. Some models have no header (RC-DE)."""
     sent = date_time(fresh.sent_at)
@@ -220,7 +220,7 @@ def new_message(
     return orjson.dumps(envelope)
 
 
-def readdress(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
+def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     """Return the body with a new identity (id, sender, dates) and recipient. None and "" keep the old ones.
 
     In JSON the message's own header changes too, in XML only the envelope. Raises ValueError when the body is neither a
@@ -247,7 +247,7 @@ def readdress(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
     return orjson.dumps(envelope)
 
 
-def _fresh_fields(fresh: Fresh) -> dict[str, str]:
+def _fresh_fields(fresh: MessageIdentity) -> dict[str, str]:
     return {
         "distributionID": fresh.distribution_id,
         "senderID": fresh.sender,
@@ -269,7 +269,7 @@ def _set_recipient(envelope: dict[str, Any], recipient: str) -> None:
     address["explicitAddressValue"] = recipient
 
 
-def _readdressed_xml(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
+def _readdressed_xml(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     fields = {} if fresh is None else _fresh_fields(fresh)
     if recipient:
         fields["explicitAddressValue"] = recipient

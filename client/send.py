@@ -20,7 +20,7 @@ from client.connect import (
     connected,
     refusals,
 )
-from client.messages import Fresh, Summary, new_id, readdress, summary
+from client.messages import MessageIdentity, Summary, new_id, readdress, summary
 from client.reconnect import Retries
 from router import names
 from router.core.clients import Client, Naming
@@ -52,7 +52,7 @@ def fresh_body(body: bytes, client_id: str, recipient: str = "", now: datetime |
     Raises ClientError if the body has no envelope.
     """
     sent_at = now or datetime.now().astimezone()
-    return _readdressed(body, Fresh(new_id(client_id, str(uuid4())), client_id, sent_at), recipient)
+    return _readdressed(body, MessageIdentity(new_id(client_id, str(uuid4())), client_id, sent_at), recipient)
 
 
 def with_recipient(body: bytes, recipient: str) -> bytes:
@@ -60,7 +60,7 @@ def with_recipient(body: bytes, recipient: str) -> bytes:
     return _readdressed(body, None, recipient)
 
 
-def _readdressed(body: bytes, fresh: Fresh | None, recipient: str) -> bytes:
+def _readdressed(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     try:
         return readdress(body, fresh, recipient)
     except ValueError:

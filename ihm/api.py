@@ -29,7 +29,7 @@ from ihm.hub import Hub
 from ihm.operations import flows, operations, overview
 from ihm.parties import Party
 from ihm.preview import preview
-from ihm.requests import COOKIE, Wrong, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
+from ihm.requests import COOKIE, ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import connection_steps, facts, message_steps
 from router.core.clients import Format as ClientFormat
 from router.observe.audit import Audit
@@ -52,7 +52,7 @@ async def enter(request: Request) -> Response:
     hub = hub_of(request)
     cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
     if cookie is None or (guest := hub.access.guest(cookie)) is None:
-        raise Wrong(401, "Cette invitation n'est plus valable.", "This invitation is no longer valid.")
+        raise ApiError(401, "Cette invitation n'est plus valable.", "This invitation is no longer valid.")
     Audit.of(hub.parties.config).note("ihm enter", guest=guest.name, clients=guest.clients)
     entered = answer({"clients": guest.clients})
     is_secure = request.url.scheme == "https" or hub.parties.config.ihm.url.startswith("https:")
@@ -121,7 +121,7 @@ async def message(request: Request) -> Response:
 def _found(hub: Hub, party: Party, identifier: str) -> Message:
     found = hub.history.message(party.vhost, party.client.id, identifier)
     if found is None:
-        raise Wrong(404, "Ce client n'a pas ce message.", "This client has no such message.")
+        raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
     return found
 
 
@@ -184,7 +184,7 @@ async def acknowledge(request: Request) -> Response:
     found = _found(hub, party, request.path_params["id"])
     body = hub.history.body(found, party.client.id)
     if body is None or found.recipient != party.client.id:
-        raise Wrong(409, "Ce message n'a pas été reçu ici.", "This message was not received here.")
+        raise ApiError(409, "Ce message n'a pas été reçu ici.", "This message was not received here.")
     step = request.query_params.get("step", RECEIVED)
     read, pack = summary(body), hub.parties.packs[party.vhost]
     if step == RECEIVED:
@@ -218,13 +218,13 @@ async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) ->
         async with asyncio.timeout(SEND_SECONDS):
             await send(hub.parties.config, party.client.id, body, kind=kind, vhost=party.vhost)
     except TimeoutError:
-        raise Wrong(
+        raise ApiError(
             504,
             "Le broker n'a pas confirmé : le message est peut-être parti. Renvoyez le même.",
             "The broker did not confirm: the message may have left. Send the same again.",
         ) from None
     except (ClientError, SettingsError, OSError, sqlite3.Error) as error:
-        raise Wrong(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
+        raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
     return answer({"id": row.id})
 
 
@@ -259,7 +259,7 @@ async def draft(request: Request) -> Response:
     else:
         body = stories.message(asked.get("story", ""), pack, party.client.id, recipient, asked.get("case", ""))
     if body is None:
-        raise Wrong(404, "Ce message n'est plus là.", "This message is no longer there.")
+        raise ApiError(404, "Ce message n'est plus là.", "This message is no longer there.")
     return Response(body, media_type="text/plain; charset=utf-8")
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from starlette.requests import Request
 from starlette.responses import Response
 
-from ihm.requests import Wrong, answer, hub_of
+from ihm.requests import ApiError, answer, hub_of
 from validators import Pack
 from validators.documents import Document, convert_document, judge, verdict
 from validators.xml.writing import Unwritable
@@ -27,7 +27,7 @@ async def convert(request: Request) -> Response:
     try:
         text = convert_document(pack, judged, "json" if judged.format == "xml" else "xml")
     except Unwritable as error:
-        raise Wrong(422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}") from None
+        raise ApiError(422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}") from None
     return Response(text, media_type="text/plain; charset=utf-8")
 
 
@@ -48,5 +48,5 @@ def _pack(request: Request) -> Pack:
     name = request.query_params.get("pack", "v3")
     if name not in by_name:
         known = ", ".join(by_name)
-        raise Wrong(404, f"Pas de modèles {name!r} ; il y a {known}.", f"No model pack {name!r}; there are {known}.")
+        raise ApiError(404, f"Pas de modèles {name!r} ; il y a {known}.", f"No model pack {name!r}; there are {known}.")
     return by_name[name]

@@ -19,7 +19,7 @@ from msgspec import Struct
 from admin.watch import recent
 from admin.watch.database import Transaction, open_database
 from admin.watch.state import State, Status, is_answer
-from router.core.message_ids import redacted
+from router.core.message_ids import redact
 from router.observe.events import MessageEvent
 
 KEPT_SECONDS: Final = 7 * 86_400
@@ -86,7 +86,7 @@ class Message(Struct, frozen=True):
 
     @property
     def key(self) -> Key:
-        return self.vhost, redacted(self.id), self.publisher
+        return self.vhost, redact(self.id), self.publisher
 
 
 class History:
@@ -203,7 +203,7 @@ class History:
         """Return the client's message with this id, or None."""
         row = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND id = :id ORDER BY publisher != :client LIMIT 1",
-            {"vhost": vhost, "client": client, "id": redacted(identifier)},
+            {"vhost": vhost, "client": client, "id": redact(identifier)},
         ).fetchone()
         return None if row is None else Message(*row)
 
@@ -217,7 +217,7 @@ class History:
 
     def status(self, message: Message) -> Status | None:
         """Return what the hub's events say of a message, or None before the first one."""
-        return _by_key(recent.read_statuses(self._database, redacted(message.id))).get(message.key)
+        return _by_key(recent.read_statuses(self._database, redact(message.id))).get(message.key)
 
     def body(self, message: Message, client: str) -> bytes | None:
         """Return a message's body as this client wrote or read it."""

@@ -18,7 +18,7 @@ from client.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from ihm.contents import message_of
 from ihm.history import History
 from ihm.parties import Parties, Party
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 from router.broker.management import ManagementError, monitor_api
 from router.settings.strict import SettingsError
 
@@ -59,7 +59,7 @@ class Mailboxes:
             self._open[name] -= 1
 
     async def close(self) -> None:
-        await cancelled(*self._readers.values())
+        await cancel_all(*self._readers.values())
 
     async def _read(self, party: Party) -> None:
         reading = asyncio.create_task(self._keep_reading(party))
@@ -69,7 +69,7 @@ class Mailboxes:
                 await asyncio.sleep(1.0)
                 closed_at = None if self._open[party.name] else closed_at or time.monotonic()
         finally:
-            await cancelled(reading)
+            await cancel_all(reading)
             self._tell(party, Reading("nobody"))
 
     async def _keep_reading(self, party: Party) -> None:

@@ -17,7 +17,7 @@ from admin.watch.state import State
 from client.connect import ClientError
 from ihm.event_stream import EventStream
 from ihm.hub import Hub
-from ihm.requests import Wrong, answer, guest_of, hub_of, number_of
+from ihm.requests import ApiError, answer, guest_of, hub_of, number_of
 from router.settings.strict import SettingsError
 
 MAP_SECONDS: Final = 0.25
@@ -26,7 +26,7 @@ DIRECTORY_SECONDS: Final = 2.0
 
 def _require_operator(request: Request) -> None:
     if not guest_of(request).is_operator:
-        raise Wrong(404, "Cette page est celle des exploitants.", "This page is for operators.")
+        raise ApiError(404, "Cette page est celle des exploitants.", "This page is for operators.")
 
 
 async def overview(request: Request) -> Response:
@@ -47,13 +47,13 @@ async def operations(request: Request) -> Response:
         try:
             found = await asyncio.to_thread(by_id, config, identifier, notes.append)
         except EventsError as error:
-            raise Wrong(502, f"Aucun journal ne peut être lu : {error}", f"No log can be read: {error}") from None
+            raise ApiError(502, f"Aucun journal ne peut être lu : {error}", f"No log can be read: {error}") from None
     else:
         parties, since_seconds = (asked.get("from", ""), asked.get("to", "")), number_of(request, "since", 600)
         try:
             found, cut = await asyncio.to_thread(by_parties, config, *parties, since_seconds)
         except EventsError as error:
-            raise Wrong(
+            raise ApiError(
                 502,
                 f"Cette machine seulement : cherchez un identifiant, dans son journal. ({error})",
                 f"This machine only: search an id, in its log. ({error})",

@@ -9,7 +9,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from admin.route import decision_about
-from ihm.requests import Wrong, answer, hub_of, playable_of
+from ihm.requests import ApiError, answer, hub_of, playable_of
 from router.core.clients import Client
 from router.core.decisions import Forward, Refuse, Relay, Rules
 from validators import Pack
@@ -33,7 +33,7 @@ async def preview(request: Request) -> Response:
     party = await playable_of(request)
     rules = await hub_of(request).parties.rules(party.vhost)
     if rules is None:
-        raise Wrong(404, "Ce vhost n'existe plus.", "This vhost is gone.")
+        raise ApiError(404, "Ce vhost n'existe plus.", "This vhost is gone.")
     # In a thread: a body made to cost may take a second.
     return answer(await asyncio.to_thread(preview_of, rules, party.client, await request.body()))
 

@@ -18,7 +18,7 @@ from ihm.parties import Party
 COOKIE: Final = "hubex"
 
 
-class Wrong(HTTPException):
+class ApiError(HTTPException):
     """A request failed. It carries the reason in French and in English."""
 
     def __init__(self, status: int, french: str, english: str) -> None:
@@ -40,36 +40,36 @@ def find_guest(request: Request) -> Guest | None:
 
 
 def guest_of(request: Request) -> Guest:
-    """Return the guest who makes the request. Raises Wrong (401)."""
+    """Return the guest who makes the request. Raises ApiError (401)."""
     guest = find_guest(request)
     if guest is None:
-        raise Wrong(401, "Ouvrez le lien de votre invitation.", "Open the link of your invitation.")
+        raise ApiError(401, "Ouvrez le lien de votre invitation.", "Open the link of your invitation.")
     return guest
 
 
 def number_of(request: Request, name: str, default: float) -> float:
-    """Parse a numeric query parameter. Raises Wrong (400)."""
+    """Parse a numeric query parameter. Raises ApiError (400)."""
     try:
         return float(request.query_params.get(name) or default)
     except ValueError:
-        raise Wrong(400, f"`{name}` n'est pas un nombre.", f"`{name}` is no number.") from None
+        raise ApiError(400, f"`{name}` n'est pas un nombre.", f"`{name}` is no number.") from None
 
 
 async def party_of(request: Request) -> Party:
-    """Return the client named in the URL, if the guest is invited for it. Raises Wrong (401, 404)."""
+    """Return the client named in the URL, if the guest is invited for it. Raises ApiError (401, 404)."""
     guest = guest_of(request)
     name = request.path_params["client"]
     party = await hub_of(request).parties.named(name) if name.partition("@")[0] in guest.clients else None
     if party is None:
-        raise Wrong(404, "Ce client n'existe pas, ou vous n'y êtes pas invité.", "No such client, or not yours.")
+        raise ApiError(404, "Ce client n'existe pas, ou vous n'y êtes pas invité.", "No such client, or not yours.")
     return party
 
 
 async def playable_of(request: Request) -> Party:
-    """Return the client named in the URL, if the guest may act as it. Raises Wrong (401, 403, 404)."""
+    """Return the client named in the URL, if the guest may act as it. Raises ApiError (401, 403, 404)."""
     party = await party_of(request)
     if not party.playable:
-        raise Wrong(
+        raise ApiError(
             403,
             "Ce client a son propre logiciel : seuls ses états sont montrés.",
             "This client has software of its own: only its states are shown.",

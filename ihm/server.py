@@ -30,10 +30,10 @@ from ihm.hub import Hub
 from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
-from ihm.requests import Wrong
+from ihm.requests import ApiError
 from ihm.specs import serving
 from ihm.specs.site import Site
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 from router.broker.monitor import monitor_of
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
@@ -77,7 +77,7 @@ def _is_foreign(request: Request) -> bool:
 
 async def _wrong(request: Request, error: Exception) -> Response:
     assert isinstance(error, HTTPException)
-    known = isinstance(error, Wrong)
+    known = isinstance(error, ApiError)
     text = error.detail if known else '{"fr": "Rien ici.", "en": "Nothing here."}'
     return Response(f'{{"error": {text}}}', error.status_code, media_type="application/json")
 
@@ -100,7 +100,7 @@ def application(config: Config) -> Starlette:
         try:
             yield
         finally:
-            await cancelled(*tasks)
+            await cancel_all(*tasks)
             await mailboxes.close()
             history.close()
             access.close()

@@ -5,7 +5,7 @@ from datetime import datetime
 from msgspec import Struct
 
 from client.acknowledge import acknowledgement
-from client.messages import Fresh, new_id, readdress, sample_case, summary
+from client.messages import MessageIdentity, new_id, readdress, sample_case, summary
 from client.send import CONFIRM_TIMEOUT_SECONDS, publish_key
 from router import names
 from router.core.clients import Client, Format
@@ -82,8 +82,8 @@ def sample_for(client: Client, recipient: str, pack: Pack, unique: str, now: dat
 
     `now` must have an offset, and `unique` ends the id.
     """
-    case = readdress(sample_case(), Fresh(new_id(client.id, unique), client.id, now), recipient)
-    answered = readdress(case, Fresh(new_id(recipient, unique), recipient, now), client.id)
+    case = readdress(sample_case(), MessageIdentity(new_id(client.id, unique), client.id, now), recipient)
+    answered = readdress(case, MessageIdentity(new_id(recipient, unique), recipient, now), client.id)
     _, answer = acknowledgement(summary(answered), client.id, unique, now, step="")
     for kind, body in ((names.MESSAGE, case), (names.ACK, answer)):
         if not pack.check_message(body):

@@ -30,7 +30,7 @@ from client.inboxes import Inboxes, Received
 from client.messages import printable, summary
 from client.send import Sent, fresh_body, publish
 from router import names
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 from router.core.clients import Client
 from router.observe.events import MessageEvent
 from router.settings.config import Config
@@ -186,4 +186,4 @@ async def _watched(*work: Coroutine[Any, Any, Any]) -> AsyncIterator[list[asynci
     try:
         yield tasks
     finally:
-        await cancelled(*tasks)
+        await cancel_all(*tasks)

@@ -20,7 +20,7 @@ from admin.demo.play import Party, joined
 from admin.demo.script import Role, Scene, Script
 from client.acknowledge import answer_to
 from client.connect import ClientError, directory_in_force
-from client.messages import Fresh, Summary, new_id, new_message, printable, summary
+from client.messages import MessageIdentity, Summary, new_id, new_message, printable, summary
 from client.send import kind_of, publish
 from router.core.clients import Format
 from router.settings.config import Config
@@ -87,7 +87,7 @@ async def play_story(cast: Mapping[Role, Actor], opened_by: Role, show: Callable
     arrived: list[bytes] = []
     for scene in script.write_scenes():
         sender, recipient, started = cast[scene.sender], cast[scene.recipient], time.perf_counter()
-        fresh = Fresh(new_id(sender.id, str(uuid4())), sender.id, datetime.now().astimezone())
+        fresh = MessageIdentity(new_id(sender.id, str(uuid4())), sender.id, datetime.now().astimezone())
         message = new_message(fresh, recipient.id, scene.kind, "Exercise", scene.use_case)
         try:
             async with asyncio.timeout(LATE_SECONDS):

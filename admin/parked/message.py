@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.headers import entry
-from router.amqp.properties import numbered
+from router.amqp.properties import encode_halves
 from router.core.assignment import shard_of
 from router.core.delivery import Delivery, Role
 from router.core.directory import Directory
@@ -105,5 +105,5 @@ def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output |
         headers.append(entry(names.HEADER_HISTORY, history))
     headers.append(entry(names.HEADER_ORIGIN, names.ORIGIN_REPLAY))
     headers.append(entry(names.HEADER_POSSIBLE_DUPLICATE, True))
-    halves = numbered(properties, b"".join(headers), None)
+    halves = encode_halves(properties, b"".join(headers), None)
     return Output(OutputKind.RETRY, delivery, names.SHARD_EXCHANGE, queue, *halves, delivery.body)

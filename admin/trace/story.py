@@ -10,7 +10,7 @@ from msgspec import Struct
 from admin.watch.state import State, Status, statuses
 from client.messages import printable
 from router import names
-from router.core.message_ids import ERROR_STEP, redacted
+from router.core.message_ids import ERROR_STEP, redact
 from router.observe.events import Action, MessageEvent
 
 IN_INBOX: Final = "in inbox, nothing has shown that it was read"
@@ -51,7 +51,7 @@ class Message(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 def logged_forms(identifier: str) -> set[str]:
     """Return the forms that an id may have in an event: as it is, or redacted if it does not look like an id."""
-    return {identifier, redacted(identifier)}
+    return {identifier, redact(identifier)}
 
 
 def find_related_events(find: Callable[[Collection[str]], list[MessageEvent]], identifier: str) -> list[MessageEvent]:

@@ -20,7 +20,7 @@ from admin.watch.notices import Notices
 from admin.watch.pages import WatchPages
 from admin.watch.store import Store
 from client.connect import watch_login
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 from router.broker.monitor import monitor_of
 from router.observe.events import MessageEvent
 from router.settings.config import Config
@@ -63,7 +63,7 @@ class Watch:
         work = stop.wait(), self._listener.run(), self._notices.run(), self._trim_often()
         tasks = [asyncio.create_task(each) for each in work]
         done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        await cancelled(*pending)
+        await cancel_all(*pending)
         if self._spans is not None:
             self._spans.close()
         for task in done:

@@ -11,7 +11,7 @@ import orjson
 from bench.bodies import PACK, Bodies
 from bench.micro.conversions import V3, conversion
 from router.amqp import writer
-from router.amqp.properties import numbered, parse
+from router.amqp.properties import encode_halves, parse
 from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event, Inbound
 from router.conversions.convert import Side
 from router.core import outputs
@@ -118,7 +118,7 @@ def frames_out(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
 
 
 def properties(messages: list[Delivery], _: Rules) -> Callable[[], object]:
-    return lambda: [numbered(parse(PROPERTIES), b"", None) for _ in messages]
+    return lambda: [encode_halves(parse(PROPERTIES), b"", None) for _ in messages]
 
 
 def envelope(messages: list[Delivery], _: Rules) -> Callable[[], object]:

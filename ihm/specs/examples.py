@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import orjson
 
-from client.messages import Fresh, new_id, new_message
+from client.messages import MessageIdentity, new_id, new_message
 from ihm.specs.fields import Field, Models
 from validators.manifest import UseCase
 from validators.pattern_words import DATE_TIME, example_of
@@ -29,9 +29,9 @@ def example(models: Models, root: str) -> Any:
     return _group("", inside, models)
 
 
-def whole(models: Models, case: UseCase, sender: str, recipient: str, fresh: Fresh | None = None) -> bytes:
+def whole(models: Models, case: UseCase, sender: str, recipient: str, fresh: MessageIdentity | None = None) -> bytes:
     """Return an example as a whole message. Without `fresh`, its id and date are always the same."""
-    fresh = fresh or Fresh(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
+    fresh = fresh or MessageIdentity(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
     kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(case.model, "Report")
     content = {case.root: example(models, case.root)}
     return new_message(fresh, recipient, kind, "Exercise", content, has_header=case.header)

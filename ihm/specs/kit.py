@@ -12,7 +12,7 @@ from uuid import uuid4
 import orjson
 
 from client.acknowledge import answer_to
-from client.messages import Fresh, new_id, summary
+from client.messages import MessageIdentity, new_id, summary
 from deploy.pki.stores import PASSWORD, key_store, split, trust_store
 from ihm.specs import clients
 from ihm.specs.asyncapi import ACK_MODEL, sendable
@@ -99,7 +99,7 @@ def _samples(directory: Directory, client: Client, models: Models, pack: Pack) -
     health = (other.id for other in directory.clients if other.is_health)
     recipient = client.id if client.is_health else next(health, "fr.health.hub.samu050")
     for case in sendable(models, client):
-        fresh = Fresh(new_id(client.id, str(uuid4())), client.id, datetime.now().astimezone())
+        fresh = MessageIdentity(new_id(client.id, str(uuid4())), client.id, datetime.now().astimezone())
         body = whole(models, case, client.id, recipient, fresh)
         is_answer = case.model == ACK_MODEL
         yield _written(case.model, answer_to(summary(body), client.id, pack) if is_answer else body, client, pack)

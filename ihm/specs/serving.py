@@ -13,7 +13,7 @@ from starlette.routing import Route
 from ihm.downloads import note_download
 from ihm.hub import Hub
 from ihm.parties import Party
-from ihm.requests import Wrong, guest_of, hub_of, party_of
+from ihm.requests import ApiError, guest_of, hub_of, party_of
 from ihm.specs.fields import Models
 from ihm.specs.kit import kit, zipped
 from ihm.specs.site import Site
@@ -51,7 +51,9 @@ async def _kit(request: Request) -> Response:
         identity = await asyncio.to_thread(_identity, hub.parties.config, party)
         content = await asyncio.to_thread(_zipped_kit, hub, party, directory, identity)
     except (OSError, PkiError) as error:
-        raise Wrong(500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}") from None
+        raise ApiError(
+            500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}"
+        ) from None
     note_download(Audit.of(hub.parties.config), guest_of(request).name, party.client.id, identity)
     # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
     guest_of(request)

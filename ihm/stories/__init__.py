@@ -14,7 +14,7 @@ from uuid import uuid4
 
 import orjson
 
-from client.messages import USE_CASES, Fresh, date_time, new_id, new_message
+from client.messages import USE_CASES, MessageIdentity, date_time, new_id, new_message
 from router.core.perimeter import MAY_LEAVE
 from validators import Pack
 
@@ -48,16 +48,18 @@ def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "
     owner, _, number = (case_id or f"{sender}.EX{unique[:8]}").rpartition(".")
     made = {_OWNER: owner, _AUTHOR: sender, _NUMBER: number, _UNIQUE: unique}
     content = orjson.loads(_renewed(_text(name), made, now))
-    return _around(content, pack, Fresh(new_id(sender, unique), sender, now), recipient, card.get("kind", "Report"))
+    return _around(
+        content, pack, MessageIdentity(new_id(sender, unique), sender, now), recipient, card.get("kind", "Report")
+    )
 
 
 def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
     """Build a new message with an empty use case."""
-    fresh = Fresh(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())
+    fresh = MessageIdentity(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())
     return _around({root: {}}, pack, fresh, recipient, {"reference": "Ack", "error": "Error"}.get(root, "Report"))
 
 
-def _around(content: dict[str, Any], pack: Pack, fresh: Fresh, recipient: str, kind: str) -> bytes:
+def _around(content: dict[str, Any], pack: Pack, fresh: MessageIdentity, recipient: str, kind: str) -> bytes:
     has_header = all(case.header for case in pack.manifest.use_cases if case.root in content)
     return new_message(fresh, recipient, kind, "Exercise", content, has_header=has_header)
 

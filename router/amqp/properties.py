@@ -143,7 +143,7 @@ def _read(raw: bytes) -> Properties:
 _read_once: Final = lru_cache(CACHED)(_read)
 
 
-def numbered(properties: Properties, headers: bytes, expiration_ms: int | None) -> tuple[bytes, bytes]:
+def encode_halves(properties: Properties, headers: bytes, expiration_ms: int | None) -> tuple[bytes, bytes]:
     """Encode the properties of an output in two halves, to be joined by the 8 bytes of its publish number.
 
     Of `properties` the content type and the two ids are written; the output is always persistent. `headers` are encoded
@@ -190,4 +190,4 @@ def _short(text: str) -> bytes:
 
 
 pack_number = _U64.pack
-"""Encodes the publish number as the 8 bytes between the two halves of `numbered`."""
+"""Encodes the publish number as the 8 bytes between the two halves of `encode_halves`."""

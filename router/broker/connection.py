@@ -299,7 +299,7 @@ def is_cancelled() -> bool:
     return task is not None and task.cancelling() > 0
 
 
-async def cancelled(*tasks: "asyncio.Task[Any]") -> None:
+async def cancel_all(*tasks: "asyncio.Task[Any]") -> None:
     """Cancel the tasks and wait for them, ignoring their errors. Repeat the cancel, since aiormq may swallow it."""
     left = set(tasks)
     while left:

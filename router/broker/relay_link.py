@@ -15,7 +15,7 @@ from yarl import URL
 
 from router.amqp.properties import publish_number
 from router.amqp.reader import Blocked, Confirm, Content, Event
-from router.broker.connection import Link, PersistentLink, cancelled
+from router.broker.connection import Link, PersistentLink, cancel_all
 from router.broker.half_open_probe import ProbeLink
 from router.core.ledger import UnconfirmedOutputs
 from router.core.outcomes import CircuitBreaker, Outcome, OutputKind
@@ -80,7 +80,7 @@ class RelayLink(PersistentLink):
 
     async def close(self) -> None:
         """Close both connections without waiting for outstanding confirms."""
-        await cancelled(*self._tasks)
+        await cancel_all(*self._tasks)
         self._probing.abort()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:

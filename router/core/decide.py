@@ -54,7 +54,7 @@ from router.core.message_ids import (
     first_id,
     look_like_ids,
     read_reference,
-    redacted,
+    redact,
 )
 from router.core.overdue import Overdue, overdue_cause
 from router.core.perimeter import is_leaving_report, kept_inside
@@ -257,12 +257,12 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
     if message_id == identifier:
         message_id = ""
     if not look_like_ids(identifier + about):
-        identifier, about = redacted(identifier), redacted(about)
+        identifier, about = redact(identifier), redact(about)
     known = rules.directory.routes.clients  # ids in the directory may have unusual characters and are never redacted
     return Facts(
         identifier,
-        sender if sender in known else redacted(sender),
-        recipient if recipient in known else redacted(recipient),
+        sender if sender in known else redact(sender),
+        recipient if recipient in known else redact(recipient),
         envelope.distributionKind,
         use_case,
         about,
@@ -469,7 +469,7 @@ def _from_dead_parked(delivery: Delivery, rules: Rules, now: float) -> Decision:
     properties = delivery.properties
     reference = properties.text(names.HEADER_REFERENCE) if properties is not None else ""
     reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
-    facts = Facts(distribution_id=redacted(reference))
+    facts = Facts(distribution_id=redact(reference))
     unreported = properties.text(names.HEADER_UNREPORTED) if properties is not None else ""
     if unreported == names.REASON_OVERDUE:
         return _overdue_notice(delivery, rules, now, client)
@@ -486,7 +486,7 @@ def _overdue_notice(delivery: Delivery, rules: Rules, now: float, client: Client
     """Make the report that the watch asks for (docs/delivery.md#overdue)."""
     overdue, clients = msgspec.json.decode(delivery.body, type=Overdue), rules.directory.routes.clients
     reference, client_id = overdue.distributionID, delivery.publisher
-    facts = Facts(redacted(reference), redacted(overdue.senderID), redacted(overdue.recipient))
+    facts = Facts(redact(reference), redact(overdue.senderID), redact(overdue.recipient))
     if client is None or delivery.left_ms(now) <= 0:
         return Discard(names.REASON_OVERDUE, client_id, facts)
     phone = clients[overdue.recipient].phone if overdue.recipient in clients else ""

@@ -1,7 +1,7 @@
 """Extracts the ids by which people search for a message in logs, events and spans. `decide.py` checks them.
 
 Law: only what looks like an id is recorded. Anything else in an id field might describe a patient, and is replaced by a
-digest (`redacted`). The ids of message and case are found in the undecoded JSON of the content.
+digest (`redact`). The ids of message and case are found in the undecoded JSON of the content.
 """
 
 import re
@@ -22,7 +22,7 @@ look_like_ids: Final = re.compile(rf"{_CHARACTERS}{{0,{MAX_ID_CHARACTERS}}}").fu
 """Matches one id, or several joined, that may be logged unredacted."""
 
 
-def redacted(identifier: str) -> str:
+def redact(identifier: str) -> str:
     """Return an id as logs may show it: truncated, or as `sha256:` and 16 digits if it does not look like an id."""
     short = cut(identifier)
     if look_like_ids(short):

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.headers import entry
-from router.amqp.properties import CONVERSION_MAX_BYTES, numbered, own, pack_number, with_content_type
+from router.amqp.properties import CONVERSION_MAX_BYTES, encode_halves, own, pack_number, with_content_type
 from router.conversions.context import own_id
 from router.core.clients import Client
 from router.core.decide import parked_cause
@@ -74,7 +74,7 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
         headers += _conversion_header(decision.converted_to.value, decision.lost, decision.filled)
     if properties.content_type != decision.content_type:
         properties = with_content_type(properties, decision.content_type)
-    first, last = numbered(properties, headers, decision.expiration_ms)
+    first, last = encode_halves(properties, headers, decision.expiration_ms)
     return Output(_FORWARD, delivery, names.INBOX_EXCHANGE, decision.queue, first, last, decision.body)
 
 
@@ -93,7 +93,7 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
             properties.client_headers(rules.forwarded_headers),
         )
     )
-    halves = numbered(properties, headers, decision.expiration_ms)
+    halves = encode_halves(properties, headers, decision.expiration_ms)
     unit: list[Output] = []
     for body in decision.bodies:
         made = Output(OutputKind.RELAY, delivery, names.INBOX_EXCHANGE, decision.queue, *halves, body)
@@ -120,11 +120,11 @@ def _hub_headers(delivery: Delivery, client_id: str, now: float) -> bytes:
 def record(delivery: Delivery, body: bytes) -> Output:
     """Return the publish of a record about vehicles to its stream."""
     return Output(
-        OutputKind.RECORD, delivery, names.CASES, names.CASES, *numbered(own("application/json"), b"", None), body
+        OutputKind.RECORD, delivery, names.CASES, names.CASES, *encode_halves(own("application/json"), b"", None), body
     )
 
 
-def refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> Output | None:
+def build_refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> Output | None:
     """Return the publish of an error report, or None if nobody gets one."""
     client = decision.client
     if client is None:
@@ -142,7 +142,7 @@ def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: flo
         )
     )
     properties = delivery.properties or _NO_PROPERTIES
-    halves = numbered(properties, headers, _parked_ms(delivery, decision, rules.pack, now))
+    halves = encode_halves(properties, headers, _parked_ms(delivery, decision, rules.pack, now))
     copy = Output(OutputKind.PARK, delivery, names.PARKED, names.PARKED, *halves, delivery.body)
     if decision.client is not None:
         text, is_final = parked_cause(delivery, decision.reason), delivery.died_in_inbox
@@ -173,7 +173,7 @@ def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
         headers += entry(names.HEADER_DEATH, " ".join(delivery.death()))
     elif delivery.role is Role.DEAD_PARKED and (unreported := delivery.properties.text(names.HEADER_UNREPORTED)):
         headers += entry(names.HEADER_UNREPORTED, unreported)
-    halves = numbered(delivery.properties, headers, None)
+    halves = encode_halves(delivery.properties, headers, None)
     return Output(OutputKind.RETRY, delivery, delay.name, delivery.queue, *halves, delivery.body)
 
 
@@ -189,7 +189,7 @@ def report_retry(delivery: Delivery, now: float) -> Output:
             entry(names.HEADER_UNREPORTED, parked_reason),
         )
     )
-    halves = numbered(delivery.properties or _NO_PROPERTIES, headers, None)
+    halves = encode_halves(delivery.properties or _NO_PROPERTIES, headers, None)
     delay = names.RETRY_QUEUES[0].name
     return Output(OutputKind.REPORT_RETRY, delivery, delay, names.DEAD_PARKED, *halves, delivery.body)
 
@@ -256,7 +256,7 @@ def _report(kind: OutputKind, delivery: Delivery, client: Client, said: Refuse, 
     about = Report(route.reader, recipient, code, str(cause), reference)  # JSON encoders take no `Cause`
     content_type, body = report(about, identifier, rules.pack_in(route.vhost), now)
     headers = (_POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"") + (b"" if said.is_final else _NOT_FINAL)
-    halves = numbered(own(content_type), headers, None)
+    halves = encode_halves(own(content_type), headers, None)
     made = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)
     made.vhost = "" if route.vhost == rules.vhost else route.vhost
     return made

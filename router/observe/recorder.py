@@ -19,7 +19,7 @@ from router.core.decisions import Convert, Decision, Discard, Forward, Park, Ref
 from router.core.delivery import Delivery, Role
 from router.core.envelope import is_error_report
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cut
-from router.core.message_ids import redacted
+from router.core.message_ids import redact
 from router.core.outcomes import Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.observe import events
@@ -324,4 +324,4 @@ def _traceparent(delivery: Delivery) -> str:
 def _reference(decision: Decision) -> str:
     """Return the distributionID found in the bytes of an unreadable body, or ""."""
     found = decision.reference if isinstance(decision, Refuse | Park) else ""
-    return redacted(found) if found != names.NO_REFERENCE else ""
+    return redact(found) if found != names.NO_REFERENCE else ""

@@ -19,7 +19,7 @@ from typing import Any, Final
 import uvloop
 from yarl import URL
 
-from router.broker.connection import cancelled, own_url
+from router.broker.connection import cancel_all, own_url
 from router.broker.directory_reader import DirectoryLink
 from router.broker.monitor import monitor_of
 from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, read_nothing
@@ -106,10 +106,10 @@ class Worker:
             loop.create_task(self._stop_now.wait()),
         ]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-        await cancelled(*tasks, *others)
+        await cancel_all(*tasks, *others)
         self._flush()
         await events.drain()
-        await cancelled(publishing)
+        await cancel_all(publishing)
         self._link.finish(self._counts.changes())
         self._log.close(2.0)
         failed = any(not task.cancelled() and task.exception() is not None for task in (*tasks, following))

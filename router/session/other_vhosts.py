@@ -11,7 +11,7 @@ from functools import partial
 from yarl import URL
 
 from router.broker.cases_link import CasesLink
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 from router.broker.relay_link import Answered, RelayLink
 from router.core.fleets import Fleets
 from router.core.outputs import Output
@@ -60,7 +60,7 @@ class OtherVhosts:
     async def close(self) -> None:
         """Close all links, without waiting for outstanding confirms."""
         if self._reading is not None:
-            await cancelled(self._reading)
+            await cancel_all(self._reading)
         await asyncio.gather(*[link.close() for link in self._links.values()])
 
 

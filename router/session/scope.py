@@ -7,7 +7,7 @@ import time
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 from router.core.outcomes import SCOPES, Failure, Scope
 from router.errors import BrokerError
 
@@ -67,7 +67,7 @@ class ConnectionScope:
     async def cancel_tasks(self) -> None:
         """Cancel all tasks and wait for them, including any that are started meanwhile."""
         while self._tasks:
-            await cancelled(*self._tasks)
+            await cancel_all(*self._tasks)
 
     async def answer(self, work: Coroutine[Any, Any, T], timeout_seconds: float, silent: str) -> T:
         """Await a call on the publishing connection; raise BrokerError(`silent`) if it does not answer in time.

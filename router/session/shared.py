@@ -10,7 +10,7 @@ from router.core.decisions import Refuse, Rules
 from router.core.delivery import Delivery, Role
 from router.core.fleets import Fleets
 from router.core.outcomes import CircuitBreaker, Outcome, OutputKind, Step
-from router.core.outputs import Output, refusal
+from router.core.outputs import Output, build_refusal
 from router.session.outbox import Outbox
 
 
@@ -91,4 +91,4 @@ class Shared:
         """Return the error report about a delivery, or None if nobody gets one."""
         if refused.client is not None and refused.client.inbox(names.INFO) in self.breaker.open:
             delivery.possible_duplicate = True
-        return refusal(delivery, refused, self.rules, wall)
+        return build_refusal(delivery, refused, self.rules, wall)

@@ -12,7 +12,7 @@ from pamqp.commands import Basic, Queue
 from deploy.local import LocalCluster
 from router import names
 from router.broker.cases_link import CasesLink
-from router.broker.connection import amqp_url, cancelled
+from router.broker.connection import amqp_url, cancel_all
 from router.conversions.vehicles import Fleet
 from router.core.clients import Client, Format
 from router.core.fleets import Fleets
@@ -199,7 +199,7 @@ def test_a_new_stream_is_read_from_its_beginning_and_no_older_record_counts(hub:
             restore(copies)
             reading = asyncio.create_task(link.run())
             caught_up = await link.catch_up(30.0)
-            await cancelled(reading)
+            await cancel_all(reading)
             assert caught_up and fleets.get("samu", "case", time.time()) == known
             fleets.put("samu", "case", newer, time.time(), MIB)
 

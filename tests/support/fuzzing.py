@@ -61,7 +61,7 @@ def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
         case Forward():
             made = outputs.forward(one, decision, RULES, now)
         case Refuse():
-            made = outputs.refusal(one, decision, RULES, now)
+            made = outputs.build_refusal(one, decision, RULES, now)
             assert (made is None) == (decision.client is None)
         case Park():
             made = outputs.build_parked_copy(one, decision, RULES, now)
@@ -69,7 +69,7 @@ def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
             made = outputs.build_parked_copy(one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now)
         case Discard():
             if decision.report is not None:
-                made = outputs.refusal(one, decision.report, RULES, now)
+                made = outputs.build_refusal(one, decision.report, RULES, now)
     if made is None:
         return decision, ()
     return decision, (made,) if made.then is None else (made, made.then)

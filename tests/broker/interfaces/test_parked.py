@@ -20,7 +20,7 @@ from client.connect import BrokerRefusal, directory_in_force
 from deploy.local import LocalCluster
 from router import names
 from router.core.clients import Client, Format
-from router.core.message_ids import redacted
+from router.core.message_ids import redact
 from router.settings.config import Config, load_config
 from tests.support.amqp import Properties
 from tests.support.hub import CHECKOUT, FENCE, SMALL_LIMITS, A, Hub, S, wait_until
@@ -190,7 +190,7 @@ def test_a_message_is_shown_by_its_distribution_id_as_often_as_it_was_parked(hub
     for identifier in ("a", sentence, "b", sentence):
         park(hub, body_of(identifier=identifier))
     _, first, _, second = ids(hub)
-    for asked in (sentence, redacted(sentence)):
+    for asked in (sentence, redact(sentence)):
         done = parked(hub, "show", asked)
         assert done.returncode == 0, done.stderr
         assert [line.split()[1] for line in done.stdout.splitlines() if line.startswith("id ")] == [first, second]

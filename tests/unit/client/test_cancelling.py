@@ -2,7 +2,7 @@ import asyncio
 import time
 
 from client.connect import run_within
-from router.broker.connection import cancelled
+from router.broker.connection import cancel_all
 
 
 async def deaf(cancels: int) -> None:
@@ -23,7 +23,7 @@ def test_tasks_end_though_they_miss_a_cancel() -> None:
     async def work() -> list[bool]:
         tasks = [asyncio.create_task(each) for each in (deaf(2), deaf(0), failing(), asyncio.sleep(0))]
         await asyncio.sleep(0.01)
-        await cancelled(*tasks)
+        await cancel_all(*tasks)
         return [task.cancelled() for task in tasks]
 
     assert asyncio.run(work()) == [True, True, False, False]

@@ -10,7 +10,7 @@ from client.messages import (
     JSON_TYPE,
     USE_CASES,
     XML_TYPE,
-    Fresh,
+    MessageIdentity,
     date_time,
     party,
     readdress,
@@ -21,7 +21,7 @@ from validators.dates import parse_date_time
 
 PARIS = timezone(timedelta(hours=1))
 NOW = datetime(2026, 2, 3, 4, 5, 6, 789_000, PARIS)
-FRESH = Fresh("fr.health.a_1", "fr.health.a", NOW)
+FRESH = MessageIdentity("fr.health.a_1", "fr.health.a", NOW)
 XML = b"""<?xml version="1.0"?>
 <edxlDistribution xmlns="urn:oasis:names:tc:emergency:EDXL:DE:2.0" xmlns:xlink="http://www.w3.org/1999/xlink">
   <distributionID>fr.health.b_7</distributionID><senderID> fr.health.b </senderID>

@@ -47,7 +47,7 @@ def decided(bomb: Bomb, sender: Client) -> tuple[Decision, float]:
     now, begun = time.time(), time.process_time()
     decision = decide(given, RULES, now)
     if isinstance(decision, Refuse):
-        outputs.refusal(given, decision, RULES, now)
+        outputs.build_refusal(given, decision, RULES, now)
     elif isinstance(decision, Forward):
         outputs.forward(given, decision, RULES, now)
     return decision, time.process_time() - begun

@@ -7,7 +7,7 @@ import pytest
 
 from admin.trace.live import Following
 from admin.trace.story import Message, describe_messages, find_related_events, message_text
-from router.core.message_ids import redacted as as_told
+from router.core.message_ids import redact as as_told
 from router.observe.events import MessageEvent, message_event
 from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
 

@@ -14,7 +14,7 @@ from router.amqp.headers import CACHED, CACHED_BYTES, MAX_HEADER_BYTES, MAX_TEXT
 from router.amqp.properties import (
     Properties,
     _read_once,
-    numbered,
+    encode_halves,
     own,
     pack_number,
     parse,
@@ -58,7 +58,7 @@ def decoded(raw: bytes) -> dict[str, object]:
 
 def forwarded(raw: bytes, hub_headers: bytes = b"", expiration_ms: int | None = None) -> bytes:
     """Publish these properties again, as for a retry."""
-    first, last = numbered(parse(raw), parse(raw).all_client_headers() + hub_headers, expiration_ms)
+    first, last = encode_halves(parse(raw), parse(raw).all_client_headers() + hub_headers, expiration_ms)
     return first + pack_number(NUMBER) + last
 
 
@@ -251,13 +251,13 @@ def test_the_content_type_is_read(text: str) -> None:
 
 def test_another_content_type_changes_no_shared_properties() -> None:
     raw = encoded(Basic.Properties(content_type="text/xml", message_id="m"))
-    first, last = numbered(with_content_type(parse(raw), "application/xml"), b"", None)
+    first, last = encode_halves(with_content_type(parse(raw), "application/xml"), b"", None)
     read = decoded(first + pack_number(1) + last)
     assert (read["content_type"], read["message_id"], parse(raw).content_type) == ("application/xml", "m", "text/xml")
 
 
 def test_properties_of_the_hubs_own_messages_are_json_and_persistent() -> None:
-    first, last = numbered(own("application/json"), entry("x-hub-possible-duplicate", True), None)
+    first, last = encode_halves(own("application/json"), entry("x-hub-possible-duplicate", True), None)
     assert decoded(first + pack_number(3) + last) == {
         "content_type": "application/json",
         "delivery_mode": 2,
@@ -306,7 +306,7 @@ def test_what_is_no_text_counts_as_none_given(value: object) -> None:
 
 @given(st.integers(1, 2**63 - 1), properties)
 def test_the_publish_number_is_read_back_from_what_was_published(number: int, sent: Basic.Properties) -> None:
-    first, last = numbered(parse(encoded(sent)), b"", 5)
+    first, last = encode_halves(parse(encoded(sent)), b"", 5)
     assert publish_number(first + pack_number(number) + last) == number
 
 
@@ -389,7 +389,7 @@ def survive(raw: bytes) -> Properties | None:
         return None
     for name in found.headers.reserved:
         found.value(name), found.number(name), found.text(name)
-    first, last = numbered(found, found.all_client_headers() + entry("x-hub-key", "k"), 7)
+    first, last = encode_halves(found, found.all_client_headers() + entry("x-hub-key", "k"), 7)
     again = parse(first + pack_number(NUMBER) + last)
     assert (again.headers.texts, again.content_type, again.persistent) == (
         found.headers.texts,

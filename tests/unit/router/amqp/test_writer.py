@@ -10,7 +10,7 @@ from pamqp.header import ContentHeader
 
 from router.amqp import writer
 from router.amqp.headers import entry
-from router.amqp.properties import numbered, pack_number, parse, publish_number
+from router.amqp.properties import encode_halves, pack_number, parse, publish_number
 from router.errors import HubError
 from tests.unit.router.amqp import wire
 
@@ -91,7 +91,7 @@ def test_an_acknowledgement_names_its_tag(tag: int, multiple: bool) -> None:
 @pytest.mark.parametrize("number", (1, 255, 2**40))
 def test_the_publish_number_joins_the_halves_and_comes_back_from_a_return(number: int) -> None:
     values = wire.properties(content_type="application/json", message_id="m", headers={"own": "x"}, delivery_mode=2)
-    first, last = numbered(parse(wire.raw(values)), entry("x-hub-key", "k"), None)
+    first, last = encode_halves(parse(wire.raw(values)), entry("x-hub-key", "k"), None)
     (_, head, _), *_ = unmarshalled(written(1, first + pack_number(number) + last, b""))
     assert isinstance(head, ContentHeader)
     assert head.properties.headers == {"x-hub-key": "k", "x-hub-publish": number}

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 from yarl import URL
 
-from router.amqp.properties import numbered, own
+from router.amqp.properties import encode_halves, own
 from router.amqp.reader import Confirm, Content, Event
 from router.broker import half_open_probe as module
 from router.broker.half_open_probe import ProbeLink
@@ -53,7 +53,7 @@ class FakeLink:
 
 def output(name: str = "a") -> Output:
     given: Delivery = delivery(name.encode())
-    halves = numbered(own("application/json"), b"", None)
+    halves = encode_halves(own("application/json"), b"", None)
     return Output(OutputKind.HALF_OPEN_PROBE, given, "hub.inbox", "x.in.message", *halves, name.encode())
 
 

@@ -76,7 +76,7 @@ def test_a_report_goes_to_the_sender_behind_the_hub_that_its_message_came_throug
         refused = decide(given, HEALTH, NOW)
         assert isinstance(refused, Refuse)
         copy = outputs.build_parked_copy(given, park(given, HEALTH, "reason"), HEALTH, NOW)
-        for report in (outputs.refusal(given, refused, HEALTH, NOW), copy.then):
+        for report in (outputs.build_refusal(given, refused, HEALTH, NOW), copy.then):
             assert report is not None and report.queue == TO_FIRE.inbox(INFO)
             told = orjson.loads(report.body)
             assert told["descriptor"]["explicitAddress"]["explicitAddressValue"] == addressed

@@ -8,7 +8,7 @@ from msgspec import Raw
 
 from router.core.decide import decide
 from router.core.decisions import Forward
-from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, read_reference, redacted
+from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, read_reference, redact
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, reference, rules
 
 ABOUT = "fr.fire.nexsis.sdis-50_1"
@@ -60,9 +60,9 @@ def test_no_id_that_a_log_line_may_not_have(value: bytes) -> None:
 
 def test_an_id_is_told_and_a_sentence_has_a_stand_in() -> None:
     for identifier in ("", "fr.health.samu050_2608323d-507d-4cbf-bf74-52007f8124ea", "urn:uuid:1/2"):
-        assert redacted(identifier) == identifier
-    assert redacted("a" * 300) == "a" * 256
+        assert redact(identifier) == identifier
+    assert redact("a" * 300) == "a" * 256
     sentence = "fr.health.samu050_M. Dupont"
-    assert redacted(sentence) == "sha256:" + sha256(sentence.encode()).hexdigest()[:16] == redacted(redacted(sentence))
-    assert redacted("fr.health.samu050_Dupont\n") != redacted("fr.health.samu050_Dupont")
-    assert redacted("\ud800").startswith("sha256:"), "from a command line that is no UTF-8"
+    assert redact(sentence) == "sha256:" + sha256(sentence.encode()).hexdigest()[:16] == redact(redact(sentence))
+    assert redact("fr.health.samu050_Dupont\n") != redact("fr.health.samu050_Dupont")
+    assert redact("\ud800").startswith("sha256:"), "from a command line that is no UTF-8"

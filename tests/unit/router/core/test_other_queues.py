@@ -124,7 +124,7 @@ def test_a_dead_message_of_an_unknown_client_is_reported_to_the_inbox_that_its_k
     given = dead(body(), headers={"x-hub-client": "fr.gone", "x-hub-published": "message"})
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Refuse) and decision.client_id == "fr.gone"
-    report = outputs.refusal(given, decision, RULES, NOW)
+    report = outputs.build_refusal(given, decision, RULES, NOW)
     assert report is not None and report.queue == "fr.gone.in.info"
 
 
@@ -420,7 +420,7 @@ def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
         made.append(outputs.forward(given, decision, RULES, now))
     elif isinstance(decision, Refuse):
         assert decision.cause.count(" / ") >= 1 and decision.reference
-        made.append(outputs.refusal(given, decision, RULES, now))
+        made.append(outputs.build_refusal(given, decision, RULES, now))
     elif isinstance(decision, Park):
         made.append(outputs.build_parked_copy(given, decision, RULES, now))
     else:
@@ -437,6 +437,6 @@ def test_a_forward_is_the_only_way_to_an_inbox_of_another() -> None:
     """Reports go to the client of the key, whoever the envelope names."""
     decision = decide(delivery(body(SAMU2, SDIS)), RULES, NOW)
     assert isinstance(decision, Refuse)
-    report = outputs.refusal(delivery(body(SAMU2, SDIS)), decision, RULES, NOW)
+    report = outputs.build_refusal(delivery(body(SAMU2, SDIS)), decision, RULES, NOW)
     assert report is not None and report.queue == SAMU.inbox("info")
     assert decoded(report.first, report.last).headers == {"x-hub-publish": 1}

@@ -111,7 +111,7 @@ def test_first_seen_is_kept_from_the_hubs_own_header_only() -> None:
 
 def test_a_refusal_is_a_report_to_the_info_inbox_of_the_client_of_the_key() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", FLAT, FLAT.id, Facts())
-    output = outputs.refusal(delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW)
+    output = outputs.build_refusal(delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW)
     assert output is not None
     assert (output.kind, output.exchange, output.queue) == (
         OutputKind.REPORT,
@@ -127,20 +127,20 @@ def test_a_refusal_is_a_report_to_the_info_inbox_of_the_client_of_the_key() -> N
 
 def test_a_refusal_with_nobody_to_report_to_publishes_nothing() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", None, "k", Facts())
-    assert outputs.refusal(delivery(b"x"), decision, RULES, NOW) is None
+    assert outputs.build_refusal(delivery(b"x"), decision, RULES, NOW) is None
 
 
 def test_the_report_about_a_possible_duplicate_is_marked() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
     given = delivery(b"x", redelivered=True)
-    output = outputs.refusal(given, decision, RULES, NOW)
+    output = outputs.build_refusal(given, decision, RULES, NOW)
     assert output is not None
     assert headers(output)["x-hub-possible-duplicate"] is True
 
 
 def test_two_reports_about_one_message_have_ids_of_their_own() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
-    reports = [outputs.refusal(delivery(b"x"), decision, RULES, NOW + at / 1000) for at in range(100)]
+    reports = [outputs.build_refusal(delivery(b"x"), decision, RULES, NOW + at / 1000) for at in range(100)]
     assert len({orjson.loads(report.body)["distributionID"] for report in reports if report is not None}) == 100
 
 
@@ -149,7 +149,7 @@ def test_a_report_to_another_vhost_names_the_id_that_its_client_gave() -> None:
     between = rules_between(Side("v3"), Side("v3"), (), (SAMU,))
     given, refused = delivery(body()), Refuse(Code.DEAD_LETTER_QUEUED, "rejected", "a_1:hub-2", SAMU, SAMU.id, Facts())
     given.home = "there"
-    made = outputs.refusal(given, refused, between, NOW)
+    made = outputs.build_refusal(given, refused, between, NOW)
     assert made is not None and made.vhost == "there"
     (element,) = orjson.loads(made.body)["content"]
     error = element["jsonContent"]["embeddedJsonContent"]["message"]["error"]

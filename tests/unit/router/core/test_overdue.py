@@ -60,7 +60,7 @@ def notice(reason: Reason, version: str, form: Format, now: float = NOW, sender:
     given = delivery(body, "", role=Role.DEAD_PARKED, exchange=names.OVERDUE, headers=headers)
     decision = decide(given, in_force, now)
     assert isinstance(decision, Discard) and decision.report is not None
-    made = outputs.refusal(given, decision.report, in_force, now)
+    made = outputs.build_refusal(given, decision.report, in_force, now)
     assert made is not None
     return made
 

@@ -14,7 +14,7 @@ from router.core.clients import Client, Format, Ordering
 from router.core.decide import decide, park, unroutable
 from router.core.decisions import Decision, Forward, Refuse
 from router.core.error_codes import Code, cause
-from router.core.message_ids import redacted
+from router.core.message_ids import redact
 from tests.support.decisions import KEY, REFERENCE, RULES, decided, forwarded, refused
 from tests.support.repeated import Place, doubled
 from tests.unit.router.core.making import (
@@ -344,17 +344,17 @@ def test_ids_are_cut_wherever_they_are_told() -> None:
 def test_what_does_not_look_like_an_id_is_told_to_its_sender_alone() -> None:
     sentence = f"{SAMU.id}_M. Dupont Jean, douleur thoracique"
     decision = forwarded(body(distributionID=sentence))
-    assert decision.facts.distribution_id == redacted(sentence) != sentence
+    assert decision.facts.distribution_id == redact(sentence) != sentence
     assert unroutable(decision).reference == sentence
     assert park(delivery(body()), RULES, "x", decision.facts).reference == sentence
     expired = refused(body(distributionID=sentence, dateTimeExpires=when(-1)))
-    assert (expired.reference, expired.facts.distribution_id) == (sentence, redacted(sentence))
+    assert (expired.reference, expired.facts.distribution_id) == (sentence, redact(sentence))
     recipient = "fr.health.M. Dupont"
     address = {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient}
     stranger = refused(body(descriptor={"language": "fr-FR", "explicitAddress": address}))
-    assert stranger.facts.recipient == redacted(recipient) and stranger.facts.distribution_id == REFERENCE
+    assert stranger.facts.recipient == redact(recipient) and stranger.facts.distribution_id == REFERENCE
     answer = body(distributionKind="Ack").replace(f"{SDIS.id}_1".encode(), b"Mme Durand")
-    assert decided(answer).facts.references == redacted("Mme Durand")
+    assert decided(answer).facts.references == redact("Mme Durand")
 
 
 def test_a_client_is_told_by_its_id_whatever_its_characters() -> None:

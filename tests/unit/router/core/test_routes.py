@@ -125,7 +125,7 @@ def test_a_report_follows_its_sender(vhosts: tuple[str, ...], expected: str) -> 
     rules, given = rules_in("v2", now), delivery(b"rubbish", f"{A}.out.message")
     refused = decide(given, rules, NOW)
     assert isinstance(refused, Refuse)
-    report = outputs.refusal(given, refused, rules, NOW)
+    report = outputs.build_refusal(given, refused, rules, NOW)
     assert report is not None and (report.vhost, report.queue) == (expected, f"{A}.in.info")
 
 
