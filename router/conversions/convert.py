@@ -75,7 +75,7 @@ class Conversion:
     """The compiled rules from one side to another. If no way leads there, it refuses each message."""
 
     def __init__(self, rules: Rules, source: Side, target: Side, pack: Pack, source_pack: Pack) -> None:
-        """`pack` is the target's. The pack of the fire service's side may have a site's code maps."""
+        """Compile the steps. `pack` is the target's; the fire service's pack may have a site's code maps."""
         self.source, self.target = source, target
         self.name = f"{source} > {target}"
         self.changes_perimeter = source.perimeter != target.perimeter
