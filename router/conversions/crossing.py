@@ -10,7 +10,7 @@ from typing import Final
 import orjson
 from msgspec import Struct
 
-from router.conversions.context import Context, Element, Rule, find_messages
+from router.conversions.context import Context, Element, Rule, find_messages, get
 from router.conversions.refusals import refusal
 from router.conversions.whitelist import Shape, keep
 
@@ -129,6 +129,7 @@ STATUS_NAMES: Final[Mapping[int, str]] = {
     704: "INSUFFICIENT_DATA",
 }
 """The `statusString` of each code. A client's own one is free text."""
+_CUSTOM_MAP: Final = ("additionalInformation", "customMap")
 KEEP_HEADER: Final = keep(HEADER)
 _KEEP_ERROR: Final = keep(BY_ROOT["error"].fields or {})
 
@@ -141,18 +142,23 @@ def limit_fields(root: str) -> tuple[Rule, ...]:
     return () if fields is None else (keep(fields),)
 
 
-def reduce_reports(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
-    """Reduce each error report in a valid message; return the message with the lost and the filled fields. Raises
-    NotConvertible."""
+def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
+    """Reduce each error report in a valid message, and remove each case's `customMap`; return the message with the lost
+    and the filled fields. Raises NotConvertible."""
     envelope, context = orjson.loads(text), Context({}, "", "", "", "")
     messages = find_messages(envelope)
     for message in messages:
+        case = message.get("createCase")
+        if isinstance(case, dict) and get(case, _CUSTOM_MAP):
+            del case["additionalInformation"]
+            context.lost["additionalInformation"] = None
         if (error := message.pop("error", None)) is not None:
             KEEP_HEADER(message, context)
             reduce_report(error, context)
             message["error"] = error
     contents = [{"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages]
-    if contents != envelope["content"]:  # the models allow fields beside `message`
+    has_report = any("error" in message for message in messages)
+    if has_report and contents != envelope["content"]:  # the models allow fields beside `message`
         envelope["content"], context.lost["content"] = contents, None
     try:
         return orjson.dumps(envelope), tuple(context.lost), tuple(context.filled)

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
-from router.conversions.crossing import reduce_reports
+from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible
 from router.core.clients import Client, Format, KeyOwner, Ordering, owner_by_key
 from router.core.decisions import (
@@ -57,7 +57,7 @@ from router.core.message_ids import (
     redact,
 )
 from router.core.overdue import Overdue, overdue_cause
-from router.core.perimeter import is_leaving_report, kept_inside
+from router.core.perimeter import count_strings, kept_inside, must_reduce
 from router.core.routes import Route
 from router.core.sharing import EXERCISE, Sharing
 from router.core.vhosts import IN_ALL_PERIMETERS
@@ -237,10 +237,11 @@ def _write_for_reader(
     found, text, rewrite = message.reading, message.reading.text, route.format is not form
     lost: tuple[str, ...] = ()
     filled: tuple[str, ...] = ()
-    if ERROR_REPORT in found.use_cases:
-        if is_leaving_report(found, message.owner.client, route.reader.id, rules.directory.force):
-            text, lost, filled = reduce_reports(text)
-            rewrite = rewrite or bool(lost) or form is _XML  # XML may have comments
+    if must_reduce(found, message.owner.client, route.reader.id, rules.directory.force):
+        text, lost, filled = reduce_message(text)
+        may_have_comments = form is _XML and ERROR_REPORT in found.use_cases
+        # The parser keeps the last of two equal fields, so the first could hide anything.
+        rewrite = rewrite or bool(lost) or may_have_comments or count_strings(text) != count_strings(found.text)
     if not rewrite:
         return normalize_xml_prolog(message.delivery.body) if form is _XML else message.delivery.body, None, (), ()
     body, changed = convert_format(text, route.format, rules.pack, rules.max_message_bytes)
@@ -330,7 +331,7 @@ def _check_force(message: _Message, rules: Rules) -> Refusal | None:
     if route is not None and route.vhost != rules.vhost:
         return None
     reading, reader_id = message.reading, message.recipient if route is None else route.reader.id
-    if reading.use_cases == (ERROR_REPORT,) and is_leaving_report(
+    if reading.use_cases == (ERROR_REPORT,) and must_reduce(
         reading, message.owner.client, reader_id, rules.directory.force
     ):
         return None  # `_send` removes its texts

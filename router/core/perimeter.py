@@ -8,8 +8,6 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-import orjson
-
 from router.conversions.crossing import CROSSING
 from router.core.clients import Client
 from router.core.envelope import Reading
@@ -74,16 +72,25 @@ _NAMED: Final = re.compile(
     ).encode()
 ).search
 _ERROR_REPORT: Final = "RS-ERROR"  # its cause is a text that may quote the message
+_ESCAPE: Final = re.compile(rb"\\.")
+_ESCAPED_LETTER: Final = re.compile(rb"\\u00[4-7]").search  # JSON can spell a field's name with these
 
 
-def is_leaving_report(found: Reading, client: Client, reader_id: str, force: str) -> bool:
-    """Return whether a health client's error report leaves the health force here. On another force's hub, what comes
-    from the health force's hub has left already."""
-    envelope = found.envelope
-    if _ERROR_REPORT not in found.use_cases or not envelope.senderID.startswith(HEALTH_PREFIX):
+def must_reduce(found: Reading, client: Client, reader_id: str, force: str) -> bool:
+    """Return whether a health client's error report, or a case that may have a `customMap`, leaves the health force
+    here. On another force's hub, what comes from the health force's hub has left already."""
+    envelope, use_cases = found.envelope, found.use_cases
+    stays = reader_id.startswith(HEALTH_PREFIX) and envelope.recipient.startswith(HEALTH_PREFIX)
+    if stays or not envelope.senderID.startswith(HEALTH_PREFIX) or (force != HEALTH_PREFIX and client.speaks_for):
         return False
-    stays = envelope.recipient.startswith(HEALTH_PREFIX) and reader_id.startswith(HEALTH_PREFIX)
-    return not stays and (force == HEALTH_PREFIX or not client.speaks_for)
+    if _ERROR_REPORT in use_cases:
+        return True
+    return CASE[0] in use_cases and (b"customMap" in found.text or _ESCAPED_LETTER(found.text) is not None)
+
+
+def count_strings(text: bytes) -> int:
+    """Count the names and the string values in JSON text."""
+    return _ESCAPE.sub(b"", text).count(b'"') // 2
 
 
 def kept_inside(found: Reading, body: bytes, pack: Pack) -> str | None:
@@ -102,8 +109,8 @@ def kept_inside(found: Reading, body: bytes, pack: Pack) -> str | None:
 
 
 def _unescaped(text: bytes) -> bytes:
-    """Resolve the escapes in JSON text: a name may be written with them."""
-    return orjson.dumps(orjson.loads(text)) if rb"\u00" in text else text
+    """Resolve the escapes in JSON text: a name may be written with them. A parser would skip a repeated field."""
+    return text.decode("raw_unicode_escape", "replace").encode("latin-1", "replace") if rb"\u00" in text else text
 
 
 def names_a_patient(text: bytes) -> bool:

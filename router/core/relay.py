@@ -9,7 +9,7 @@ from typing import Final
 
 import orjson
 
-from router.conversions.crossing import reduce_reports
+from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_sharing, refused_size, refused_use_case
@@ -18,7 +18,7 @@ from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted
 from router.core.fleets import fits
 from router.core.formats import convert_format
-from router.core.perimeter import is_leaving_report, kept_inside
+from router.core.perimeter import kept_inside, must_reduce
 from router.names import HEALTH_PREFIX, NO_REFERENCE
 
 _FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
@@ -57,18 +57,19 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
     refused = None
     wanted = convert.reader.wire_format
     bodies = []
-    # A conversion to the fire service's models reduces a report itself. Another force may also read the health models.
-    is_leaving = is_leaving_report(convert.reading, convert.client, convert.reader.id, rules.directory.force)
-    must_reduce = is_leaving and not (other.conversion.changes_perimeter and other.conversion.target.is_fire)
+    # A conversion to the fire service's models reduces a message itself. Another force may also read the health models.
+    is_leaving = must_reduce(convert.reading, convert.client, convert.reader.id, rules.directory.force)
+    reduces = is_leaving and not (other.conversion.changes_perimeter and other.conversion.target.is_fire)
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
         if made.fleet is not None and not fits(made.fleet, rules.max_message_bytes):
             raise refusal("vehicles_too_large")
         lost, filled = list(made.lost), made.filled
         for text in made.messages:
-            if must_reduce:
-                text, removed, filled = reduce_reports(text)
+            if reduces:
+                text, removed, added = reduce_message(text)
                 lost += removed
+                filled += added
             found = read_json(text, other.pack, cause_of_converted)
             if isinstance(found, Unread):
                 raise NotConvertible(found.cause)

@@ -7,13 +7,16 @@ from typing import Any
 import orjson
 import pytest
 
+from router.conversions.convert import FIRE_PERIMETER, Side
+from router.conversions.crossing import NO_CAUSE
 from router.core.clients import Client, Format
 from router.core.decide import decide
-from router.core.decisions import Decision, Forward, Refuse
+from router.core.decisions import Convert, Decision, Forward, Refuse, Relay
 from router.core.directory import Directory
 from router.core.error_codes import Code
 from router.core.outputs import build_refusal
 from router.core.perimeter import HEALTH_ROOTS, MAY_LEAVE, PATIENT_FIELDS
+from router.core.relay import convert_for_reader
 from router.core.sharing import Policy, Sharing, SharingRule
 from tests.support.perimeter import CANARY, full
 from tests.unit.router.core.making import (
@@ -29,6 +32,7 @@ from tests.unit.router.core.making import (
     error,
     reference,
     rules,
+    rules_between,
 )
 from tests.unit.validators.support import PACKS, header, pack
 from validators.model import Array, Node, Object
@@ -121,6 +125,72 @@ def test_no_text_of_an_error_report_leaves_on_the_same_vhost_either() -> None:
     reduced(decided([report], SDIS, kind="Error"))
     from_fire = decided([report], SAMU, kind="Error", sender=SDIS)
     assert isinstance(from_fire, Forward) and CANARY.encode() in from_fire.body
+
+
+def case_with(**more: Any) -> list[Any]:
+    """The content of a full RC-EDA, without `additionalInformation` unless it is given."""
+    case = full(pack()._use_cases["createCase"].node, Random(1))
+    del case["additionalInformation"]
+    return content({**header(), "createCase": case | more})
+
+
+CUSTOM = {"customMap": [{"key": "nom", "value": "Verdurel"}]}
+
+
+@pytest.mark.parametrize("sender", (SAMU, XML), ids=("from JSON", "from XML"))
+@pytest.mark.parametrize("recipient", (SDIS, XML_SDIS), ids=("to JSON", "to XML"))
+def test_a_samus_own_rc_eda_leaves_without_its_custom_map(sender: Client, recipient: Client) -> None:
+    made = decided(case_with(additionalInformation=CUSTOM), recipient, sender=sender)
+    assert isinstance(made, Forward) and (made.lost, made.filled) == (("additionalInformation",), ())
+    assert made.converted_to is recipient.wire_format  # or no header would tell the loss
+    text = made.body if recipient is SDIS else pack().xml.read_message(made.body).json
+    assert orjson.loads(text)["content"] == case_with()
+
+
+def test_a_custom_map_stays_however_it_is_written() -> None:
+    custom = case_with(additionalInformation=CUSTOM)
+    plain = body(SAMU, SDIS, content=custom)
+    for text in (
+        plain.replace(b"customMap", b"custom\\u004dap"),
+        plain.replace(b'"Verdurel"}]}', b'"Verdurel"}]},"additionalInformation":{}'),
+        body(SAMU, SDIS, content=[*case_with(), *custom]),
+    ):
+        made = decide(delivery(text), rules(), NOW)
+        assert isinstance(made, Forward) and b"Verdurel" not in made.body
+
+
+def test_a_repeated_field_hides_nothing() -> None:
+    report = body(SAMU, SDIS, content=[error(errorCause=NO_CAUSE)], distributionKind="Error")
+    twice = report.replace(b'"errorCause"', b'"errorCause":"Verdurel","errorCause"')
+    for text in (report, twice):
+        made = decide(delivery(text, SAMU.publish_keys[2]), rules(), NOW)
+        assert isinstance(made, Forward) and orjson.loads(made.body) == orjson.loads(report)
+        assert b"Verdurel" not in made.body and (made.converted_to is None) == (text is report)
+    for hidden in (b'{"patient":"\\u00e9"}', b'{"p\\u0061tient":1}'):
+        text = body(SAMU, SDIS).replace(b'"reference":', b'"more":%b,"more":1,"reference":' % hidden)
+        refused(decide(delivery(text), rules(), NOW))
+
+
+def test_a_custom_map_stays_between_two_vhosts_of_one_perimeter() -> None:
+    side = Side("v3", FIRE_PERIMETER)
+    between = rules_between(side, side, (SAMU,), (SDIS,))
+    convert = decide(delivery(body(SAMU, SDIS, content=case_with(additionalInformation=CUSTOM))), between, NOW)
+    assert isinstance(convert, Convert)
+    made = convert_for_reader(convert, None, between)
+    assert isinstance(made, Relay) and b"Verdurel" not in made.bodies[0] and made.lost == ("additionalInformation",)
+
+
+def test_any_other_rc_eda_keeps_its_bytes() -> None:
+    custom = case_with(additionalInformation=CUSTOM)
+    for sender, recipient, parts in (
+        (SAMU, SAMU2, custom),
+        (SDIS, SAMU, custom),
+        (SAMU, SDIS, case_with()),
+        (SAMU, SDIS, case_with(freetext=["no customMap"], additionalInformation={})),
+    ):
+        text = json.dumps(orjson.loads(body(sender, recipient, content=parts)), indent=1).encode()
+        made = decide(delivery(text, sender.publish_keys[0]), rules(), NOW)
+        assert isinstance(made, Forward) and (made.body, made.converted_to) == (text, None)
 
 
 def quotes() -> dict[str, Any]:
