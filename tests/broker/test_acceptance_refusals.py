@@ -446,3 +446,13 @@ def test_a_health_file_does_not_reach_another_force(hub: Hub) -> None:
     a.send(body)
     a.reported(501, body["distributionID"], "RS-EDA", "envoyez RC-EDA", "send RC-EDA")
     hub.quiet(a, sdis)
+
+
+def test_a_case_reaches_another_force_without_its_custom_map(hub: Hub) -> None:
+    a, sdis = hub.party(A), hub.party(S)
+    body = a.message(sdis)
+    expected = encoded(body)
+    inner(body)["createCase"]["additionalInformation"] = {"customMap": [{"key": "nom", "value": "Verdurel"}]}
+    a.send(body)
+    assert sdis.receives(expected).headers["x-hub-conversion"] == "json; lost: additionalInformation"
+    hub.quiet(a, sdis)
