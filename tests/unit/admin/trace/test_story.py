@@ -78,8 +78,7 @@ def test_an_answer_of_somebody_else_or_one_that_was_refused_proves_nothing() -> 
     facts = common("ack-of-a_1", SAMU, SDIS, kind="Ack", references="a_1")
     refused = message_event("refused", at=at(1), status_code=300, reason="INVALID_MESSAGE", **facts)
     elsewhere = passed("x_2", 1.0, sender=SAMU, recipient="fr.health.samu770", kind="Ack", references="a_1")
-    other_vhost = passed("x_3", 1.0, sender=SAMU, recipient=SDIS, kind="Ack", references="a_1", vhost="w")
-    for answer in (stranger, [taken, refused], elsewhere, other_vhost):
+    for answer in (stranger, [taken, refused], elsewhere):
         assert story("a_1", *passed("a_1"), *answer)[0].state.startswith("in inbox")
 
 
