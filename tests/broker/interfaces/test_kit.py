@@ -144,7 +144,7 @@ def awkward(body: Body, is_xml: bool) -> bytes:
 @LONG
 def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker(hub: Hub) -> None:
     """The conformance test, with the oldest libraries. The messages are put into the inboxes, to mix both formats."""
-    sender, ids = hub.party(A), {f"fr.health.{each.__name__}": each for each in (python, node, java)}
+    ids = {f"fr.health.{each.__name__}": each for each in (python, node, java)}
     folders = {name: written(hub, name) for name in ids}
     commands = {name: install(folders[name], True) for name, install in ids.items()}
     sent = {name: [f'{A}_{name}/{number} "é" <&>' for number in range(200)] for name in ids}
@@ -153,7 +153,7 @@ def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker
         for name in ids:
             for number in numbers:
                 form = ("json", "xml")[number % 2]
-                body = awkward(sender.message(name) | {"distributionID": sent[name][number]}, form == "xml")
+                body = awkward(message(A, name) | {"distributionID": sent[name][number]}, form == "xml")
                 assert not judge(pack(), body).faults
                 properties = Properties(content_type=f"application/{form}", delivery_mode=2)
                 hub.admin.publish("", f"{name}.in.message", body, properties)
@@ -188,11 +188,11 @@ def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker
         for program in programs.values():
             program.wait("envoyé", 220)
         while unacknowledged:
-            for ack in sender.take_many("ack", len(unacknowledged)):
+            for ack in hub.party(A).take_many("ack", len(unacknowledged)):
                 unacknowledged.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
         arrived: set[str] = set()
         while len(arrived) < len(ids):
-            arrived.add(json.loads(sender.take("message", SECONDS).body)["distributionID"])
+            arrived.add(json.loads(hub.party(A).take("message", SECONDS).body)["distributionID"])
         assert arrived == {f"{name}_while-away" for name in ids}
 
     # Killed and started again, each one still knows what it has processed, and what nobody has acknowledged.
