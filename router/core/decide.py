@@ -44,6 +44,7 @@ from router.core.envelope import (
     scan_reference,
 )
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cause, cut
+from router.core.field_names import mask_unknown_names
 from router.core.formats import CONTENT_TYPE, FORMATS, convert_format, normalize_xml_prolog, written_in
 from router.core.message_ids import (
     ABOUT_ANOTHER,
@@ -245,7 +246,7 @@ def _write_for_reader(
     if not rewrite:
         return normalize_xml_prolog(message.delivery.body) if form is _XML else message.delivery.body, None, (), ()
     body, changed = convert_format(text, route.format, rules.pack, rules.max_message_bytes)
-    return body, route.format, lost + changed, filled
+    return body, route.format, mask_unknown_names(lost + changed, rules.pack) if lost or changed else (), filled
 
 
 def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:

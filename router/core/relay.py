@@ -16,6 +16,7 @@ from router.core.decide import ERROR_KIND, refused_sharing, refused_size, refuse
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted
+from router.core.field_names import mask_unknown_names
 from router.core.fleets import fits
 from router.core.formats import convert_format
 from router.core.perimeter import kept_inside, must_reduce
@@ -91,7 +92,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
         tuple(bodies),
         wanted,
         other.conversion.name,
-        tuple(lost),
+        mask_unknown_names(lost, rules.pack, other.pack),
         convert.client,
         convert.client_id,
         facts,

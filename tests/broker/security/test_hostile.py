@@ -22,6 +22,7 @@ from validators.reading import MAX_VALUES
 pytest_plugins = ("tests.support.acceptance",)
 
 PRECONDITION, FRAME, SYNTAX, UNEXPECTED, INTERNAL = 406, 501, 502, 505, 541
+ACCESS_REFUSED = 403
 WITHOUT_A_WORD = 0
 """The connection is cut."""
 
@@ -62,7 +63,10 @@ def test_each_hostile_input_is_answered_or_refused_by_the_broker(hub: Hub, scale
             assert sender.amqp.confirm(), f"seed {seed} was not stored"
             stored += 1
         except (Closed, Lost) as error:
-            refused[error.code if isinstance(error, Closed) else WITHOUT_A_WORD] += 1
+            code = error.code if isinstance(error, Closed) else WITHOUT_A_WORD
+            # The broker checks the keys in CC and BCC against the client's rights (docs/protocol.md#publishing).
+            if not (code == ACCESS_REFUSED and b"CC" in given.properties):
+                refused[code] += 1
             sender.close()
         if stored % 1000 == 999:
             all_answered(hub, 999, silent, sender, *recipients)

@@ -184,3 +184,12 @@ def test_a_retried_report_says_what_the_first_one_would_have(is_dead_letter: boo
         again = outputs.retry(back, "publish_nacked", NOW)
         assert again is not None
         copy = again
+
+
+def test_a_field_name_that_the_sender_made_up_is_not_told_as_lost() -> None:
+    rules = rules_in("v3", version(on(A, "v3"), on(F, "fire")))
+    payload = whole(SAMPLES["RS-EDA"], A, F).replace(b'"messageId"', b'"Dupont_Jean":"x","messageId"', 1)
+    decision = decide(delivery(payload, f"{A}.out.message"), rules, NOW)
+    assert isinstance(decision, Convert)
+    made = convert_for_reader(decision, None, rules)
+    assert isinstance(made, Relay) and {"?", "patient"} <= set(made.lost) and "Dupont" not in str(made.lost)

@@ -1,0 +1,33 @@
+"""Keeps names that a sender made up out of headers and logs. Some classes of the models take any field, and its name
+could be a patient's."""
+
+from collections.abc import Iterable
+from functools import lru_cache
+
+from validators import Pack
+from validators.model import Array, Node, Object
+
+
+def mask_unknown_names(paths: Iterable[str], *packs: Pack) -> tuple[str, ...]:
+    """Return the dotted paths, each once, with "?" for each name that none of the packs has."""
+    known = _collect_names(packs)
+    return tuple(dict.fromkeys(".".join(name if name in known else "?" for name in path.split(".")) for path in paths))
+
+
+@lru_cache(maxsize=32)
+def _collect_names(packs: tuple[Pack, ...]) -> frozenset[str]:
+    names: set[str] = set()
+    waiting: list[Node] = []
+    for envelope, header, use_cases in (pack.classes() for pack in packs):
+        names |= use_cases.keys()
+        waiting += (envelope, header, *use_cases.values())
+    seen: set[int] = set()
+    while waiting:
+        node = waiting.pop()
+        if isinstance(node, Array):
+            waiting.append(node.items)
+        elif isinstance(node, Object) and id(node) not in seen:
+            seen.add(id(node))
+            names |= node.fields.keys()
+            waiting += node.fields.values()
+    return frozenset(names)
