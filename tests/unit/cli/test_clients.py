@@ -23,7 +23,7 @@ def test_an_import_merges_and_says_what_it_did(shell: Shell) -> None:
     assert file.version == 7, "it is applied by `topology apply`, like all that is written by hand"
     assert file.content.clients == (
         Client("fr.health.a", editor="X"),
-        Client("fr.fire.b", editor="Y", naming=Naming.FLAT, format=Format.XML, vhosts=("v",)),
+        Client("fr.fire.b", editor="Y", naming=Naming.FLAT, format=Format.XML, vhosts=("v",), notices=False),
     )
     before = shell.directory.stat().st_ino
     code, out, _ = shell("clients", "import", "old.csv", "--vhost", "v")

@@ -200,8 +200,9 @@ def test_the_hubs_own_vhost_has_the_directory_and_the_events_and_least_rights() 
     events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY)
     assert (admin.user, router.user, watch.user) == ("hubex-admin", "hubex-router", "hubex-watch")
     assert (router.configure, router.write, router.read) == ("^$", events, directory)
-    assert (watch.configure, watch.write, watch.read) == ("^$", "^$", events)
-    assert watch.user not in {rights.user for rights in other.rights}
+    assert (watch.configure, watch.write, watch.read) == ("^$", "^$", r"^(hub\.events|hub\.directory)$")
+    (elsewhere,) = (rights for rights in other.rights if rights.user == watch.user)
+    assert (elsewhere.configure, elsewhere.write, elsewhere.read) == ("^$", r"^hub\.overdue$", "^$")
     (policy,) = own.policies
     assert policy.pattern == events and policy.definition["overflow"] == "drop-head"
     assert policy.definition["max-length-bytes"]

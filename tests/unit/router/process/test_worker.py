@@ -132,7 +132,7 @@ def test_the_first_version_starts_the_vhosts_and_each_newer_one_replaces_their_r
         assert stage.clients() == dict.fromkeys(VHOSTS, [A.id, "fr.health.c"]), "at once"
         assert stage.worker._sessions["one"] is session and session.rules.directory.removed == {B.id}
         await stage.comes(second)  # again, as after a lost connection
-        assert stage.told[2] == Layout(2, stage.applied(second).content.vhosts, (), 8)
+        assert stage.told[2] == Layout(2, stage.applied(second).content.vhosts, (), 8, needs_watch=True)
 
     stage.play(play)
     told = f"~ client {A.id} (editor), - client {B.id}, + client fr.health.c"

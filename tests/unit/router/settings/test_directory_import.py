@@ -8,8 +8,8 @@ from router.settings.directory_import import import_clients_yaml, import_deploye
 
 CSV = "client_id;useXML;directCISU;editor\nfr.health.a;false;true;X\nfr.fire.b;TRUE;0;Y et Z\n"
 IMPORTED = (
-    Client("fr.health.a", editor="X", naming=Naming.FLAT, format=Format.JSON, vhosts=("v", "fire")),
-    Client("fr.fire.b", editor="Y et Z", naming=Naming.FLAT, format=Format.XML, vhosts=("v",)),
+    Client("fr.health.a", editor="X", naming=Naming.FLAT, format=Format.JSON, vhosts=("v", "fire"), notices=False),
+    Client("fr.fire.b", editor="Y et Z", naming=Naming.FLAT, format=Format.XML, vhosts=("v",), notices=False),
 )
 
 
@@ -86,10 +86,18 @@ majorModelVersionPerVhost: {15-15_v1.5: v1}
 def test_each_client_is_on_the_vhosts_of_its_perimeters_and_versions() -> None:
     assert import_clients_yaml(YAML, PERIMETERS) == (
         Client(
-            "fr.health.a", "X", Naming.FLAT, Format.XML, vhosts=("15-15_v1.5", "15-15_v2.1"), receives=("15-15_v2.1",)
+            "fr.health.a",
+            "X",
+            Naming.FLAT,
+            Format.XML,
+            vhosts=("15-15_v1.5", "15-15_v2.1"),
+            receives=("15-15_v2.1",),
+            notices=False,
         ),
-        Client("fr.health.direct", "", Naming.FLAT, Format.JSON, vhosts=("15-15_v2.1", "15-nexsis_v1.9")),
-        Client("fr.fire.b", "", Naming.FLAT, Format.JSON, vhosts=("15-nexsis_v1.9",)),
+        Client(
+            "fr.health.direct", "", Naming.FLAT, Format.JSON, vhosts=("15-15_v2.1", "15-nexsis_v1.9"), notices=False
+        ),
+        Client("fr.fire.b", "", Naming.FLAT, Format.JSON, vhosts=("15-nexsis_v1.9",), notices=False),
     )
 
 
