@@ -28,6 +28,7 @@ from ihm.history import Message
 from ihm.hub import Hub
 from ihm.operations import flows, operations, overview
 from ihm.parties import Party
+from ihm.players import Player
 from ihm.preview import preview
 from ihm.requests import COOKIE, ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import connection_steps, facts, message_steps
@@ -80,11 +81,23 @@ async def me(request: Request) -> Response:
             "vhost": party.vhost,
             "pack": party.pack,
             "playable": party.playable,
+            "player": hub_of(request).mailboxes.player(party),
         }
         for client_id in guest.clients
         for party in await parties.of(client_id)
     ]
     return answer({"name": guest.name, "is_operator": guest.is_operator, "clients": clients})
+
+
+async def choose_player(request: Request) -> Response:
+    """Set who plays the client: the body is `page` or `software`."""
+    party, hub = await playable_of(request), hub_of(request)
+    try:
+        player = Player((await request.body()).decode())
+    except ValueError:
+        raise ApiError(400, "Écrivez `page` ou `software`.", "Write `page` or `software`.") from None
+    await hub.mailboxes.set_player(party, player)
+    return answer({"player": player})
 
 
 # ---- messages ------------------------------------------------------------------------------------
@@ -141,8 +154,8 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
 async def stream(request: Request) -> Response:
     """Stream a client's changes as server-sent events.
 
-    `messages` events have their change number as id. `state` events say who reads the inboxes and whether the hub's
-    events are arriving.
+    `messages` events have their change number as id. `state` events say who plays the client, whether the page reads
+    its inboxes, and whether the hub's events are arriving.
     """
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
@@ -155,7 +168,8 @@ async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes,
     with hub.mailboxes.looked_at(party):
         while True:
             more = hub.history.more
-            state = {"reading": hub.mailboxes.readings.get(party.name), "hub": hub.following.why}
+            player, reading = hub.mailboxes.player(party), hub.mailboxes.reading(party)
+            state = {"player": player, "reading": reading, "hub": hub.following.why}
             if state != told:
                 told = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
@@ -270,10 +284,10 @@ async def all_stories(request: Request) -> Response:
 async def sheet(request: Request) -> Response:
     """Return what an editor needs to connect this client, and which of the first steps already work."""
     party, hub = await party_of(request), hub_of(request)
-    reading = hub.mailboxes.readings.get(party.name)
-    read_here = reading is not None and reading.state == "here"
+    read_here = hub.mailboxes.reading(party).is_on
     steps = await asyncio.to_thread(connection_steps, hub.parties.config, party, read_here)
-    return answer({"facts": facts(hub.parties.config, party), "steps": [*steps, *message_steps(hub, party)]})
+    steps += message_steps(hub, party)
+    return answer({"facts": facts(hub.parties.config, party), "steps": steps, "player": hub.mailboxes.player(party)})
 
 
 async def alive(_: Request) -> Response:
@@ -290,6 +304,7 @@ ROUTES: Final = [
     Route("/api/c/{client}/messages", publish, methods=["POST"]),
     Route("/api/c/{client}/messages/{id}", message),
     Route("/api/c/{client}/messages/{id}/ack", acknowledge, methods=["POST"]),
+    Route("/api/c/{client}/player", choose_player, methods=["POST"]),
     Route("/api/c/{client}/stream", stream),
     Route("/api/c/{client}/peers", peers),
     Route("/api/c/{client}/draft", draft),

@@ -1,14 +1,14 @@
-"""Reads a client's inboxes while somebody views its page.
+"""Reads the inboxes of the clients that the page plays.
 
-A client's inboxes are read while one of its pages is open, and a minute longer. A message is stored first and then
-acknowledged to the broker. Where other software reads them nothing is taken, and the page says which software it is.
+Law: the inboxes of a client that software plays are never read. Those of the others are read while one of the client's
+pages is open, and a minute longer. A message is stored first and then acknowledged to the broker.
 """
 
 import asyncio
 import sqlite3
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Final
 
 from msgspec import Struct
@@ -18,96 +18,116 @@ from client.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from ihm.contents import message_of
 from ihm.history import History
 from ihm.parties import Parties, Party
+from ihm.players import Player, Players
 from router.broker.connection import cancel_all
-from router.broker.management import ManagementError, monitor_api
 from router.settings.strict import SettingsError
 
 LINGER_SECONDS: Final = 60.0
 AGAIN_SECONDS: Final = 3.0
+CHECK_SECONDS: Final = 0.5
+"""How soon a player that another process has set is obeyed."""
 
 
 class Reading(Struct, frozen=True):
-    """Who reads a client's inboxes: `state` is `here`, `elsewhere` (another program: `by`, since `since`, epoch
-    seconds, where the broker tells) or `nobody`; `why` says what stands in the way."""
+    """Whether the page reads a client's inboxes now. If it should and cannot, they have another consumer
+    (`is_in_use`), or `why` says what stands in the way."""
 
-    state: str
-    by: str = ""
-    since: float | None = None
+    is_on: bool = False
+    is_in_use: bool = False
     why: str = ""
 
 
 class Mailboxes:
     """The readers of the viewed clients' inboxes. Use it on the event loop's thread, and `close` it at the end."""
 
-    def __init__(self, parties: Parties, history: History) -> None:
-        self._parties, self._history = parties, history
+    def __init__(self, parties: Parties, history: History, players: Players) -> None:
+        self._parties, self._history, self._players = parties, history, players
+        # All by the party's name.
         self._open: dict[str, int] = {}
+        self._attendants: dict[str, asyncio.Task[None]] = {}
         self._readers: dict[str, asyncio.Task[None]] = {}
-        self.readings: dict[str, Reading] = {}
-        """By the party's name."""
+        self._readings: dict[str, Reading] = {}
+        self._stopping = asyncio.Lock()
+
+    def player(self, party: Party) -> Player:
+        return self._players.get(party.client.id) if party.playable else Player.SOFTWARE
+
+    async def set_player(self, party: Party, player: Player) -> None:
+        """Store who plays a client, on all its vhosts. Raises sqlite3.Error.
+
+        For software, return once the page has left the inboxes: what it held unread is back in them.
+        """
+        self._players.set(party.client.id, player)
+        self._history.wake()
+        if player == Player.SOFTWARE:
+            for name in [name for name in self._readers if name.partition("@")[0] == party.client.id]:
+                await self._stop_reading(name)
+
+    def reading(self, party: Party) -> Reading:
+        return self._readings.get(party.name, Reading())
 
     @contextmanager
     def looked_at(self, party: Party) -> Iterator[None]:
-        """Read a party's inboxes for the duration of the block, while one of its pages is open."""
+        """Count one of a party's pages as open for the duration of the block."""
         name = party.name
         self._open[name] = self._open.get(name, 0) + 1
-        if party.playable and (name not in self._readers or self._readers[name].done()):
-            self._readers[name] = asyncio.create_task(self._read(party))
+        if party.playable and (name not in self._attendants or self._attendants[name].done()):
+            self._attendants[name] = asyncio.create_task(self._attend(party))
         try:
             yield
         finally:
             self._open[name] -= 1
 
     async def close(self) -> None:
-        await cancel_all(*self._readers.values())
+        await cancel_all(*self._attendants.values(), *self._readers.values())
+
+    async def _attend(self, party: Party) -> None:
+        """Start and stop a party's reader, as its player and its open pages change."""
+        name, seen_at = party.name, time.monotonic()
+        while True:
+            if self._open[name]:
+                seen_at = time.monotonic()
+            is_viewed = time.monotonic() - seen_at < LINGER_SECONDS
+            if not is_viewed or self.player(party) == Player.SOFTWARE:
+                await self._stop_reading(name)
+            elif name not in self._readers:
+                self._readers[name] = asyncio.create_task(self._read(party))
+            if not is_viewed and not self._open[name]:
+                return
+            await asyncio.sleep(CHECK_SECONDS)
+
+    async def _stop_reading(self, name: str) -> None:
+        async with self._stopping:  # a second cancel would interrupt the reader while it closes its connection
+            if name in self._readers:
+                await cancel_all(self._readers[name])
+                del self._readers[name]
+                self._tell(name, Reading())
 
     async def _read(self, party: Party) -> None:
-        reading = asyncio.create_task(self._keep_reading(party))
-        try:
-            closed_at = None
-            while closed_at is None or time.monotonic() - closed_at < LINGER_SECONDS:
-                await asyncio.sleep(1.0)
-                closed_at = None if self._open[party.name] else closed_at or time.monotonic()
-        finally:
-            await cancel_all(reading)
-            self._tell(party, Reading("nobody"))
-
-    async def _keep_reading(self, party: Party) -> None:
         while True:
             try:
                 login = client_login(self._parties.config, party.client.id, party.vhost)
                 async with connected(login) as connection, Inboxes(connection, login, party.client) as inboxes:
-                    self._tell(party, Reading("here"))
+                    self._tell(party.name, Reading(is_on=True))
                     while True:
                         received = await inboxes.next()
+                        if self.player(party) == Player.SOFTWARE:  # another process has just set it
+                            break
                         self._keep(party, received)
                         await inboxes.done(received)
             except LongSilence:
                 pass  # no fault to show
             except InboxInUse:
-                self._tell(party, await asyncio.to_thread(self._who_reads, party))
+                self._tell(party.name, Reading(is_in_use=True))
             except (ClientError, SettingsError, sqlite3.Error) as error:
-                self._tell(party, Reading("nobody", why=str(error)))
+                self._tell(party.name, Reading(why=str(error)))
             await asyncio.sleep(AGAIN_SECONDS)
 
     def _keep(self, party: Party, received: Received) -> None:
         message = message_of(received.body, self._parties.packs[party.vhost], party.vhost, received.publisher)
         self._history.keep_body(message, party.client.id, received.body)
 
-    def _tell(self, party: Party, reading: Reading) -> None:
-        if self.readings.get(party.name) != reading:
-            self.readings[party.name] = reading
+    def _tell(self, name: str, reading: Reading) -> None:
+        if self._readings.get(name) != reading:
+            self._readings[name] = reading
             self._history.wake()
-
-    def _who_reads(self, party: Party) -> Reading:
-        """Identify the other consumer of a party's inboxes through the management API, if possible."""
-        api = monitor_api(self._parties.config)
-        with suppress(ManagementError, KeyError, TypeError):
-            for inbox in party.client.inboxes if api is not None else ():
-                assert api is not None
-                for consumer in api.get("queues", party.vhost, inbox)["consumer_details"]:
-                    connection = api.get("connections", consumer["channel_details"]["connection_name"])
-                    properties = connection.get("client_properties") or {}
-                    words = (properties.get("connection_name"), properties.get("product"), properties.get("version"))
-                    return Reading("elsewhere", " ".join(filter(None, words)), connection["connected_at"] / 1000)
-        return Reading("elsewhere")

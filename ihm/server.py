@@ -30,6 +30,7 @@ from ihm.hub import Hub
 from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
+from ihm.players import Players
 from ihm.requests import ApiError
 from ihm.specs import serving
 from ihm.specs.site import Site
@@ -90,7 +91,8 @@ async def _page(request: Request) -> Response:
 def application(config: Config) -> Starlette:
     """Build the web application. Raises SettingsError if the configuration, its packs or its file are unusable."""
     access, history, parties = Access(config.ihm.file), History(config.ihm.file), Parties(config)
-    following, mailboxes = Following(parties, history, access), Mailboxes(parties, history)
+    players = Players(config.ihm.file)
+    following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
     packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
     by_name = {name: packs.load(name)[1] for name in folders}
 
@@ -102,6 +104,7 @@ def application(config: Config) -> Starlette:
         finally:
             await cancel_all(*tasks)
             await mailboxes.close()
+            players.close()
             history.close()
             access.close()
 

@@ -1,12 +1,14 @@
 """`hubex clients add --kit`: the editor's kit in a folder."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
 from cli.parts.authority import authority_of
 from cli.parts.terminal import say
+from ihm.players import Player, Players
 from ihm.specs.fields import Models
 from ihm.specs.kit import SECRET, kit
 from router.core.directory import Directory
@@ -21,8 +23,14 @@ _PUBLIC: Final = 0o644
 def write_kit(
     config: Config, directories: Sequence[Directory], client_id: str, packs: Mapping[str, Pack], target: Path
 ) -> None:
-    """Write a client's kit into `target`, in one folder per vhost if it has several. Raises PkiError or OSError."""
+    """Write a client's kit into `target`, in one folder per vhost if it has several.
+
+    From then on software plays the client, and not the pages. Raises PkiError, OSError or SettingsError.
+    """
     identity = _identity(config, client_id)
+    if any(each.by_id[client_id].test and each.vhost in config.ihm.vhosts for each in directories):
+        with closing(Players(config.ihm.file)) as players:
+            players.set(client_id, Player.SOFTWARE)
     for directory in directories:
         folder = target if len(directories) == 1 else target / directory.vhost.replace("/", "_")
         pack = packs[directory.vhost]

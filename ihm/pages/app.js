@@ -3,6 +3,7 @@
 import { html, nothing, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
 import { short } from "./names.js";
+import { showPlayer } from "./player.js";
 import { language, otherLanguage, text } from "./texts.js";
 
 const PAGES = {
@@ -36,6 +37,7 @@ function head(guest, client) {
       ${guest?.is_operator ? link("operations", "/exploitation/apercu", "operations") : ""}
     </nav>
     <span class="push"></span>
+    ${chosen?.playable ? html`<div class="player" role="radiogroup" aria-label=${text("playedBy")}></div>` : ""}
     ${guest?.clients.length
       ? html`<select aria-label=${text("client")} @change=${(event) => { location.href = of(event.target.value); }}>
           ${client ? "" : html`<option value="" selected disabled>${text("client")}</option>`}
@@ -91,6 +93,7 @@ async function start() {
   // An address may name a client without its vhost.
   const client = guest?.clients.find((each) => each.name === here.client || each.id === here.client) ?? null;
   render(head(guest, client?.name), header);
+  if (client) showPlayer(client, client.player);
   document.title = [client && short(client.id), here.page && location.pathname !== "/" && text(here.page), "hubex"].filter(Boolean).join(" · ");
   if (token) return invitation(main, token);
   if (location.pathname === "/" || (!guest && here.page !== "check")) return welcome(main, guest);

@@ -5,6 +5,7 @@ import { follow, get, Refused } from "./api.js";
 import { detail } from "./detail.js";
 import { said } from "./hub.js";
 import { hour, isWrong, short, sign, stateOf } from "./names.js";
+import { showPlayer } from "./player.js";
 import { showSheet } from "./sheet.js";
 import { text } from "./texts.js";
 
@@ -21,7 +22,7 @@ export async function show(main, { client, rest, of }) {
   const own = client.id, address = `/api/c/${encodeURIComponent(client.name)}`;
   const known = new Map(); // all messages that this page heard of, by id
   let shown = [], filter = "all", words = "", matching = null, chosen = rest[0] ?? null, complete = false, loading = false;
-  let state = { hub: "", reading: null }, lost = false, last = 0;
+  let state = { hub: "", player: client.player, reading: null }, lost = false, last = 0;
 
   main.className = "";
   render(html`<div class="exchanges">
@@ -92,11 +93,9 @@ export async function show(main, { client, rest, of }) {
     if (lost) return html`<p class="bad" role="status">${text("silent")}</p>`;
     if (state.hub) return html`<p class="warn" role="status">${text("hubUnheard")}${said(state.hub)}</p>`;
     if (!client.playable) return html`<p class="quiet">${text("statesOnly")}</p>`;
-    const reading = state.reading;
-    if (reading?.state === "elsewhere") {
-      return html`<p class="warn" role="status">${text("elsewhere")} ${reading.by} ${reading.since ? `${text("since")} ${hour(reading.since)}` : ""}</p>`;
-    }
-    return reading?.why ? html`<p class="warn" role="status">${text("nobodyReads")}${reading.why}</p>` : "";
+    if (state.player === "software") return html`<p class="quiet">${text("softwareReads")}</p>`;
+    if (state.reading?.is_in_use) return html`<p class="warn" role="status">${text("inUse")}</p>`;
+    return state.reading?.why ? html`<p class="warn" role="status">${text("nobodyReads")}${state.reading.why}</p>` : "";
   }
   function row(message) {
     const mine = message.sender === own, other = short(mine ? message.recipient : message.sender);
@@ -175,6 +174,6 @@ export async function show(main, { client, rest, of }) {
       take(messages);
       if (chosen ? messages.some((message) => message.id === chosen || message.about === chosen) : !before) showChosen();
     },
-    state: (now) => { state = now; draw(); },
+    state: (now) => { state = now; showPlayer(client, now.player); draw(); },
   }, (now) => { if (lost !== now) { lost = now; draw(); } });
 }

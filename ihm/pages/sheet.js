@@ -3,6 +3,7 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
 import { short } from "./names.js";
+import { showPlayer } from "./player.js";
 import { text } from "./texts.js";
 
 const EVERY_MS = 3000;
@@ -15,14 +16,15 @@ export async function show(main, page) {
 export async function showSheet(place, { client, address, of }) {
   const copy = (words) => () => navigator.clipboard.writeText(words);
   while (true) {
-    const { steps, facts } = await get(`${address}/facts`);
+    const { steps, facts, player } = await get(`${address}/facts`);
+    showPlayer(client, player);
     render(html`<div class="stack">
         <h1>${text("steps")} : ${short(client.id)}</h1>
         <ul class="checks">${steps.map((step) => html`<li class=${step.done ? "good" : "quiet"}><span aria-hidden="true">${step.done ? "✓" : "○"}</span><span>${text(step.name)} ${step.what}</span></li>`)}</ul>
         ${client.playable ? html`<p><a href=${of(client.name, "ecrire")}>${text("newOnes")}</a></p>` : ""}
         <h2>${text("facts")}</h2>
         <dl class="facts">${facts.map(([name, words]) => html`<dt>${text(name)}</dt><dd><span class="code">${words}</span> <button class="plain" @click=${copy(words)}>${text("copy")}</button></dd>`)}</dl>
-        <p><a href="${address}/kit">${text("kit")}</a></p>
+        <p><a href="${address}/kit">${text("kit")}</a>${client.playable ? html`<br><span class="quiet">${text("kitPlays")}</span>` : ""}</p>
         <p class="quiet">${text("kept")}</p>
       </div>`, place);
     const drawn = place.firstElementChild;

@@ -13,6 +13,7 @@ from starlette.routing import Route
 from ihm.downloads import note_download
 from ihm.hub import Hub
 from ihm.parties import Party
+from ihm.players import Player
 from ihm.requests import ApiError, guest_of, hub_of, party_of
 from ihm.specs.fields import Models
 from ihm.specs.kit import kit, zipped
@@ -44,7 +45,7 @@ def _file(request: Request) -> Response:
 
 
 async def _kit(request: Request) -> Response:
-    """Serve the kit of `hubex clients add --kit` as a ZIP."""
+    """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the client."""
     party, hub = await party_of(request), hub_of(request)
     directory = await hub.parties.directory(party.vhost)
     try:
@@ -54,6 +55,8 @@ async def _kit(request: Request) -> Response:
         raise ApiError(
             500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}"
         ) from None
+    if party.playable:
+        await hub.mailboxes.set_player(party, Player.SOFTWARE)
     note_download(Audit.of(hub.parties.config), guest_of(request).name, party.client.id, identity)
     # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
     guest_of(request)

@@ -233,20 +233,33 @@ def test_a_case_a_search_and_the_other_language(site: Site, browser: Browser) ->
         expect(page.get_by_role("link", name="Exchanges")).to_be_visible()
 
 
-def test_where_other_software_reads_nothing_is_taken(site: Site, browser: Browser) -> None:
-    sdis = site.hub.party(S)
-    reader = site.hub.party(A).another_connection()
-    reader.consume(site.hub.party(A).inbox("message"))
-    try:
-        with window(browser) as context:
-            page = enter(context, site.invite(A))
-            expect(page.locator(".list > .tools")).to_contain_text("Un autre logiciel lit les boîtes")
-            sent = sdis.message(A)
-            sdis.send(sent)
-            expect(page.locator(".rows li")).to_contain_text(["SDIS 50"])
-            assert reader.next()
-    finally:
-        reader.close()
+def test_the_kit_hands_the_inboxes_to_software_until_the_switch_takes_them_back(site: Site, browser: Browser) -> None:
+    software = site.hub.party(A)
+    with window(browser) as context:
+        page = enter(context, site.invite(A, S))
+        expect(page.get_by_role("radio", name="la page")).to_be_checked()
+        row(page, say(page, S, A)).click()
+        expect(page.get_by_role("button", name="Acquitter")).to_be_visible()  # the page has read it
+        try:
+            assert context.request.get(f"{site.url}/api/c/{A}/kit").ok
+            expect(page.get_by_role("radio", name="un logiciel")).to_be_checked()
+            page.reload()
+            expect(page.locator(".list > .tools")).to_contain_text("Votre logiciel lit les boîtes")
+            taken = say(page, S, A)
+            expect(row(page, taken).locator(".delivered").first).to_be_visible()
+            reader = software.another_connection()
+            try:
+                reader.consume(software.inbox("message"))
+                arrived = reader.next()
+                assert arrived is not None and taken.encode() in arrived.body
+                page.get_by_role("radio", name="la page").check()
+                expect(page.locator(".list > .tools")).to_contain_text("Un logiciel lit déjà les boîtes")
+            finally:
+                reader.close()
+            row(page, say(page, S, A)).click()
+            expect(page.get_by_role("button", name="Acquitter")).to_be_visible()
+        finally:
+            context.request.post(f"{site.url}/api/c/{A}/player", data="page")
 
 
 def test_after_a_restart_the_history_is_there(site: Site, browser: Browser) -> None:
