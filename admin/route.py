@@ -12,7 +12,7 @@ from client.send import fresh_body, publish_key
 from router import names
 from router.amqp.properties import encode_halves, own, pack_number
 from router.core.clients import Client
-from router.core.decide import decide
+from router.core.decide import decide, refused_sandbox
 from router.core.decisions import Convert, Forward, Refuse, Relay, Retry, Rules
 from router.core.delivery import Delivery, Role
 from router.core.relay import convert_for_reader
@@ -44,6 +44,9 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
         return Answer(False, [("refused", why), *_reports(rules, client)])
     if route is None:
         why = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
+        return Answer(False, [("refused", why), *_reports(rules, client)])
+    if (refusal := refused_sandbox(client, route.reader)) is not None:
+        why = f"{refusal.code:d}: {refusal.cause.partition(' / ')[2]}"
         return Answer(False, [("refused", why), *_reports(rules, client)])
     other = rules.other_vhosts.get(route.vhost)
     facts = [

@@ -246,14 +246,18 @@ async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) ->
 
 
 async def peers(request: Request) -> Response:
-    """Return to whom a client can write: the clients of its vhost, then those of others that it has a route to."""
+    """Return to whom a client can write: the clients of its vhost, then those of others that it has a route to.
+
+    Those on the other side of the sandbox are left out.
+    """
     party = await party_of(request)
     directory = await hub_of(request).parties.directory(party.vhost)
     everybody = (
         client_id for each in (await hub_of(request).parties.directories()).values() for client_id in each.by_id
     )
-    known = dict.fromkeys((*directory.by_id, *filter(directory.route, everybody)))
-    return answer([client_id for client_id in known if client_id != party.client.id])
+    routes = filter(None, map(directory.route, dict.fromkeys((*directory.by_id, *everybody))))
+    allowed = (route.reader.id for route in routes if party.client.may_exchange_with(route.reader))
+    return answer([client_id for client_id in allowed if client_id != party.client.id])
 
 
 async def draft(request: Request) -> Response:

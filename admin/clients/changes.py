@@ -66,4 +66,8 @@ def without_clients(clients: Sequence[Client], ids: Collection[str], gone: Colle
     """Return the clients without `ids`. Raises NotPossible for unknown ids, except those removed earlier (`gone`)."""
     if unknown := sorted({*ids} - {client.id for client in clients} - {*gone}):
         raise NotPossible(f"not in the directory: {', '.join(unknown)}")
-    return tuple(client for client in clients if client.id not in ids)
+    return tuple(
+        replace(client, real_peers=tuple(peer for peer in client.real_peers if peer not in ids))
+        for client in clients
+        if client.id not in ids
+    )

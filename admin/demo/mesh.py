@@ -30,7 +30,7 @@ FIRE_HUB, HEALTH_HUB = "fr.fire.hub", "fr.health.hub"
 def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> Site:
     """Describe a small hub with one worker, since two share the machine."""
     clients = (
-        Client(client_id, format=Format.JSON, test=True),
+        Client(client_id, format=Format.JSON, test=True, real_peers=(partner,)),
         Client(partner, format=Format.JSON, speaks_for=(behind,)),
     )
     return Site(name, hub_id, clients, vhosts=VHOSTS[:1], workers=1)

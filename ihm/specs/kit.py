@@ -96,7 +96,7 @@ def _identity(client: Client, content: bytes) -> dict[str, bytes]:
 
 def _samples(directory: Directory, client: Client, models: Models, pack: Pack) -> Iterator[tuple[str, bytes]]:
     """Yield a sample of each model that the client may send: to itself, or from another force to a health client."""
-    health = (other.id for other in directory.clients if other.is_health)
+    health = (other.id for other in directory.clients if other.is_health and client.may_exchange_with(other))
     recipient = client.id if client.is_health else next(health, "fr.health.hub.samu050")
     for case in sendable(models, client):
         fresh = MessageIdentity(new_id(client.id, str(uuid4())), client.id, datetime.now().astimezone())

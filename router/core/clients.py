@@ -40,7 +40,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     format: Format | None = None
     """None means JSON for health clients and XML for all others (see `wire_format`)."""
     test: bool = False
-    """True: `hubex recv` may read its inboxes. Never true for a client with a real consumer."""
+    """True: it exchanges messages with test clients only, and `hubex recv` and the pages may read its inboxes."""
     ordering: Ordering = Ordering.RELAXED
     vhosts: tuple[str, ...] = ()
     """Where it may connect and send. A file may leave them out (`routes.with_routes_kept`)."""
@@ -61,6 +61,9 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """False: it gets no overdue notices about its messages."""
     acknowledges: bool = True
     """False: it never sends functional acknowledgements, so a missing one causes no notice."""
+    real_peers: tuple[str, ...] = ()
+    """For a test client, the real clients with which it may exchange messages. A partner hub stands for all the
+    parties behind it."""
 
     @property
     def wire_format(self) -> Format:
@@ -94,6 +97,12 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
 
     def receives_on(self, vhost: str) -> bool:
         return vhost in self.receives if self.receives else self.is_on(vhost)
+
+    def may_exchange_with(self, other: "Client") -> bool:
+        """Return whether the sandbox lets messages pass between the two (docs/protocol.md#test-clients)."""
+        if self.test == other.test:
+            return True
+        return other.id in self.real_peers if self.test else self.id in other.real_peers
 
 
 def force_of(party: str) -> str:
@@ -133,6 +142,7 @@ class Rule(StrEnum):
     DUPLICATE = "duplicate"
     COLLISION = "collision"
     SPEAKS_FOR = "speaks_for"
+    REAL_PEERS = "real_peers"
 
 
 class DirectoryFault(Struct, frozen=True):
@@ -183,7 +193,7 @@ def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[Dire
         for client in clients
         for fault in (*_faults_of_id(client.id, ids), *_faults_of_prefixes(client, force_of(ids.hub_id)))
     ]
-    return (*faults, *collisions(clients), *_shared_prefixes(clients))
+    return (*faults, *collisions(clients), *_shared_prefixes(clients), *_faults_of_real_peers(clients))
 
 
 def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
@@ -222,6 +232,17 @@ def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
         elif f"{party}.".startswith(own) or own.startswith(f"{party}."):
             detail = f"speaks_for has {party!r}: actors of the hub's own force ({own}*) are clients themselves"
             yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
+
+
+def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
+    """Yield a fault for each entry that names no pair. Left there, it would open the sandbox to a later client."""
+    ids = {client.id for client in clients}
+    for client in clients:
+        if client.real_peers and not client.test:
+            yield DirectoryFault(client.id, Rule.REAL_PEERS, "real_peers is for test clients, and this one is real")
+        for peer in client.real_peers:
+            if peer not in ids:
+                yield DirectoryFault(client.id, Rule.REAL_PEERS, f"real_peers has {peer!r}, which is no client")
 
 
 def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:

@@ -349,6 +349,10 @@ def _check_sharing(message: _Message, rules: Rules) -> Refusal | None:
     return refused_sharing(message.reading, message.owner.client.id, reader, rules.sharing)
 
 
+def _check_sandbox(message: _Message, rules: Rules) -> Refusal | None:
+    return None if message.route is None else refused_sandbox(message.owner.client, message.route.reader)
+
+
 def _check_recipient(message: _Message, rules: Rules) -> Refusal | None:
     """Refuse a message that has no route."""
     if message.route is not None:
@@ -370,7 +374,9 @@ _CHECKS: Final = (
     _check_force,
     _check_perimeter,
     _check_sharing,  # after the sender's checks, so that nobody learns another's rights by taking its name
-    _check_recipient,  # last, so that a refusal by the policy does not tell who is on the hub
+    # These two are last, so that a refusal by the policy does not tell who is on the hub.
+    _check_sandbox,
+    _check_recipient,
 )
 
 
@@ -403,6 +409,15 @@ def refused_sharing(reading: Reading, client_id: str, reader_id: str, sharing: S
         return Refusal(Code.UNROUTABLE_MESSAGE, cause("exercise", sender=sender, recipient=recipient), EXERCISE)
     text = cause("sharing", rule=unshared.rule, use_case=unshared.use_case, sender=sender, recipient=recipient)
     return Refusal(Code.UNROUTABLE_MESSAGE, text, unshared.rule)
+
+
+def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
+    """Refuse a message between a test client and a real one, unless the directory allows the pair."""
+    if client.may_exchange_with(reader):
+        return None
+    if client.test:
+        return Refusal(Code.UNROUTABLE_MESSAGE, cause("test_to_real", client=client.id, reader=reader.id))
+    return Refusal(Code.UNROUTABLE_MESSAGE, cause("real_to_test", client=client.id, reader=reader.id))
 
 
 def refused_size(body: bytes, reader: Client) -> Refusal | None:

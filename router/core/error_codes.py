@@ -132,6 +132,18 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Le trafic d'exercice (distributionStatus Exercise) n'est pas permis de {sender} à {recipient}.",
         "Exercise traffic (distributionStatus Exercise) is not allowed from {sender} to {recipient}.",
     ),
+    "test_to_real": (
+        "{client} est un client de test et {reader} un client réel : écrivez à un client de test, ou demandez à"
+        " l'exploitant de permettre cette paire (real_peers).",
+        "{client} is a test client and {reader} a real one: write to a test client, or ask the operator to allow this"
+        " pair (real_peers).",
+    ),
+    "real_to_test": (
+        "{reader} est un client de test et {client} un client réel : vérifiez le destinataire, ou demandez à"
+        " l'exploitant de permettre cette paire (real_peers).",
+        "{reader} is a test client and {client} a real one: check the recipient, or ask the operator to allow this"
+        " pair (real_peers).",
+    ),
     "no_inbox": (
         "Le destinataire n'a pas de file {queue} sur ce hub.",
         "The recipient has no queue {queue} on this hub.",

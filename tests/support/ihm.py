@@ -19,7 +19,7 @@ CLIENTS = (
     Client(B, format=Format.XML, test=True),
     Client(NEW, format=Format.JSON, test=True),
     Client(REAL),
-    Client(FENCE),
+    Client(FENCE, test=True),
 )
 
 

@@ -27,7 +27,7 @@ CLIENTS = (
     Client(A2, naming=Naming.FLAT, test=True),
     Client(S, format=Format.JSON, test=True),
     Client(REAL),
-    Client(FENCE),
+    Client(FENCE, test=True),
 )
 
 

@@ -35,7 +35,7 @@ SECONDS: Final = 120
 @pytest.fixture(scope="module")
 def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     ihm = {"port": free_base_port("127.0.0.1"), "vhosts": ["kit"]}
-    clients = Client(A, test=True), Client(FENCE)
+    clients = Client(A, test=True), Client(FENCE, test=True)
     with Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm) as made:
         made.apply()
         made.start()
