@@ -46,6 +46,27 @@ def test_everything_that_the_project_asks_for_is_locked() -> None:
     assert _names(PROJECT["optional-dependencies"]["broker"]) == set(_entries("requirements-broker.lock"))
 
 
+def _papers() -> dict[str, str]:
+    """Documents and manifests, by their path."""
+    files = [ROOT / "README.md", *(ROOT / "docs").rglob("*"), *(ROOT / "deploy").rglob("*")]
+    return {str(file.relative_to(ROOT)): file.read_text() for file in files if file.suffix in (".md", ".yaml", ".sh")}
+
+
+def test_documents_and_manifests_name_the_version_of_pyproject() -> None:
+    """The code asks its installed package, which has the version from there too."""
+    naming = r"(?:\bhubex[-: ]|hubex, newTag: )(\d+\.\d+\.\d+)"
+    named = {(name, version) for name, text in _papers().items() for version in re.findall(naming, text)}
+    assert {name for name, _ in named} >= {"deploy/compose.yaml", "docs/operation.md", "deploy/systemd/README.md"}
+    assert {each for each in named if each[1] != PROJECT["version"]} == set()
+
+
+def test_documents_install_into_an_environment_of_its_own_and_replace_what_is_there() -> None:
+    lines = [line for text in _papers().values() for line in text.splitlines()]
+    installs = [line for line in lines if re.search(r"pip install .*(\.whl|\.lock|hubex)", line)]
+    assert len(installs) >= 4 and [line for line in installs if "/bin/pip install" not in line] == []
+    assert [line for line in installs if ".whl" in line and "--force-reinstall" not in line] == []
+
+
 def test_the_licence_is_apache_2() -> None:
     text = (ROOT / "LICENSE").read_text()
     assert "Apache License\n" in text and "Version 2.0, January 2004" in text

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import tomllib
 import zipfile
 from pathlib import Path
 
@@ -71,6 +72,12 @@ def test_the_installed_wheel_gives_hubex(installed: Path) -> None:
     assert done.returncode == 0, done.stderr
     for command in ("run", "topology", "local", "test"):
         assert command in done.stdout
+
+
+def test_the_wheel_and_its_command_have_the_version_of_pyproject(wheel: Path, installed: Path) -> None:
+    version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+    assert wheel.name == f"hubex-{version}-py3-none-any.whl"
+    assert _hubex(installed, "--version").stdout == f"hubex {version}\n"
 
 
 def test_the_installed_wheel_says_in_one_line_that_it_has_no_tests(installed: Path) -> None:
