@@ -31,6 +31,9 @@ def trace(
     sender: Annotated[str, typer.Option("--from", metavar="CLIENT", help="Without ID: list what it sent.")] = "",
     recipient: Annotated[str, typer.Option("--to", metavar="CLIENT", help="Without ID: list what is for it.")] = "",
     since: Annotated[str, typer.Option(metavar="TIME", help="Without ID: of the last 30m, 2h …")] = "24h",
+    late: Annotated[
+        bool, typer.Option("--late", help="Without ID: list who has not acknowledged whose messages for five minutes.")
+    ] = False,
     json: Annotated[bool, typer.Option("--json", help="One JSON object a message, or a stage when following.")] = False,
     follow: Annotated[bool, typer.Option("--follow", help="Keep showing new events, until interrupted.")] = False,
     log: Annotated[
@@ -44,6 +47,9 @@ def trace(
     It asks `hubex watch`, and reads this machine's log if that has nothing. Exit code 1 when nothing is found."""
     with failing(EventsError):
         settings = settings_of(config)
+        if late:
+            _list_late(settings, json)
+            return
         if not id:
             _list(settings, sender, recipient, since, json)
             return
@@ -70,6 +76,17 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
         tell(cut)
     if not messages:
         tell("no message was found")
+        raise typer.Exit(1)
+
+
+def _list_late(settings: Config, json: bool) -> None:
+    pairs = [pair for pair in WatchClient(settings.watch).pairs() if pair.late]
+    for pair in pairs:
+        parties = f"{printable(pair.sender)} to {printable(pair.recipient)}"
+        text = f"{parties}: {pair.late} late, the oldest for {pair.oldest_seconds / 60:.0f} min"
+        say(msgspec.json.encode(pair).decode() if json else text)
+    if not pairs:
+        tell("no acknowledgement is late")
         raise typer.Exit(1)
 
 

@@ -16,7 +16,7 @@ def register(app: typer.Typer) -> None:
 def run(config: ConfigFile = None) -> None:
     """Keep the events of all replicas for 24 hours: `hubex trace` and the overview ask for them here.
 
-    /metrics and /pairs tell which messages wait for their functional acknowledgement.
+    It also knows which messages wait for their functional acknowledgement. Its pages need `watch.token`.
 
     Run one for each hub. It may be killed and started again at any time."""
     # SQLite and the HTTP server are loaded for this command only.

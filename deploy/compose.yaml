@@ -28,6 +28,7 @@ x-hubex: &hubex
     HUBEX_MONITOR__PASSWORD_FILE: monitor.password
     HUBEX_WATCH__CERTIFICATE_FILE: tls/hubex-watch.pem
     HUBEX_WATCH__HOST: administration
+    HUBEX_WATCH__TOKEN_FILE: watch.token
     # `hubex send` and `hubex recv` may be any test client here.
     HUBEX_DIRECTORY__CLIENTS_CERTIFICATES: tls/clients
     HUBEX_PACKS__FOLDER: /packs

@@ -1,19 +1,21 @@
-"""The HTTP API of `hubex watch` (`/events`, `/totals`), and its client.
+"""The HTTP API of `hubex watch` (`/events`, `/totals`, `/pairs`), and its client.
 
-Other programs read these pages: add fields, never rename them.
+Other programs read these pages: add fields, never rename them. They send `Authorization: Bearer <watch.token>`.
 """
 
 from collections.abc import Collection
 from http.client import HTTPException
 from typing import Annotated, Final, TypeVar
+from urllib.error import HTTPError
 from urllib.parse import urlencode
+from urllib.request import Request
 
 import msgspec
 from msgspec import Meta, Struct
 
 from router.observe.events import MessageEvent
 from router.settings.http_client import opener
-from router.settings.sections import WatchConfig, host_and_port
+from router.settings.sections import ConfigError, WatchConfig, host_and_port
 
 TIMEOUT_SECONDS: Final = 5.0
 WAIT_SECONDS_MAX: Final = 20.0
@@ -77,10 +79,24 @@ class Totals(Struct, frozen=True):
     latency: dict[str, float]
 
 
+class WaitingPair(Struct, frozen=True):
+    """A row of `/pairs`, as far as `hubex trace` shows it."""
+
+    sender: str
+    recipient: str
+    late: int
+    oldest_seconds: float
+
+
+class _Pairs(Struct, frozen=True):
+    pairs: list[WaitingPair]
+
+
 class WatchClient:
     """Asks `hubex watch`. Every method blocks, is thread-safe, and raises EventsError if the watch does not answer."""
 
     def __init__(self, watch: WatchConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
+        self._watch = watch
         self._address, self._timeout_seconds = host_and_port(watch.host, watch.port), timeout_seconds
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
@@ -101,10 +117,18 @@ class WatchClient:
     def totals(self) -> Totals:
         return self._get("totals", Totals)
 
+    def pairs(self) -> list[WaitingPair]:
+        return self._get("pairs", _Pairs).pairs
+
     def _get(self, page: str, shape: type[_T], wait_seconds: float = 0.0) -> _T:
         try:
-            with opener().open(f"http://{self._address}/{page}", timeout=self._timeout_seconds + wait_seconds) as found:
+            headers = {"Authorization": f"Bearer {self._watch.pages_secret()}"}
+            request = Request(f"http://{self._address}/{page}", headers=headers)
+            with opener().open(request, timeout=self._timeout_seconds + wait_seconds) as found:
                 return msgspec.json.decode(found.read(), type=shape)
-        except (OSError, HTTPException, msgspec.MsgspecError) as error:
+        except HTTPError as error:
+            with error:
+                why = "it has another watch.token, or none" if error.code == 401 else error.reason
+        except (ConfigError, OSError, HTTPException, msgspec.MsgspecError) as error:
             why = getattr(error, "reason", error)
-            raise EventsError(f"`hubex watch` does not answer at {self._address} ({why})") from None
+        raise EventsError(f"`hubex watch` does not answer at {self._address} ({why})")

@@ -1,8 +1,12 @@
-"""The pages of `hubex watch`. /events and /pairs name clients; /metrics does not."""
+"""The pages of `hubex watch`.
+
+Every page needs `watch.token`, except the two for Prometheus and for probes. These name no client and no message.
+"""
 
 import asyncio
+import hmac
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from typing import Final, TypeVar
 
@@ -12,17 +16,20 @@ from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from admin.watch.api import WAIT_SECONDS_MAX, Events, Query
 from admin.watch.index import Index
 from admin.watch.listening import Listener
 from admin.watch.metrics import WatchMetrics
 from admin.watch.store import LATE_SECONDS, PAIRS_MAX, Store
+from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
 
 MOST_CONNECTIONS: Final = 64
 REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
 POLL_SECONDS: Final = 0.02
+OPEN_PATHS: Final = ("/metrics", "/livez")
 
 _T = TypeVar("_T")
 
@@ -66,11 +73,39 @@ class WatchPages:
         return json_response({"late_after_seconds": LATE_SECONDS, "most": PAIRS_MAX, "vhosts": vhosts, "pairs": pairs})
 
     async def _livez(self, request: Request) -> Response:
-        return json_response({"alive": True, "why": self._listener.why})
+        return json_response({"alive": True})
 
     def _read(self, read: Callable[[Store], _T]) -> _T:
         with closing(self._open_store()) as store:
             return read(store)
+
+
+def require_token(routes: Sequence[Route], settings: WatchConfig) -> list[Route]:
+    """Return the routes, of which all but `OPEN_PATHS` answer 401 to a request without the token."""
+    return [each if each.path in OPEN_PATHS else Route(each.path, _TokenCheck(each, settings)) for each in routes]
+
+
+class _TokenCheck:
+    """Reads the token for each request, so that a new one needs no restart. Without a token it refuses everybody."""
+
+    def __init__(self, page: ASGIApp, settings: WatchConfig) -> None:
+        self._page, self._settings = page, settings
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        page = self._page
+        if not self._is_right(Request(scope).headers.get("authorization", "")):
+            page = json_response({"error": "send `Authorization: Bearer <watch.token>`"}, 401)
+            page.headers["WWW-Authenticate"] = "Bearer"
+        await page(scope, receive, send)
+
+    def _is_right(self, authorization: str) -> bool:
+        scheme, _, token = authorization.partition(" ")
+        try:
+            return scheme.lower() == "bearer" and hmac.compare_digest(
+                token.encode(), self._settings.pages_secret().encode()
+            )
+        except ConfigError:
+            return False
 
 
 def _search(index: Index, query: Query) -> Events:

@@ -17,7 +17,7 @@ from admin.watch.index import Index
 from admin.watch.listening import Batch, Listener
 from admin.watch.metrics import WatchMetrics
 from admin.watch.notices import Notices
-from admin.watch.pages import WatchPages
+from admin.watch.pages import WatchPages, require_token
 from admin.watch.store import Store
 from client.connect import watch_login
 from router.broker.connection import cancel_all
@@ -53,13 +53,17 @@ class Watch:
         self.metrics = WatchMetrics(self._listener, self._notices, open_store)
         self._pages = WatchPages(self._listener, self.metrics, open_store)
         self._pages.last_number = self._index.last
-        self._spans = _spans(config.otlp)
+        self._settings, self._spans = config.watch, _spans(config.otlp)
 
     async def run(self, server: HttpServer) -> None:
         stop = asyncio.Event()
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
-        server.serve(self._pages.routes())
+        try:
+            self._settings.pages_secret()
+        except SettingsError as error:  # senders get their overdue notices all the same
+            _say(f"its pages refuse everybody, also `hubex trace`: {error}")
+        server.serve(require_token(self._pages.routes(), self._settings))
         work = stop.wait(), self._listener.run(), self._notices.run(), self._trim_often()
         tasks = [asyncio.create_task(each) for each in work]
         done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

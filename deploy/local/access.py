@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from deploy.local.credentials import ADMIN, CLIENTS, MONITOR, ROUTER, WATCH, Certificates, Passwords
+from deploy.local.credentials import ADMIN, CLIENTS, MONITOR, ROUTER, WATCH, WATCH_TOKEN, Certificates, Passwords
 from deploy.local.layout import Layout
 from deploy.local.ports import Ports
 
@@ -81,7 +81,11 @@ class Access:
             "monitor": {"user": MONITOR, "password_file": self._secrets.file(MONITOR)},
             "directory": {},
             "http": {"port": self.ports.hub_http},
-            "watch": {"password_file": self._secrets.file(WATCH), "port": self.ports.watch_http},
+            "watch": {
+                "password_file": self._secrets.file(WATCH),
+                "token_file": self._secrets.file(WATCH_TOKEN),
+                "port": self.ports.watch_http,
+            },
             "ihm": {"port": self.ports.ihm_http},
         }
         for section, keys in self._logins().items():

@@ -24,6 +24,8 @@ WATCH: Final = "hubex-watch"
 """`hubex topology apply` makes this user."""
 CLIENTS: Final = "clients"
 """Not a user: the one password of all client users."""
+WATCH_TOKEN: Final = "watch-token"  # noqa: S105
+"""Not a user: what the pages of the watch ask for."""
 SPARE: Final = timedelta(days=30)
 """`up` renews a server's certificate that expires within this time."""
 
@@ -37,7 +39,7 @@ class Passwords:
     def make(self, home: Path) -> None:
         """Create the missing passwords, and the Erlang cookie in `home`."""
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        for owner in (ADMIN, ROUTER, MONITOR, WATCH, CLIENTS):
+        for owner in (ADMIN, ROUTER, MONITOR, WATCH, WATCH_TOKEN, CLIENTS):
             if not self.file(owner).exists():
                 write_atomically(self.file(owner), f"{secrets.token_urlsafe(24)}\n".encode(), 0o600)
         cookie = home / ".erlang.cookie"

@@ -6,8 +6,11 @@ set -eu
 umask 077
 folder=$1
 shift
-[ ! -e "$folder/admin.password" ] || exit 0
 mkdir -p "$folder"
+# No line's end: the broker would take it for a part of the password.
+secret() { [ -s "$folder/$1" ] || od -An -N24 -tx1 /dev/urandom | tr -d ' \n' >"$folder/$1"; }
+secret watch.token
+[ ! -e "$folder/admin.password" ] || exit 0
 export HUBEX_DIRECTORY__FILE="$folder/clients.toml" # the audit log is beside it
 hubex pki init --folder "$folder/tls"
 for user in hubex-router hubex-admin hubex-watch; do
@@ -16,7 +19,4 @@ for user in hubex-router hubex-admin hubex-watch; do
 done
 for host; do set -- "$@" --host "$host" && shift; done
 hubex pki issue broker --folder "$folder/tls" "$@"
-# No line's end: the broker would take it for a part of the password.
-for name in erlang.cookie monitor.password admin.password; do
-    od -An -N24 -tx1 /dev/urandom | tr -d ' \n' >"$folder/$name"
-done
+for name in erlang.cookie monitor.password admin.password; do secret "$name"; done

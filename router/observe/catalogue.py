@@ -208,7 +208,7 @@ METRICS: Final = (
     Metric("hubex_watch_oldest_waiting_seconds", _G, ("vhost",), "Age of the oldest of them", _WATCH),
     Metric(
         "hubex_watch_late_pairs", _G, ("vhost",),
-        "Pairs of actors with a message not acknowledged for five minutes; which, /pairs tells", _WATCH,
+        "Pairs of actors with a message not acknowledged for five minutes; `hubex trace --late` names them", _WATCH,
     ),
     Metric("hubex_watch_acknowledgement_seconds", _H, ("vhost",), "From the inbox to the acknowledgement", _WATCH),
 )  # fmt: skip

@@ -142,6 +142,8 @@ def _contradictions(config: Config) -> Iterable[SettingsFault]:
     ):
         if section.password and section.password_file:
             yield SettingsFault(f"{name}.password", "is set beside password_file", "one of the two")
+    if config.watch.token and config.watch.token_file:
+        yield SettingsFault("watch.token", "is set beside token_file", "one of the two")
     if config.elasticsearch.api_key and config.elasticsearch.api_key_file:
         yield SettingsFault("elasticsearch.api_key", "is set beside api_key_file", "one of the two")
     yield from _tls_contradictions(config.broker, config.management)

@@ -3,6 +3,7 @@
 Every key has a default, so no file is needed. Secrets are never in a repr.
 """
 
+import re
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -299,12 +300,25 @@ class WatchConfig(_Section, frozen=True):
     file: Annotated[Path, Meta(description="Where `hubex watch` keeps a day's events, 6 GB at most.")] = Path(
         "watch.sqlite"
     )
-    # Loopback: the pages have no login, and tell who wrote to whom.
+    # Loopback: the pages are plain HTTP, and tell who wrote to whom.
     host: Annotated[
         str, Meta(min_length=1, description="Address of the pages of `hubex watch`, where `trace` and `ihm` ask it.")
     ] = "127.0.0.1"
     # Beside the router's own.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Their port.")] = 9439
+    # There is no default secret. Without one, only /metrics and /livez answer.
+    token: Annotated[
+        str, Meta(description="The secret that its pages ask for; or give `token_file`.", extra=_IS_SECRET)
+    ] = ""
+    token_file: Annotated[str, Meta(description="A file that holds the token.", extra=_IS_FILE)] = ""
+
+    def pages_secret(self) -> str:
+        """Return the token, from the setting or its file. Raises ConfigError, also when there is none."""
+        token = read_secret("watch.token_file", self.token, self.token_file)
+        if not re.fullmatch(r"[!-~]{16,}", token):
+            why = "holds no usable token" if token else "is not set"
+            raise ConfigError(SettingsFault("watch.token_file", why, "a file made by `openssl rand -hex 24`"))
+        return token
 
     def secret(self) -> str:
         """Return the password, from the setting or its file. Raises ConfigError."""

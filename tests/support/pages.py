@@ -13,12 +13,14 @@ from router.status.http import HttpServer
 
 PAGE_SECONDS = 5.0
 GUEST_SECONDS: Final = 60.0
+WATCH_TOKEN: Final = "the-token-of-a-test"
 
 
-def page(port: int, path: str) -> tuple[int, str]:
+def page(port: int, path: str, token: str = "") -> tuple[int, str]:
     """Status and text of a GET; (0, reason) when nobody answers."""
+    headers = {"Authorization": f"Bearer {token}"} if token else {}
     try:
-        with opener().open(f"http://127.0.0.1:{port}{path}", timeout=PAGE_SECONDS) as answer:
+        with opener().open(Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=PAGE_SECONDS) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:
         with error:

@@ -17,7 +17,8 @@ class Watch:
 
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
-        self.port = load_config(hub.config, {}).watch.port
+        settings = load_config(hub.config, {}).watch
+        self.port, self.token = settings.port, settings.pages_secret()
         self.process: subprocess.Popen[bytes] | None = None
 
     def spawn(self) -> None:
@@ -41,11 +42,11 @@ class Watch:
             self.process.wait()
 
     def get(self, path: str) -> str:
-        return page(self.port, path)[1]
+        return page(self.port, path, self.token)[1]
 
     def page(self) -> dict[str, Any]:
         """What it knows; nothing while it does not answer."""
-        status, text = page(self.port, "/pairs")
+        status, text = page(self.port, "/pairs", self.token)
         known: dict[str, Any] = json.loads(text) if status == 200 else {}
         return known
 

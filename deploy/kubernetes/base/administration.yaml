@@ -84,7 +84,10 @@ spec:
                   items: [{key: tls-combined.pem, path: tls/hubex-watch.pem}]
               - secret:
                   name: hubex-passwords
-                  items: [{key: admin, path: admin.password}, {key: monitor, path: monitor.password}]
+                  items:
+                    - {key: admin, path: admin.password}
+                    - {key: monitor, path: monitor.password}
+                    - {key: watch-token, path: watch.token}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -9,7 +9,7 @@ groups:
         annotations:
           summary: >-
             {{ $value }} pairs of actors on {{ $labels.vhost }} have messages that were not acknowledged for five
-            minutes; which, and how many: http://{{ $labels.instance }}/pairs
+            minutes; which, and how many: hubex trace --late
           runbook_url: '{{ $externalLabels.runbooks }}#hubunacknowledged'
       - alert: HubWatchBlind
         expr: |

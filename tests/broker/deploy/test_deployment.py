@@ -122,6 +122,7 @@ def test_every_key_of_the_hub_is_known_and_its_files_are_there(containers: list[
             # None of them writes the directory, and only the watch logs in as such.
             others = section is config.management or (section is config.watch and container.command[0] != "watch")
             unused = {"password_file"} if section is config.management and container.command[0] == "run" else set()
+            unused |= {"token_file"} if container.command[0] == "run" else set()
             assert missing <= ({"certificate_file"} if others else set()) | unused, container.name
 
 

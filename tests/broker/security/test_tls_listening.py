@@ -51,6 +51,6 @@ def test_the_watch_listens_by_its_own_certificate_and_nobody_by_a_clients(
             with pytest.MonkeyPatch.context() as environment:
                 environment.setenv("HUBEX_WATCH__CERTIFICATE_FILE", str(certificates.client(A2)))
                 watch.spawn()
-            wait_until("a client's certificate is refused", lambda: "may not enter it" in watch.get("/livez"))
+            wait_until("a client's certificate is refused", lambda: "may not enter it" in watch.get("/pairs"))
         finally:
             watch.kill()

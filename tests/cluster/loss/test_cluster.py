@@ -188,7 +188,7 @@ def test_the_watch_misses_nothing_while_it_restarts_and_each_node_dies(hub: Hub,
             logged = Counter(line["event"] for line in map(plain, hub.log_lines()))
 
             def counted() -> list[float]:
-                status, text = page(watch.port, "/totals")
+                status, text = page(watch.port, "/totals", watch.token)
                 counters = json.loads(text)["counters"] if status == 200 else {}
                 return [counters.get(action, {}).get("") for action in ("received", "forwarded")]
 

@@ -5,7 +5,11 @@ kind: Component
 generatorOptions: {disableNameSuffixHash: true}
 secretGenerator:
   - name: hubex-passwords
-    files: [admin=made/admin.password, monitor=made/monitor.password, erlang-cookie=made/erlang.cookie]
+    files:
+      - admin=made/admin.password
+      - monitor=made/monitor.password
+      - watch-token=made/watch.token
+      - erlang-cookie=made/erlang.cookie
   - name: hubex-router
     files: [ca.crt=made/tls/ca.pem, tls-combined.pem=made/tls/hubex-router.pem]
   - name: hubex-admin

@@ -24,7 +24,7 @@ from client.connect import Login
 from router.observe.events import MessageEvent
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
-from tests.support.pages import page, served
+from tests.support.pages import WATCH_TOKEN, page, served
 
 T0 = 1_800_000_000.0
 A, B = "fr.health.a", "fr.fire.b"
@@ -176,7 +176,7 @@ def test_a_batch_that_cannot_be_stored_leaves_nothing(index: Index) -> None:
 def test_who_waits_is_woken_by_the_next_event(tmp_path: Path, index: Index) -> None:
     pages = pages_of(tmp_path)
     with served(pages.routes()) as port, ThreadPoolExecutor() as threads:
-        watch = WatchClient(WatchConfig(port=port), 60.0)
+        watch = WatchClient(WatchConfig(port=port, token=WATCH_TOKEN), 60.0)
         waiting = threads.submit(watch.following, index.last)
         assert watch.following(0, 0.0).events == []
         index.add(batch(event(1)), T0)
