@@ -31,6 +31,8 @@ x-hubex: &hubex
     HUBEX_WATCH__TOKEN_FILE: watch.token
     # `hubex send` and `hubex recv` may be any test client here.
     HUBEX_DIRECTORY__CLIENTS_CERTIFICATES: tls/clients
+    # `docker compose logs` has the audit lines, also those of `docker compose exec -e HUBEX_OPERATOR=NAME …`.
+    HUBEX_LOG__AUDIT_TARGET: /proc/1/fd/1
     HUBEX_PACKS__FOLDER: /packs
   volumes: ["site:/etc/hubex", "packs:/packs"]
 
@@ -100,6 +102,9 @@ services:
     <<: *hubex
     depends_on:
       broker: {condition: service_healthy}
+    environment:
+      <<: *environment
+      HUBEX_OPERATOR: compose-setup
     command: [topology, apply, --take]
 
   router:

@@ -15,6 +15,7 @@ from typing import Final
 from msgspec import Struct, json
 
 from admin.watch.database import open_database
+from router.observe.person import Person, Source
 
 VALID_SECONDS: Final = 7 * 86_400
 TOKEN_BYTES: Final = 24
@@ -42,6 +43,11 @@ class Guest(Struct, frozen=True):
     clients: tuple[str, ...]
     is_operator: bool
     ends_at: float
+
+    @property
+    def person(self) -> Person:
+        """Who this is, for the audit log."""
+        return Person(self.name, Source.INVITATION)
 
 
 class Access:

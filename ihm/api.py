@@ -54,7 +54,7 @@ async def enter(request: Request) -> Response:
     cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
     if cookie is None or (guest := hub.access.guest(cookie)) is None:
         raise ApiError(401, "Cette invitation n'est plus valable.", "This invitation is no longer valid.")
-    Audit.of(hub.parties.config).note("ihm enter", guest=guest.name, clients=guest.clients)
+    Audit.of(hub.parties.config, guest.person).note("ihm enter", guest=guest.name, clients=guest.clients)
     entered = answer({"clients": guest.clients})
     is_secure = request.url.scheme == "https" or hub.parties.config.ihm.url.startswith("https:")
     seconds = int(guest.ends_at - datetime.now(UTC).timestamp())
@@ -227,7 +227,7 @@ async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) ->
     row = msgspec.structs.replace(row, sender=party.client.id, state=state)
     try:
         kind = kind_of(summary(body), kind)
-        Audit.of(hub.parties.config).note("ihm send", guest=guest.name, client=party.client.id, id=row.id)
+        Audit.of(hub.parties.config, guest.person).note("ihm send", guest=guest.name, client=party.client.id, id=row.id)
         hub.history.keep_body(row, party.client.id, body)
         async with asyncio.timeout(SEND_SECONDS):
             await send(hub.parties.config, party.client.id, body, kind=kind, vhost=party.vhost)

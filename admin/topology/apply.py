@@ -27,7 +27,8 @@ from router.core.clients import Client
 from router.core.routes import changed_routes
 from router.core.sharing import use_case_faults
 from router.core.version import Content, Former, Version, changes, completed, content_of, is_due, next_version
-from router.observe.audit import Audit, AuditError, AuditFact, account
+from router.observe.audit import Audit, AuditError, AuditFact
+from router.observe.person import command_person
 from router.settings.config import Config
 from router.settings.packs import Packs, PacksError
 from router.settings.strict import SettingsError, SettingsFault
@@ -247,7 +248,7 @@ def _planned(
     version = next_version(
         before,
         content,
-        by=f"{account()}@{socket.gethostname()}",
+        by=f"{command_person().name}@{socket.gethostname()}",
         at=at,
         gone=_expired_formers(before, content, actual, at),
         # Start from the clock, so that a file of another hub or of a lost directory matches no version of this one.

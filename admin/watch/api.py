@@ -130,5 +130,5 @@ class WatchClient:
             with error:
                 why = "it has another watch.token, or none" if error.code == 401 else error.reason
         except (ConfigError, OSError, HTTPException, msgspec.MsgspecError) as error:
-            why = getattr(error, "reason", error)
+            why = str(getattr(error, "reason", error))
         raise EventsError(f"`hubex watch` does not answer at {self._address} ({why})")

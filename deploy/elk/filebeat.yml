@@ -2,7 +2,7 @@
 filebeat.inputs:
   - type: filestream
     id: hubex
-    paths: ["/var/log/hubex/hub.log"]
+    paths: ["/var/log/hubex/hub.log", "/var/log/hubex-audit.log"]
     parsers:
       - ndjson:
           target: ""
@@ -13,7 +13,8 @@ filebeat.inputs:
   # The same lines from a container's standard output, where Kubernetes keeps them.
   - type: filestream
     id: hubex-containers
-    paths: ["/var/log/containers/*_hubex-*.log"]
+    # POD_NAMESPACE_CONTAINER-ID.log: the routers, and the administration with its audit lines.
+    paths: ["/var/log/containers/*_hubex-*.log", "/var/log/containers/administration-0_*.log"]
     prospector.scanner.symlinks: true
     parsers:
       - container: {stream: stdout}

@@ -57,7 +57,8 @@ async def _kit(request: Request) -> Response:
         ) from None
     if party.playable:
         await hub.mailboxes.set_player(party, Player.SOFTWARE)
-    note_download(Audit.of(hub.parties.config), guest_of(request).name, party.client.id, identity)
+    guest = guest_of(request)
+    note_download(Audit.of(hub.parties.config, guest.person), guest.name, party.client.id, identity)
     # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
     guest_of(request)
     told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}

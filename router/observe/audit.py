@@ -1,22 +1,27 @@
 """The audit log: who changed what, and who read a payload. One JSON object a line, appended, never rewritten.
 
 The line is on the disk before the action; when it cannot be written, the action is not done. A line has ids, names and
-the changes, never a payload value or a secret.
+the changes, never a payload value or a secret. A copy goes to `log.audit_target`, from where it is shipped.
 """
 
 import os
-import pwd
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final, Self, TypeVar
 
 import msgspec
 
+from router.observe.events import AuditEvent, constants
+from router.observe.logs import complain_on_stderr
+from router.observe.person import OPERATOR_VARIABLE, UNKNOWN, Person, account, command_person
+from router.observe.sink import Sink
 from router.settings.config import Config
 
 FILE_NAME: Final = "audit.log"
 _MODE: Final = 0o600
+_ITEMS_IN_A_LINE: Final = 16
+"""Of each list, in a shipped line: rsyslog cuts a line at 8 KiB."""
 
 AuditFact = str | bool | Sequence[str]
 _Entry = TypeVar("_Entry")
@@ -29,21 +34,28 @@ class AuditError(OSError):
 class Audit:
     """The one audit file of a hub, beside its clients directory."""
 
-    def __init__(self, path: Path, environ: Mapping[str, str] = os.environ) -> None:
-        self._path = path
-        self._sudo_user = environ.get("SUDO_USER", "")
+    def __init__(self, path: Path, person: Person | None = None, target: str = "") -> None:
+        """Write in the name of `person`, or else of whoever runs this command."""
+        self._path, self._person, self._target = path, person or command_person(), target
 
     @classmethod
-    def of(cls, config: Config) -> Self:
-        return cls(config.directory.file.parent / FILE_NAME)
+    def of(cls, config: Config, person: Person | None = None) -> Self:
+        return cls(config.directory.file.parent / FILE_NAME, person, config.log.audit_target)
 
     def note(self, action: str, **facts: AuditFact) -> None:
         """Append a line and wait until it is on the disk. Raises AuditError; then the caller must not do the action."""
-        who = {"at": datetime.now(UTC), "user": account(), "sudo_user": self._sudo_user, "action": action}
+        at, person = datetime.now(UTC), self._person
+        known = {"user_source": person.source.value, "account": account()}
+        if person.stated:
+            known["stated_user"] = person.stated
         try:
-            self._append(msgspec.json.encode({**who, **facts}) + b"\n")
+            self._append(
+                msgspec.json.encode({"at": at, "user": person.name, **known, "action": action, **facts}) + b"\n"
+            )
         except OSError as error:
             raise AuditError(f"the audit file {self._path} cannot be written ({error.strerror})") from None
+        if self._target:
+            self._ship(b"".join(_log_lines(at, person, action, known | facts)))
 
     def read(self, action: str, shape: type[_Entry]) -> list[_Entry]:
         """Return the lines of one action, the oldest first. Raises AuditError, also when one of them is damaged."""
@@ -58,6 +70,16 @@ class Audit:
             why = getattr(error, "strerror", None) or error
             raise AuditError(f"the audit file {self._path} cannot be read ({why})") from None
 
+    def _ship(self, lines: bytes) -> None:
+        """Write the copy. A failure stops no action: the file has the line."""
+        sink = Sink(self._target)
+        _, error = sink.write(lines)
+        sink.close()
+        if error is not None:
+            complain_on_stderr(f"the audit line is not shipped: {self._target} ({error.strerror})")
+        if self._person == UNKNOWN:
+            complain_on_stderr(f"the audit log cannot name you: set {OPERATOR_VARIABLE} to your name")
+
     def _append(self, line: bytes) -> None:
         file = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, _MODE)
         try:
@@ -70,10 +92,13 @@ class Audit:
             raise OSError(28, "the disk is full")
 
 
-def account() -> str:
-    """Return the name of the account that runs this command."""
-    uid = os.getuid()
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return f"uid {uid}"  # a container's user often has no name
+def _log_lines(at: datetime, person: Person, action: str, facts: Mapping[str, AuditFact]) -> Iterator[bytes]:
+    """Yield an entry as lines of the hub's log: several if its lists are long, because shippers cut long lines."""
+    lists = {name: value for name, value in facts.items() if not isinstance(value, str | bool)}
+    starts = range(0, max([1, *map(len, lists.values())]), _ITEMS_IN_A_LINE)
+    for number, start in enumerate(starts, 1):
+        labels = {**facts, **{name: items[start : start + _ITEMS_IN_A_LINE] for name, items in lists.items()}}
+        if len(starts) > 1:
+            labels["part"] = f"{number}/{len(starts)}"
+        event = AuditEvent(at, text=f"{person.name}: {action}", action=action, user=person.name, facts=labels)
+        yield msgspec.json.encode(event)[:-1] + constants(None)

@@ -8,6 +8,7 @@ No event has a body or a value of the payload, except the ids, the parties and t
 
 import os
 import socket
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from importlib.metadata import version
 from typing import Any, Final, Literal
@@ -20,6 +21,8 @@ MESSAGES: Final = "hubex.message"
 """`event.dataset` of a line about a message."""
 NOTICES: Final = "hubex.notice"
 """`event.dataset` of an operational fact."""
+AUDIT: Final = "hubex.audit"
+"""`event.dataset` of the copy of a line of the audit log."""
 
 _OWN: Final = "hubex."
 _ECS: Final = {
@@ -33,6 +36,7 @@ _ECS: Final = {
     "duration_ns": "event.duration",
     "facts": "labels",
     "host": "host.name",
+    "user": "user.name",
 }
 
 
@@ -199,3 +203,11 @@ class Notice(Event):
 
     dataset: str = always(NOTICES)
     facts: dict[str, Fact] = {}
+
+
+class AuditEvent(Event):
+    """What a person did (`router.observe.audit`). `facts` also say how their name is known."""
+
+    dataset: str = always(AUDIT)
+    user: str = ""
+    facts: Mapping[str, str | bool | Sequence[str]] = {}

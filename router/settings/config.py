@@ -22,7 +22,9 @@ from router.settings.sections import ConfigError as ConfigError
 from router.settings.strict import SettingsFault, describe, description, read_struct, takes_text
 
 ENV_PREFIX: Final = "HUBEX_"
-OTHER_VARIABLES: Final = frozenset({"HUBEX_CONFIG", "HUBEX_SUPERVISOR_FD", "HUBEX_WORKERS", "HUBEX_RABBITMQ"})
+OTHER_VARIABLES: Final = frozenset(
+    {"HUBEX_CONFIG", "HUBEX_OPERATOR", "HUBEX_SUPERVISOR_FD", "HUBEX_WORKERS", "HUBEX_RABBITMQ"}
+)
 """Variables of the hub that are not configuration keys."""
 
 DEFAULT_FILE: Final = "hubex.toml"

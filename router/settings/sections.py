@@ -283,6 +283,13 @@ class LogConfig(_Section, frozen=True):
     target: Annotated[
         str, Meta(min_length=1, description="`-` is standard output; else a file to append to.", extra=_IS_FILE)
     ] = "-"
+    # Apart from `target`: commands run as other users than the hub, and their standard output is a terminal.
+    audit_target: Annotated[
+        str,
+        Meta(
+            description="A file for a copy of each audit line, to ship; in a container `/proc/1/fd/1`.", extra=_IS_FILE
+        ),
+    ] = ""
 
 
 class WatchConfig(_Section, frozen=True):

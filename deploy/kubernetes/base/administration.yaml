@@ -30,12 +30,14 @@ spec:
             - -ec
             - |
               [ -s clients.toml ] || cat /etc/hubex/first-directory.toml >clients.toml
-              until hubex topology apply --take; do sleep 5; done
+              until HUBEX_OPERATOR=pod-start hubex topology apply --take; do sleep 5; done
           workingDir: &data /var/lib/hubex
           env: &environment
             - {name: HUBEX_CONFIG, value: /etc/hubex/hubex.toml}
             - {name: HUBEX_DIRECTORY__FILE, value: /var/lib/hubex/clients.toml}
             - {name: HUBEX_WATCH__FILE, value: /var/lib/hubex/watch.sqlite}
+            # The container's log, also for a command that `kubectl exec` starts.
+            - {name: HUBEX_LOG__AUDIT_TARGET, value: /proc/1/fd/1}
             - {name: HUBEX_WATCH__HOST, value: 0.0.0.0}
             - {name: HUBEX_IHM__FILE, value: /var/lib/hubex/ihm.sqlite}
           # The watch needs 50 MB, and each command that somebody starts beside it 60 MB.

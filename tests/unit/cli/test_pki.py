@@ -131,7 +131,7 @@ def test_renewing_and_exchanging_authorities(run: Run) -> None:
 def audited(folder: Path) -> list[dict[str, object]]:
     """The audit log without who and when."""
     lines = map(json.loads, (folder / "audit.log").read_text().splitlines())
-    return [{key: line[key] for key in line if key not in ("at", "user", "sudo_user")} for line in lines]
+    return [{key: line[key] for key in line if key not in ("at", "user", "user_source", "account")} for line in lines]
 
 
 def test_every_change_is_in_the_audit_log_and_nothing_else(run: Run, tmp_path: Path) -> None:

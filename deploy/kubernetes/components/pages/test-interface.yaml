@@ -15,6 +15,7 @@ spec:
             - {name: HUBEX_CONFIG, value: /etc/hubex/hubex.toml}
             - {name: HUBEX_DIRECTORY__FILE, value: /var/lib/hubex/clients.toml}
             - {name: HUBEX_DIRECTORY__CLIENTS_CERTIFICATES, value: /run/secrets/test-clients}
+            - {name: HUBEX_LOG__AUDIT_TARGET, value: /proc/1/fd/1}
             - {name: HUBEX_HTTP__HOST, value: router}
             - {name: HUBEX_IHM__HOST, value: 0.0.0.0}
             - {name: HUBEX_IHM__FILE, value: /var/lib/hubex/ihm.sqlite}

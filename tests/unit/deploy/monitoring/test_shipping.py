@@ -11,8 +11,10 @@ import pytest
 
 from deploy.local.ports import free_base_port
 from router.observe import events
+from router.observe.audit import Audit
 from router.observe.events import constants, field_name
 from router.observe.logs import EventLog
+from router.observe.person import Person, Source
 from tests.support.elasticsearch import Elasticsearch
 from tests.support.needs import RSYSLOG
 from tests.support.waiting import wait_until
@@ -33,6 +35,7 @@ class Rsyslog:
         text = (ELK / "rsyslog.conf").read_text(encoding="utf-8")
         for deployed, ours in (
             ("/var/log/hubex/hub.log", str(log)),
+            ("/var/log/hubex-audit.log", str(log.with_name("hubex-audit.log"))),
             ("/var/spool/rsyslog", str(folder)),
             ('serverport="9200"', f'serverport="{port}"'),
             ('action.resumeInterval="5"', 'action.resumeInterval="1"'),
@@ -141,6 +144,17 @@ def test_every_line_arrives_as_it_is_and_others_do_not(tmp_path: Path, rsyslog: 
 
 
 @pytest.mark.needs(RSYSLOG)
+def test_a_long_audit_entry_arrives_whole(tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch) -> None:
+    store.start()
+    changes = [f"{number} {'x' * 150}" for number in range(160)]
+    audit = Audit(tmp_path / "audit.log", Person("jo", Source.LOGIN), str(tmp_path / "hubex-audit.log"))
+    audit.note("topology apply", changes=changes, directory=changes)
+    rsyslog.start()
+    wait_until("ten lines in the store", lambda: len(store.documents) == 10, PATIENCE_SECONDS)
+    assert [change for _, found in store.documents for change in found["labels"]["changes"]] == changes
+
+
+@pytest.mark.needs(RSYSLOG)
 def test_a_store_that_is_away_holds_nothing_up_and_loses_nothing(
     tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch
 ) -> None:
@@ -209,7 +223,7 @@ def test_kibanas_objects_refer_to_each_other_and_to_fields_that_are_there() -> N
 def test_filebeat_ships_the_same_lines_to_the_same_indices() -> None:
     settings = load(ELK / "filebeat.yml")
     file, containers = settings["filebeat.inputs"]
-    assert file["paths"] == ["/var/log/hubex/hub.log"]
+    assert file["paths"] == ["/var/log/hubex/hub.log", "/var/log/hubex-audit.log"]
     assert file["parsers"][-1:] == containers["parsers"][-1:]
     assert settings["output.elasticsearch"]["index"] == "hubex-logs-%{+yyyy.MM.dd}"
     assert "disk" in settings["queue"], "it buffers on disk, within a bound"

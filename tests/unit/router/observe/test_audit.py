@@ -1,21 +1,25 @@
 import json
 import os
+import pwd
 from pathlib import Path
 
 import pytest
 
+from router.observe import person
 from router.observe.audit import Audit, AuditError
+from router.observe.person import UNKNOWN, Person, Source, account, command_person
 from router.settings.config import Config
-from router.settings.sections import DirectoryConfig
+from router.settings.sections import DirectoryConfig, LogConfig
 
 
 def test_a_line_for_each_action_appended(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
-    Audit(path, {"SUDO_USER": "jo"}).note("parked drop", vhost="v", id="abc")
-    Audit(path, {}).note("topology apply", force=True, changes=["+ [v] vhost", "é"])
+    Audit(path, Person("jo", Source.SUDO)).note("parked drop", vhost="v", id="abc")
+    Audit(path).note("topology apply", force=True, changes=["+ [v] vhost", "é"])
     lines = [json.loads(line) for line in path.read_text().splitlines()]
-    assert lines[0] | {"at": "", "user": ""} == {
-        "at": "", "user": "", "sudo_user": "jo", "action": "parked drop", "vhost": "v", "id": "abc",
+    assert lines[0] | {"at": ""} == {
+        "at": "", "user": "jo", "user_source": "sudo", "account": account(),
+        "action": "parked drop", "vhost": "v", "id": "abc",
     }  # fmt: skip
     assert (lines[1]["action"], lines[1]["force"], lines[1]["changes"]) == (
         "topology apply",
@@ -28,7 +32,7 @@ def test_a_line_for_each_action_appended(tmp_path: Path) -> None:
 
 def test_reading_skips_other_actions_and_lines_that_a_full_disk_cut(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
-    audit = Audit(path, {})
+    audit = Audit(path)
     audit.note("kit", guest="cut")
     cut = path.read_bytes()[:-5]
     path.write_bytes(cut)
@@ -45,10 +49,63 @@ def test_it_lies_beside_the_clients_directory(tmp_path: Path) -> None:
 
 def test_what_cannot_be_written_down_is_told_in_one_line(tmp_path: Path) -> None:
     with pytest.raises(AuditError, match="cannot be written"):
-        Audit(tmp_path / "missing" / "audit.log", {}).note("drop")
+        Audit(tmp_path / "missing" / "audit.log").note("drop")
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="the machine has no /dev/full")
 def test_a_full_disk_is_told() -> None:
     with pytest.raises(AuditError, match="cannot be written"):
-        Audit(Path("/dev/full"), {}).note("drop")
+        Audit(Path("/dev/full")).note("drop")
+
+
+NO_LOGIN, MARIE, HUBEX = 2**32 - 1, 1000, 10001
+
+
+@pytest.mark.parametrize(
+    ("login", "uid", "environ", "expected"),
+    [
+        (MARIE, 0, {"SUDO_USER": "jo", "HUBEX_OPERATOR": "paul"}, Person("marie", Source.LOGIN, "paul")),
+        (NO_LOGIN, 0, {"SUDO_USER": "jo"}, Person("jo", Source.SUDO)),
+        (0, 0, {"SUDO_USER": "root", "HUBEX_OPERATOR": "paul"}, Person("paul", Source.STATED)),
+        (NO_LOGIN, HUBEX, {"HUBEX_OPERATOR": "paul\udcff"}, Person("paul?", Source.STATED)),
+        (NO_LOGIN, MARIE, {}, Person("marie", Source.ACCOUNT)),
+        (4711, HUBEX, {"HUBEX_OPERATOR": " "}, UNKNOWN),
+        (0, 0, {}, UNKNOWN),
+        (NO_LOGIN, 4711, {}, UNKNOWN),
+    ],
+)
+def test_the_person_is_known_by_the_best_source(
+    login: int, uid: int, environ: dict[str, str], expected: Person, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    accounts = {0: ("root", "/bin/sh"), MARIE: ("marie", "/bin/sh"), HUBEX: ("hubex", "/usr/sbin/nologin")}
+    entries = {uid: pwd.struct_passwd((name, "", uid, 0, "", "", shell)) for uid, (name, shell) in accounts.items()}
+    (tmp_path / "loginuid").write_text(str(login))
+    monkeypatch.setattr(person, "LOGIN_UID", tmp_path / "loginuid")
+    monkeypatch.setattr(pwd, "getpwuid", entries.__getitem__)
+    monkeypatch.setattr(os, "getuid", lambda: uid)
+    assert command_person(environ) == expected
+
+
+def test_a_copy_reaches_the_pipe_of_another_process_as_a_line_of_the_log(tmp_path: Path) -> None:
+    """As a command of `kubectl exec` reaches the container's log."""
+    reader, writer = os.pipe()
+    log = LogConfig(audit_target=f"/proc/{os.getpid()}/fd/{writer}")
+    config = Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"), log=log)
+    Audit.of(config, Person("marie", Source.LOGIN, "paul")).note("clients block", client=["a"], changes=[])
+    os.close(writer)
+    with open(reader, "rb") as pipe:
+        (text,) = pipe.readlines()
+    line = json.loads(text)
+    assert text.startswith(b'{"@timestamp":"'), "rsyslog looks for it"
+    assert (line["event.dataset"], line["event.action"], line["user.name"]) == ("hubex.audit", "clients block", "marie")
+    known = {"user_source": "login", "account": account(), "stated_user": "paul"}
+    assert line["labels"] == known | {"client": ["a"], "changes": []}
+
+
+def test_a_copy_that_fails_and_a_missing_name_are_told_and_stop_nothing(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    Audit(tmp_path / "audit.log", UNKNOWN, str(tmp_path / "missing" / "copy")).note("drop")
+    said = capfd.readouterr().err
+    assert "is not shipped" in said and "set HUBEX_OPERATOR" in said
+    assert json.loads((tmp_path / "audit.log").read_text())["user_source"] == "none"
