@@ -11,7 +11,7 @@ from typing import Annotated, NoReturn
 
 import typer
 
-from admin.demo.files import VHOSTS
+from admin.demo.files import EDITOR, ROBOTS, VHOSTS
 from admin.demo.hub import DemoHub
 from admin.demo.language import translate
 from admin.demo.log_tail import LogTail
@@ -108,12 +108,12 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 
 
 def _invitation(config: Config) -> str:
-    """Return a link into the test interface, as both clients and as an operator."""
+    """Return a link into the test interface, as three clients and as an operator."""
     from ihm.access import Access  # only a demo that stays up needs it
 
     access = Access(config.ihm.file)
     access.revoke("demo")
-    token = access.invite("demo", (SDIS, SAMU), is_operator=True)
+    token = access.invite("demo", (SDIS, SAMU, EDITOR.id), is_operator=True)
     access.close()
     return f"{config.ihm.address}/#{token}"
 
@@ -125,6 +125,8 @@ def _advice(hub: DemoHub, invitation: str) -> list[str]:
         translate("Le hub reste en marche.", "The hub stays up."),
         translate("  Écrire et lire des messages :", "  Write and read messages:"),
         f"    {invitation}",
+        translate("  Deux robots vous répondent :", "  Two robots answer you:"),
+        f"    {ROBOTS[0].id} (SAMU), {ROBOTS[1].id} (SDIS)",
         translate("  Puis, ce qui passe :", "  Then, the overview:"),
         f"    {hub.config.ihm.address}/exploitation/apercu",
         "",

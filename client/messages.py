@@ -127,6 +127,11 @@ def summary(body: bytes) -> Summary:
     )
 
 
+def use_case_of(envelope: dict[str, Any]) -> dict[str, Any]:
+    """Return the first use case of a JSON message under its root (`{"createCase": …}`), or {}."""
+    return next(({root: body} for root, body in _message(envelope).items() if root in USE_CASES), {})
+
+
 def _about(root: str, content: dict[str, Any]) -> str:
     if root == "reference":
         facts: tuple[object, ...] = (content.get("step"), content.get("distributionID"))

@@ -95,6 +95,13 @@ class Access:
         ).fetchone()
         return None if row is None else _guest(row)
 
+    def bearer(self, token: str) -> Guest | None:
+        """Return the guest whose invitation has this token, for scripts; None if it has ended."""
+        row = self._database.execute(
+            f"{_GUEST} WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
+        ).fetchone()
+        return None if row is None else _guest(row)
+
     def leave(self, cookie: str) -> None:
         """End a session. The invitation's link still works."""
         self._database.execute("DELETE FROM session WHERE cookie = ?", (_digest(cookie),))

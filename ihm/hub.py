@@ -8,6 +8,7 @@ from ihm.history import History
 from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
+from ihm.robot.partner import Robots
 from validators import Pack
 
 
@@ -18,6 +19,7 @@ class Hub(Struct):
     history: History
     access: Access
     mailboxes: Mailboxes
+    robots: Robots
     following: Following
     overview: Overview
     packs: dict[str, Pack]

@@ -77,8 +77,9 @@ class Parties:
 
     async def of(self, client_id: str) -> list[Party]:
         """Return a party for each of a client's vhosts: playable ones first, and among them those where it receives."""
+        ihm = self.config.ihm  # a robot is not playable, because its inboxes hold the messages of all guests
         found = [
-            Party(client, vhost, directory.pack, client.test and vhost in self.config.ihm.vhosts)
+            Party(client, vhost, directory.pack, client.test and vhost in ihm.vhosts and client_id not in ihm.robots)
             for vhost, directory in (await self.directories()).items()
             if (client := directory.by_id.get(client_id)) is not None
         ]

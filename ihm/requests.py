@@ -3,7 +3,7 @@
 Whoever is not invited for a client gets the same 404 as for one that does not exist.
 """
 
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import msgspec
 import orjson
@@ -16,6 +16,8 @@ from ihm.hub import Hub
 from ihm.parties import Party
 
 COOKIE: Final = "hubex"
+
+_T = TypeVar("_T")
 
 
 class ApiError(HTTPException):
@@ -36,7 +38,8 @@ def hub_of(request: Request) -> Hub:
 
 def find_guest(request: Request) -> Guest | None:
     """Return who asks, or None without a valid invitation. Each call reads the file, so it sees a revocation."""
-    return hub_of(request).access.guest(request.cookies.get(COOKIE, ""))
+    access, (scheme, _, token) = hub_of(request).access, request.headers.get("authorization", "").partition(" ")
+    return access.bearer(token.strip()) if scheme.lower() == "bearer" else access.guest(request.cookies.get(COOKIE, ""))
 
 
 def guest_of(request: Request) -> Guest:
@@ -45,6 +48,14 @@ def guest_of(request: Request) -> Guest:
     if guest is None:
         raise ApiError(401, "Ouvrez le lien de votre invitation.", "Open the link of your invitation.")
     return guest
+
+
+async def body_of(request: Request, shape: type[_T]) -> _T:
+    """Decode the request's JSON body. Raises ApiError (400)."""
+    try:
+        return msgspec.json.decode(await request.body() or b"{}", type=shape)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        raise ApiError(400, f"La demande est mal formée : {error}", f"The request is malformed: {error}") from None
 
 
 def number_of(request: Request, name: str, default: float) -> float:

@@ -32,6 +32,8 @@ from ihm.overview import Overview
 from ihm.parties import Parties
 from ihm.players import Players
 from ihm.requests import ApiError
+from ihm.robot import api as robot_api
+from ihm.robot.partner import Robots
 from ihm.specs import serving
 from ihm.specs.site import Site
 from router.broker.connection import cancel_all
@@ -93,12 +95,13 @@ def application(config: Config) -> Starlette:
     access, history, parties = Access(config.ihm.file), History(config.ihm.file), Parties(config)
     players = Players(config.ihm.file)
     following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
+    robots = Robots(parties)
     packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
     by_name = {name: packs.load(name)[1] for name in folders}
 
     @asynccontextmanager
     async def living(_: Starlette) -> AsyncIterator[None]:
-        tasks = [asyncio.create_task(work) for work in (following.run(), _trim_often(history))]
+        tasks = [asyncio.create_task(work) for work in (following.run(), robots.run(), _trim_often(history))]
         try:
             yield
         finally:
@@ -111,6 +114,7 @@ def application(config: Config) -> Starlette:
     app = Starlette(
         routes=[
             *api.ROUTES,
+            *robot_api.ROUTES,
             *serving.ROUTES,
             Mount("/pages", StaticFiles(directory=PAGES)),
             Mount("/vendor", StaticFiles(directory=VENDOR)),
@@ -127,7 +131,9 @@ def application(config: Config) -> Starlette:
         lifespan=living,
     )
     app.state.specifications = Site(config, parties.vhosts)
-    app.state.hub = Hub(parties, history, access, mailboxes, following, Overview(config, monitor_of(config)), by_name)
+    app.state.hub = Hub(
+        parties, history, access, mailboxes, robots, following, Overview(config, monitor_of(config)), by_name
+    )
     return app
 
 

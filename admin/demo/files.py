@@ -48,6 +48,15 @@ CAST: Final = {
     Role.SECOND_SAMU: Client("fr.health.samu610", "hubex demo", test=True, vhosts=(VHOSTS[1].name,)),
 }
 """The clients of the story. No two share a vhost, so the hub converts every message."""
+_IN_V3: Final = (VHOSTS[0].name, STORY_VHOST.name)
+EDITOR: Final = Client("fr.health.samu940", "hubex demo", test=True, vhosts=_IN_V3)
+"""SAMU 94 speaks v3 everywhere, as our acceptance book does."""
+ROBOTS: Final = (
+    Client("fr.health.robot", "hubex demo", test=True, vhosts=_IN_V3, notices=False),
+    Client("fr.fire.robot", "hubex demo", format=Format.JSON, test=True, vhosts=_IN_V3[:1], notices=False),
+    Client("fr.health.robot-v2", "hubex demo", test=True, vhosts=(VHOSTS[1].name,), notices=False),
+)
+"""A SAMU and an SDIS that answer. A client receives in one version of a perimeter, so v2 has a SAMU of its own."""
 
 
 def write_message(folder: Path) -> Path:

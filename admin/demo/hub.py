@@ -13,7 +13,7 @@ from typing import IO, Final, Self
 
 from msgspec import Struct
 
-from admin.demo.files import CAST, MESSAGE, PAIR, STORY_VHOST, VHOSTS, small_topology, write_message
+from admin.demo.files import CAST, EDITOR, MESSAGE, PAIR, ROBOTS, STORY_VHOST, VHOSTS, small_topology, write_message
 from admin.demo.language import translate
 from admin.topology.file import Others, apply
 from client.connect import ClientError
@@ -43,7 +43,7 @@ class Site(Struct, frozen=True):
 
     name: str = "demo"
     hub_id: str = DEFAULT_HUB_ID
-    clients: tuple[Client, ...] = (*PAIR, *CAST.values())
+    clients: tuple[Client, ...] = (*PAIR, *CAST.values(), EDITOR, *ROBOTS)
     vhosts: tuple[Vhost, ...] = (*VHOSTS, STORY_VHOST)
     workers: int = 0
 
@@ -171,7 +171,10 @@ class DemoHub:
         self.cluster.write_config(
             self.config_path,
             hub={"id": self._site.hub_id},
-            ihm={"vhosts": [vhost.name for vhost in self._site.vhosts]},
+            ihm={
+                "vhosts": [vhost.name for vhost in self._site.vhosts],
+                "robots": [robot.id for robot in ROBOTS if robot in self._site.clients],
+            },
             log={"target": str(self.log_path)},
             workers={"count": self._site.workers, "drain_seconds": 5},
             topology=small_topology(self.folder),

@@ -7,7 +7,7 @@ import { showPlayer } from "./player.js";
 import { language, otherLanguage, text } from "./texts.js";
 
 const PAGES = {
-  "": "exchanges", ecrire: "write", fiche: "sheet", verifier: "check", carte: "map", exploitation: "operations",
+  "": "exchanges", ecrire: "write", robot: "robot", fiche: "sheet", verifier: "check", carte: "map", exploitation: "operations",
 };
 
 /** What the address says: /c/CLIENT@VHOST/ecrire → {client, page}; `rest` follows the page. */
@@ -30,7 +30,7 @@ function head(guest, client) {
     ${isTest ? html`<p class="mode"><b>${text("test")}</b> · ${text("invented")}</p>` : ""}
     <a class="brand" href="/">hubex</a>
     <nav aria-label="hubex">
-      ${client ? [link("exchanges", of(client), "exchanges"), chosen?.playable ? link("write", of(client, "ecrire"), "write") : "", link("sheet", of(client, "fiche"), "sheet")] : ""}
+      ${client ? [link("exchanges", of(client), "exchanges"), chosen?.playable ? [link("write", of(client, "ecrire"), "write"), link("robot", of(client, "robot"), "robot")] : "", link("sheet", of(client, "fiche"), "sheet")] : ""}
       ${link("check", "/verifier", "check")}
       ${link("specs", "/specs/", "specs")}
       ${guest ? link("map", "/carte", "map") : ""}

@@ -20,7 +20,9 @@ from validators import Pack
 
 _FOLDER: Final = files(__package__ or "ihm.stories")
 _SENT_AT: Final = datetime.fromisoformat("2026-01-12T15:00:00+01:00")
-_OWNER, _AUTHOR, _NUMBER, _UNIQUE = _MARKS = (
+KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
+_CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE = _MARKS = (
+    "fr.exemple.dossier.EX0",
     "fr.exemple.dossier",  # who opened the case
     "fr.exemple.auteur",  # who sends this message
     "EX0",  # the case's number
@@ -39,29 +41,44 @@ def groups() -> list[dict[str, Any]]:
     return found
 
 
+@cache
+def cards() -> dict[str, dict[str, Any]]:
+    """Return the story cards by name."""
+    return {card["name"]: card for group in groups() for card in group["stories"]}
+
+
+def kind_of(name: str) -> str:
+    """Return a story's `distributionKind`."""
+    return str(cards()[name].get("kind", "Report"))
+
+
 def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
     """Build a new message from a story, in a new case or in `case_id`; return None for an unknown name."""
-    card = next((card for group in groups() for card in group["stories"] if card["name"] == name), None)
-    if card is None:
-        return None
-    now, unique = datetime.now().astimezone(), str(uuid4())
-    owner, _, number = (case_id or f"{sender}.EX{unique[:8]}").rpartition(".")
-    made = {_OWNER: owner, _AUTHOR: sender, _NUMBER: number, _UNIQUE: unique}
-    content = orjson.loads(_renewed(_text(name), made, now))
-    return _around(
-        content, pack, MessageIdentity(new_id(sender, unique), sender, now), recipient, card.get("kind", "Report")
-    )
+    return wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name)) if name in cards() else None
+
+
+def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
+    """Return a story's use case under its root, with new ids and times, in a new case or in `case_id`."""
+    unique = str(uuid4())
+    case_id = case_id or f"{sender}.EX{unique[:8]}"
+    owner, _, number = case_id.rpartition(".")
+    made = {_CASE: case_id, _OWNER: owner or sender, _AUTHOR: sender, _NUMBER: number, _UNIQUE: unique}
+    found: dict[str, Any] = orjson.loads(_renewed(_text(name), made, datetime.now().astimezone()))
+    return found
 
 
 def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
     """Build a new message with an empty use case."""
+    return wrap({root: {}}, pack, sender, recipient, KIND_OF_ROOT.get(root, "Report"))
+
+
+def wrap(
+    use_case: dict[str, Any], pack: Pack, sender: str, recipient: str, kind: str, status: str = "Exercise"
+) -> bytes:
+    """Put a use case into an envelope with a new id, and a header if its model has one."""
     fresh = MessageIdentity(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())
-    return _around({root: {}}, pack, fresh, recipient, {"reference": "Ack", "error": "Error"}.get(root, "Report"))
-
-
-def _around(content: dict[str, Any], pack: Pack, fresh: MessageIdentity, recipient: str, kind: str) -> bytes:
-    has_header = all(case.header for case in pack.manifest.use_cases if case.root in content)
-    return new_message(fresh, recipient, kind, "Exercise", content, has_header=has_header)
+    has_header = all(case.header for case in pack.manifest.use_cases if case.root in use_case)
+    return new_message(fresh, recipient, kind, status, use_case, has_header=has_header)
 
 
 def _renewed(text: str, made: Mapping[str, str], now: datetime) -> str:

@@ -348,6 +348,10 @@ class IhmConfig(_Section, frozen=True):
     vhosts: Annotated[
         tuple[str, ...], Meta(description="Vhosts whose clients with `test = true` may be read and played there.")
     ] = ()
+    # Empty by default, for the same reason.
+    robots: Annotated[
+        tuple[str, ...], Meta(description="Test clients that it plays itself, as partners that answer the guests.")
+    ] = ()
     # Beside the configuration file.
     file: Annotated[Path, Meta(description="Where it keeps invitations, and messages for seven days.")] = Path(
         "ihm.sqlite"

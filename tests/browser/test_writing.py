@@ -11,8 +11,8 @@ from playwright.sync_api import Browser, Page, expect
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
 from tests.support.browser import look, window
-from tests.support.hub import A2, FENCE, A, Hub, S
-from tests.support.ihm import Site, enter
+from tests.support.hub import A2, FENCE, A, S
+from tests.support.ihm import Site, enter, running_site
 from tests.support.messages import inner, message
 from tests.unit.validators.support import pack
 
@@ -27,17 +27,8 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
         Client(S, format=Format.XML, vhosts=("writing-fire",), test=True),
     )
     fire = {"name": "writing-fire", "pack": "v3", "perimeter": "15-18"}
-    with Hub(cluster, tmp_path_factory.mktemp("hub"), clients, vhost="writing", other_vhosts=[fire]) as hub:
-        hub.apply()
-        hub.start()
-        made = Site(hub)
-        try:
-            made.start("watch")
-            made.start("ihm")
-            yield made
-        finally:
-            made.end()
-        hub.remove()
+    with running_site(cluster, tmp_path_factory.mktemp("hub"), "writing", clients, other_vhosts=[fire]) as made:
+        yield made
 
 
 @pytest.fixture

@@ -1,9 +1,14 @@
 """A hub with its watch and its test interface, and the steps of a guest in a browser."""
 
 import re
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
 
 from playwright.sync_api import BrowserContext, Page, expect
 
+from deploy.local import LocalCluster
 from deploy.local.hubex_process import HUBEX, HubexProcess
 from router.core.clients import Client, Format
 from router.settings.config import load_config
@@ -21,6 +26,8 @@ CLIENTS = (
     Client(REAL),
     Client(FENCE, test=True),
 )
+HEALTH_ROBOT, FIRE_ROBOT = "fr.health.robot", "fr.fire.robot"
+ROBOTS = (Client(HEALTH_ROBOT, test=True), Client(FIRE_ROBOT, format=Format.XML, test=True))
 
 
 class Site:
@@ -58,6 +65,26 @@ class Site:
         """All that its processes wrote, but for the messages' own store."""
         files = [self.hub.log, self.hub.output, *self.hub.folder.glob("*.stderr"), *self.hub.folder.glob("audit*")]
         return "\n".join(file.read_text(errors="replace") for file in files if file.exists())
+
+
+@contextmanager
+def running_site(
+    cluster: LocalCluster, folder: Path, vhost: str, clients: Sequence[Client] = CLIENTS, **more: Any
+) -> Iterator[Site]:
+    """A hub with its watch and its pages. `more` goes to `Hub`."""
+    robots = [client.id for client in clients if client.id in (HEALTH_ROBOT, FIRE_ROBOT)]
+    vhosts = [vhost, *(each["name"] for each in more.get("other_vhosts", ()))]
+    with Hub(cluster, folder, clients, vhost=vhost, ihm={"vhosts": vhosts, "robots": robots}, **more) as hub:
+        hub.apply()
+        hub.start()
+        made = Site(hub)
+        try:
+            made.start("watch")
+            made.start("ihm")
+            yield made
+        finally:
+            made.end()
+        hub.remove()
 
 
 ADDRESS = re.compile(r"/c/")

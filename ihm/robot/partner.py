@@ -1,0 +1,182 @@
+"""Plays the clients of `ihm.robots` on the broker (docs/test-interface.md#the-robot).
+
+A robot is an ordinary test client. It serves all guests at once, and tells them apart by the publisher that the broker
+vouches for: how it treats one guest changes nothing for another.
+"""
+
+import asyncio
+import sqlite3
+import time
+from collections import OrderedDict
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from enum import Enum, StrEnum, auto
+from typing import Any, Final
+
+import orjson
+from aiormq.abc import AbstractChannel
+
+from client.acknowledge import answer_to
+from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, client_login, connected, refusals
+from client.inboxes import Inboxes, LongSilence, Received
+from client.messages import summary, use_case_of
+from client.send import kind_of, publish
+from ihm.parties import Parties, Party
+from ihm.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, vehicles_for
+from router import names
+from router.broker.connection import cancel_all
+from router.settings.strict import SettingsError
+from validators.documents import judge
+
+AGAIN_SECONDS: Final = 2.0
+VEHICLE_SECONDS: Final = 3.0
+"""Between a case and the departure of its vehicles, and between that and their arrival."""
+MOST_RESCUES: Final = 5
+"""For one guest at a time, so that a load test is not answered by three times its messages."""
+MOST_REMEMBERED: Final = 10_000
+
+
+class Behaviour(StrEnum):
+    """How the robots treat one client."""
+
+    ANSWERS = "answers"
+    REFUSES = "refuses"
+    SILENT = "silent"
+    TWICE = "twice"
+
+
+class Claim(Enum):
+    """What a script, such as a case of the acceptance book, makes of a message that a robot has received."""
+
+    NONE = auto()
+    """It is none of the script's: the robot behaves as usual."""
+    ACKNOWLEDGE = auto()
+    SILENCE = auto()
+
+
+Script = Callable[[Party, Received, dict[str, Any]], Claim]
+"""Gets the robot, its delivery and the use case under its root. After an sqlite3.Error the delivery comes again."""
+
+
+class Robots:
+    """The robots of one `hubex ihm`, on its event loop. `behaviours` is by client id, and ends with the process."""
+
+    def __init__(self, parties: Parties) -> None:
+        self._parties = parties
+        self.behaviours: dict[str, Behaviour] = {}
+        self.script: Script = lambda *_: Claim.NONE
+        self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
+        self._troubles: dict[str, str] = {}
+        self._rescues: dict[str, set[asyncio.Task[None]]] = {}
+        self._answered: OrderedDict[tuple[str, str], None] = OrderedDict()
+
+    async def run(self) -> None:
+        """Play each robot on each vhost where it receives, until cancelled. Follow changes of the directory."""
+        playing: dict[Party, asyncio.Task[None]] = {}
+        try:
+            while self._parties.config.ihm.robots:
+                with suppress(ClientError, SettingsError):  # the broker is away: those that are known try on
+                    wanted = await self._all()
+                    await cancel_all(*(playing.pop(robot) for robot in playing.keys() - set(wanted)))
+                    for robot in (each for each in wanted if each not in playing or playing[each].done()):
+                        playing[robot] = asyncio.create_task(self._play(robot))
+                await asyncio.sleep(AGAIN_SECONDS)
+        finally:
+            await cancel_all(*playing.values(), *(task for tasks in self._rescues.values() for task in tasks))
+
+    async def partners_of(self, party: Party) -> list[Party]:
+        """Return the robots that a client can talk to on its vhost, those of another force first.
+
+        Raises ClientError, SettingsError."""
+        return sorted(
+            (
+                robot
+                for robot in await self._all()
+                if robot.vhost == party.vhost and (robot.client.is_health or party.client.is_health)
+            ),
+            key=lambda robot: robot.client.is_health == party.client.is_health,
+        )
+
+    def trouble_of(self, robot_name: str) -> str:
+        """Return why a robot (`CLIENT@VHOST`) cannot send now, or ""."""
+        return "" if robot_name in self._channels else self._troubles.get(robot_name, "it is connecting")
+
+    async def send(self, robot: Party, body: bytes, copies: int = 1) -> None:
+        """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError."""
+        for _ in range(copies):
+            if why := self.trouble_of(robot.name):
+                raise BrokerRefusal(f"the robot {robot.client.id} is not connected: {why}")
+            await publish(*self._channels[robot.name], robot.client, kind_of(summary(body)), body)
+
+    def copies_for(self, client_id: str) -> int:
+        return 2 if self.behaviours.get(client_id) is Behaviour.TWICE else 1
+
+    async def _all(self) -> list[Party]:
+        ihm = self._parties.config.ihm
+        return [
+            robot
+            for robot_id in ihm.robots
+            for robot in await self._parties.of(robot_id)
+            if robot.client.test and robot.vhost in ihm.vhosts and robot.client.receives_on(robot.vhost)
+        ]
+
+    async def _play(self, robot: Party) -> None:
+        while True:
+            try:
+                login = client_login(self._parties.config, robot.client.id, robot.vhost)
+                async with connected(login) as connection, Inboxes(connection, login, robot.client) as inboxes:
+                    async with refusals(login):
+                        self._channels[robot.name] = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), login
+                    while True:
+                        received = await inboxes.next()
+                        await self._react(robot, received)
+                        await inboxes.done(received)
+            except LongSilence:
+                continue
+            except (ClientError, SettingsError, sqlite3.Error) as error:
+                self._troubles[robot.name] = str(error)
+            finally:
+                self._channels.pop(robot.name, None)
+            await asyncio.sleep(AGAIN_SECONDS)
+
+    async def _react(self, robot: Party, received: Received) -> None:
+        pack, guest = self._parties.packs[robot.vhost], received.publisher
+        text = judge(pack, received.body).json or b"{}"
+        read, content = summary(text), use_case_of(orjson.loads(text))
+        claim = self.script(robot, received, content)
+        behaviour = self.behaviours.get(guest, Behaviour.ANSWERS) if claim is Claim.NONE else Behaviour.ANSWERS
+        if received.kind != names.MESSAGE or claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
+            return
+        if not read.sender or not read.distribution_id:
+            return
+        refuses, copies = behaviour is Behaviour.REFUSES, 2 if behaviour is Behaviour.TWICE else 1
+        await self.send(robot, answer_to(read, robot.client.id, pack, refused=refuses), copies)
+        if claim is not Claim.NONE or refuses or read.use_case not in CALLS_FOR_VEHICLES:
+            return
+        (case,) = content.values()
+        if read.use_case == "RS-DR" and (guest, read.distribution_id) not in self._answered:
+            if answer := answer_to_request(robot.client, pack, read, case):
+                await self.send(robot, answer, copies)
+            self._remember(guest, read.distribution_id)
+        rescues = self._rescues.setdefault(guest, set())
+        if (guest, rescue := f"{robot.name} {case['caseId']}") not in self._answered and len(rescues) < MOST_RESCUES:
+            self._remember(guest, rescue)
+            task = asyncio.create_task(self._send_slowly(robot, vehicles_for(robot.client, pack, read, case), copies))
+            rescues.add(task)
+            task.add_done_callback(rescues.discard)
+
+    def _remember(self, guest: str, what: str) -> None:
+        self._answered[guest, what[:512]] = None
+        if len(self._answered) > MOST_REMEMBERED:
+            self._answered.popitem(last=False)
+
+    async def _send_slowly(self, robot: Party, bodies: Iterable[bytes], copies: int) -> None:
+        """Send one message every few seconds. Each is tried for a minute, so that a broker may restart."""
+        await asyncio.sleep(VEHICLE_SECONDS)
+        for body in bodies:
+            until = time.monotonic() + 60
+            while time.monotonic() < until:
+                with suppress(ClientError):
+                    await self.send(robot, body, copies)
+                    until = 0
+                await asyncio.sleep(VEHICLE_SECONDS)

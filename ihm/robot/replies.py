@@ -1,0 +1,41 @@
+"""What the robot sends after it has acknowledged a case or a request: its answer, its vehicles, their statuses."""
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+from client.messages import Summary
+from ihm import stories
+from router.core.clients import Client
+from validators import Pack
+
+CALLS_FOR_VEHICLES: Final = ("RC-EDA", "RS-EDA", "RS-DR")
+_VEHICLES: Final = {
+    # By whether the robot, and the sender, are of the health force. Only RC-RI may cross between forces.
+    (True, True): ("chest-engaged", "chest-arrived"),
+    (True, False): ("fire-smur-engaged", "fire-smur-arrived"),
+    (False, True): ("fire-engaged", "fire-arrived"),
+}
+
+
+def answer_to_request(robot: Client, pack: Pack, read: Summary, request: dict[str, Any]) -> bytes | None:
+    """Return the RS-RR that accepts an RS-DR; None if the pack's models cannot say it."""
+    content = stories.content("chest-answer", robot.id, request["caseId"])
+    content["resourcesResponse"]["requestId"] = request["request"]["requestId"]
+    content["resourcesResponse"]["response"]["freetext"] = "EXERCICE. Demande acceptée, départ immédiat."
+    return _valid(stories.wrap(content, pack, robot.id, read.sender, "Report", read.status), pack)
+
+
+def vehicles_for(robot: Client, pack: Pack, read: Summary, case: dict[str, Any]) -> Iterator[bytes]:
+    """Yield the messages in which vehicles leave for a case and arrive. Each is dated when it is asked for."""
+    request_id = case.get("request", {}).get("requestId")
+    for name in _VEHICLES.get((robot.is_health, Client(read.sender).is_health), ()):
+        content = stories.content(name, robot.id, case["caseId"])
+        for resource in next(iter(content.values())).get("resource", ()):
+            resource.pop("requestId", None)
+            resource |= {"requestId": request_id} if request_id else {}
+        if body := _valid(stories.wrap(content, pack, robot.id, read.sender, stories.kind_of(name), read.status), pack):
+            yield body
+
+
+def _valid(body: bytes, pack: Pack) -> bytes | None:
+    return None if pack.check_message(body) else body

@@ -1,0 +1,105 @@
+"""The robot partner answers software, obeys its page and its API, and treats each guest by itself."""
+
+import json
+from collections.abc import Iterator
+from typing import Any
+from urllib.error import HTTPError
+
+import pytest
+from playwright.sync_api import Browser, expect
+
+from client.messages import use_case_of
+from deploy.local import LocalCluster
+from ihm import stories
+from tests.support.browser import look, window
+from tests.support.hub import A, B, S
+from tests.support.ihm import CLIENTS, FIRE_ROBOT, HEALTH_ROBOT, ROBOTS, Site, enter, follow, running_site
+from tests.support.pages import Guest
+from tests.support.party import Party
+from validators.documents import judge
+
+
+@pytest.fixture(scope="module")
+def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    with running_site(cluster, tmp_path_factory.mktemp("hub"), "robot", (*CLIENTS, *ROBOTS)) as made:
+        yield made
+
+
+def next_of(site: Site, party: Party, kind: str) -> tuple[str, dict[str, Any], bool]:
+    """Return the root and the body of the next valid use case, and whether it is marked as a possible duplicate."""
+    arrived = party.take(kind)
+    judged = judge(site.hub.pack, arrived.body)
+    assert judged.faults == ()
+    ((root, body),) = use_case_of(json.loads(judged.json or b"")).items()
+    return root, body, arrived.headers.get("x-hub-possible-duplicate") is True
+
+
+def tell(site: Site, party: Party, story: str, to: str) -> dict[str, Any]:
+    body: dict[str, Any] = json.loads(stories.message(story, site.hub.pack, party.id, to) or b"")
+    party.send(body)
+    return body
+
+
+def test_it_acknowledges_accepts_a_request_and_sends_vehicles_and_statuses(site: Site) -> None:
+    wanted = {
+        (A, HEALTH_ROBOT): ["resourcesInfo", "resourcesStatus"],
+        (B, FIRE_ROBOT): ["resourcesInfoCisu"] * 2,
+        (S, HEALTH_ROBOT): ["resourcesInfoCisu"] * 2,
+    }
+    sent = {pair: tell(site, site.hub.party(pair[0]), "chest-request", pair[1]) for pair in wanted}
+    for pair, roots in wanted.items():
+        party, request = site.hub.party(pair[0]), use_case_of(sent[pair])["resourcesRequest"]
+        assert next_of(site, party, "ack")[1] == {"distributionID": sent[pair]["distributionID"], "step": "RECU"}
+        (_, answer, _), *vehicles = (next_of(site, party, "message") for _ in range(3))
+        assert (answer["requestId"], answer["response"]["answer"]) == (request["request"]["requestId"], "ACCEPTEE")
+        assert [(root, body["caseId"]) for root, body, _ in vehicles] == [(root, request["caseId"]) for root in roots]
+        assert vehicles[0][1]["resource"][0]["requestId"] == answer["requestId"]
+
+
+def test_it_behaves_badly_towards_the_one_who_asks_for_it(site: Site) -> None:
+    guest, mine, other = Guest(site.invite(A)), site.hub.party(A), site.hub.party(S)
+    address = f"/api/c/{A}/robot"
+    guest.ask(address, b'{"behaviour": "silent"}')
+    tell(site, mine, "technical", HEALTH_ROBOT)
+    site.hub.quiet(mine)
+    sent = tell(site, other, "technical", HEALTH_ROBOT)
+    assert next_of(site, other, "ack")[1]["distributionID"] == sent["distributionID"]
+    guest.ask(address, b'{"behaviour": "refuses"}')
+    sent = tell(site, mine, "technical", HEALTH_ROBOT)
+    assert next_of(site, mine, "ack")[1] == {
+        "distributionID": sent["distributionID"],
+        "refused": True,
+        "step": "ERREUR",
+    }
+    guest.ask(address, b'{"behaviour": "twice"}')
+    told = json.loads(guest.ask(f"{address}/send", b'{"story": "fire-call"}'))
+    copies = [next_of(site, mine, "message") for _ in range(2)]
+    assert [(body["caseId"], marked) for _, body, marked in copies] == [(told["case"], False), (told["case"], True)]
+    guest.ask(address, b'{"behaviour": "answers"}')
+
+    for path, body, status in (
+        (f"/api/c/{S}/robot", b'{"behaviour": "silent"}', 404),
+        (address, b'{"behaviour": "rude"}', 400),
+        (f"{address}/send", b'{"story": "../index"}', 404),
+        (f"{address}/send", b'{"story": "chest-case", "from": "fr.fire.robot"}', 404),
+        (f"{address}/send", b'{"story": "fire-call", "case": "a b"}', 400),
+    ):
+        with pytest.raises(HTTPError) as refused:
+            guest.ask(path, body)
+        with refused.value as error:
+            assert (error.code, json.load(error)["error"].keys()) == (status, {"fr", "en"})
+
+
+def test_a_click_sends_a_story_and_the_next_one_continues_its_case(site: Site, browser: Browser) -> None:
+    with window(browser, bypass_csp=True) as context:
+        link = site.invite(B)
+        Guest(link).ask(f"/api/c/{B}/player", b"software")
+        page = enter(context, link)
+        follow(page, "Robot")
+        cases = []
+        for story in ("L'alerte", "Trois engins partent"):
+            follow(page, story)
+            expect(page.locator(".outcome")).to_contain_text(story)
+            cases.append(next_of(site, site.hub.party(B), "message")[1]["caseId"])
+        assert cases[0] == cases[1] and cases[0].startswith(FIRE_ROBOT)
+        look(page, "robot", "light")
