@@ -8,6 +8,7 @@ import typer
 from admin.topology import apply as topology
 from admin.topology.file import Others, edit_of, read_file
 from admin.topology.file import apply as apply_file
+from admin.topology.members import planned_members
 from admin.topology.migrate import migrate as migrate_files
 from admin.topology.reshard import reshard as reshard_hub
 from admin.topology.summary import format_operations, listed_clients, total
@@ -42,7 +43,11 @@ def plan(
         settings = settings_of(config)
         others = _others(take, replace)
         edit = edit_of(settings, read_file(settings, others), others)
-        planned = topology.make_plan(settings, management_of(settings), edit)
+        api = management_of(settings)
+        members = planned_members(api)
+        for line in members:
+            say(line)
+        planned = topology.make_plan(settings, api, edit)
     operations = planned.plan.operations
     for line in map(str, operations) if all_ else format_operations(operations):
         say(line)
@@ -50,7 +55,7 @@ def plan(
         say(f"directory: {change}")
     for route in planned.routes:
         say(f"route of {route}")
-    if not planned.plan.operations and not planned.is_new and not planned.plan.faults:
+    if not (members or operations or planned.is_new or planned.plan.faults):
         say(topology.NOTHING_TO_CHANGE)
     for thing in planned.plan.left_alone:
         say(f"  left alone: {thing}")

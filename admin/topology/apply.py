@@ -18,6 +18,7 @@ from admin.topology.broker_state import Actual, read_actual, read_depth, read_vh
 from admin.topology.broker_version import version_faults
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.directory_faults import directory_faults, kept_faults
+from admin.topology.members import repair_members
 from admin.topology.operations import DeleteQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations
 from admin.topology.writer import Writer
@@ -122,6 +123,7 @@ class Options(Struct, frozen=True):
     - `urgent`: also when the audit log cannot be written, when foreign policies overrule the hub's, and on a broker of
       a refused version.
     - `read_packs`: check this machine's model packs, and record their digests. The first version always does.
+    - `members`: first make the members that queues and streams lack.
     - `resharding`: the number of dispatch queues may change.
     - `before_write` is called under the lock, before the version is written. It may raise to refuse.
     - `progress(text, share)` shows a long run of operations. These are then summed up, not listed.
@@ -132,6 +134,7 @@ class Options(Struct, frozen=True):
     force: bool = False
     urgent: bool = False
     read_packs: bool = False
+    members: bool = False
     resharding: bool = False
     before_write: Callable[[Writer], None] | None = None
     progress: Callable[[str, float], None] | None = None
@@ -158,6 +161,7 @@ def change(config: Config, api: Management, edit: Edit, options: Options, say: S
     """
     if not options.urgent:
         _check_broker_version(api)
+    repaired = options.members and repair_members(config, api, say)
     with Writer(config, say) as writer:
         first = last = _planned(config, api, writer, edit, options, routes_first=True)
         _carry_out(config, api, writer, first, options, say)
@@ -168,7 +172,7 @@ def change(config: Config, api: Management, edit: Edit, options: Options, say: S
             last = _planned(config, api, writer, lambda _: first.wanted, options, routes_first=False)
             _carry_out(config, api, writer, last, options, say)
             operations += last.plan.operations
-    if not operations and not first.is_new and not last.is_new:
+    if not (repaired or operations or first.is_new or last.is_new):
         say(NOTHING_TO_CHANGE)
     return Applied(first.before, last.version, first.wanted, operations, last.kept)
 

@@ -79,7 +79,7 @@ def apply(
 ) -> Applied:
     """Make the file's content the next version, change the broker to fit, and write the version's number
     into the file. Raises DirectoryFileError, Outdated, and what `change` does."""
-    options = Options(force=force, read_packs=True, progress=progress)
+    options = Options(force=force, read_packs=True, members=True, progress=progress)
     with locked(config.directory.file.parent):
         done = change(config, api, edit_of(config, read_file(config, others), others), options, say)
         # Read again, because somebody may have edited it meanwhile. Clients that were kept stay out of the file, so

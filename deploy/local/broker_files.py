@@ -16,7 +16,10 @@ from router.settings.files import write_atomically
 
 MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
-COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex_check.erl", "hubex_guard.escript")
+COMMON: Final = (
+    "rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex_check.erl", "hubex_members.erl",
+    "hubex_guard.escript",
+)  # fmt: skip
 
 PLUGINS: Final = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel", "rabbitmq_shovel_management")
 LOGIN_BY_CERTIFICATE: Final = "rabbitmq_auth_mechanism_ssl"

@@ -99,7 +99,7 @@ Facts = fun(Closed) ->
     AcceptsAmqp10 = application:get_env(rabbit, session_max_per_connection, 0) =/= 0,
     Recent = maps:filter(fun(_, At) -> os:system_time(second) - At < 300 end, Closed),
     #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes()),
-      has_check => erlang:module_loaded(hubex_check)}
+      has_check => erlang:module_loaded(hubex_check), lacks => persistent_term:get(hubex_members, null)}
 end.
 
 %% Publish the facts as the description of an empty application. A monitoring user reads that for each node in

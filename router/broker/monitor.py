@@ -21,6 +21,13 @@ PAGE_SIZE: Final = 500
 Row = TypeVar("Row", bound=Struct)
 
 
+class Lack(Struct, frozen=True):
+    """How many queues and streams of a vhost lack their member on a node, and the name of the first."""
+
+    count: int
+    first: str
+
+
 class Guard(Struct, frozen=True):
     """What a node's guard reports. `peers` are the nodes that it is connected to, `closed` the users that it has
     disconnected in the last five minutes, and when (seconds since 1970)."""
@@ -30,6 +37,8 @@ class Guard(Struct, frozen=True):
     closed: dict[str, int]
     has_check: bool = True
     """Whether the node has started the balancer's check."""
+    lacks: dict[str, Lack] | None = None
+    """By vhost. None from a single node, and from one that has not looked (deploy/rabbitmq/hubex_members.erl)."""
 
 
 class Application(Struct, frozen=True):
@@ -42,6 +51,7 @@ class Node(Struct, frozen=True):
 
     name: str
     running: bool = False
+    being_drained: bool = False
     mem_alarm: bool = False
     disk_free_alarm: bool = False
     partitions: tuple[str, ...] = ()

@@ -24,6 +24,7 @@ from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
+from router.status.members import member_parts
 from router.status.movement import Movement, holder
 from router.status.nodes import Nodes
 from router.status.replicas import Replicas
@@ -138,7 +139,8 @@ class BrokerReader:
             "hubex_broker_accepts_amqp10": {(name,): guard.accepts_amqp10 for name, guard in guarded},
             "hubex_guard_closed_seconds": {(node, user): at for node, user, at in closed},
         }
-        return _Reading(self._nodes.parts(nodes, self._clock()), metrics)
+        vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
+        return _Reading([*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts)], metrics)
 
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> _Reading:
         queues = monitor.hub_queues(vhost)

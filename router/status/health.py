@@ -96,6 +96,7 @@ class PartKind(StrEnum):
     REPLICA = "replica"
     DIRECTORY = "directory"
     NODE = "broker node"
+    MEMBERS = "members"
     QUEUES = "queues"
     POLICIES = "policies"
     LINK = "link"

@@ -104,6 +104,7 @@ spec:
             - {name: configuration, mountPath: /etc/rabbitmq/hubex_guard.escript, subPath: hubex_guard.escript}
             - {name: configuration, mountPath: /etc/rabbitmq/advanced.config, subPath: advanced.config}
             - {name: configuration, mountPath: /etc/rabbitmq/hubex_check.erl, subPath: hubex_check.erl}
+            - {name: configuration, mountPath: /etc/rabbitmq/hubex_members.erl, subPath: hubex_members.erl}
             - {name: configuration, mountPath: /etc/rabbitmq/enabled_plugins, subPath: enabled_plugins}
             - {name: configuration, mountPath: /etc/rabbitmq/conf.d/20-containers.conf, subPath: containers.conf}
             - {name: nodes, mountPath: /etc/rabbitmq/conf.d/30-nodes.conf, subPath: nodes.conf}

@@ -19,7 +19,7 @@ class FakeManagement(Management):
         self.on_request: Callable[[str], object] = lambda _: None
         self.vhosts: dict[str, dict[str, Any]] = {}
         self.users: dict[str, dict[str, Any]] = {"hubex-admin": {"name": "hubex-admin", "tags": ["administrator"]}}
-        self.nodes = [{"running": True, "disk_free": 100 * GIB, "disk_free_limit": GIB}]
+        self.nodes = [{"name": "a", "running": True, "disk_free": 100 * GIB, "disk_free_limit": GIB}]
         self.connections: list[dict[str, str]] = []
 
     def depth(self, vhost: str, queue: str, messages: int | None) -> None:

@@ -1,0 +1,150 @@
+%% /etc/rabbitmq/hubex_members.erl: finds the hub's quorum queues and streams that lack their member on this node, and
+%% makes it. rabbitmq-env.conf starts it when the node has booted. See README.md, "Members of queues and streams".
+%%
+%% The management API cannot do this: it calls a member online when its node runs, and it cannot add one to a stream.
+%%
+%% Law: a node repairs after it has started, and when `hubex topology apply` asks; otherwise it only reports. It removes
+%% no member that has data.
+-module(hubex_members).
+-export([start/0]).
+
+-define(ROUND_MS, 2000).
+-define(AFTER_FAILURE_MS, 8000).
+-define(CHANGE_MS, 20000).
+%% RabbitMQ gives a new queue so many members, if the cluster has the nodes.
+-define(MEMBERS, 3).
+%% `hubex topology apply` asks by giving this global parameter a new value.
+-define(REQUEST, hubex_repair_members).
+%% A vhost with one of these streams belongs to a hub. Other applications' queues are left alone.
+-define(HUB_STREAMS, [<<"hub.cases">>, <<"hub.directory">>]).
+-define(COORDINATOR, rabbit_stream_coordinator).
+
+start() ->
+    spawn(fun keep_running/0).
+
+keep_running() ->
+    try
+        watch(unknown, started)
+    catch
+        Class:Reason -> logger:error("hubex_members failed, and starts again in 10 s: ~p", [{Class, Reason}])
+    end,
+    persistent_term:erase(?MODULE),
+    timer:sleep(10000),
+    keep_running().
+
+%% `Before` is what the last round missed: a queue that is being made lacks members for a moment. `Served` is the request
+%% after which this node was whole.
+watch(Before, Served) ->
+    case rabbit:is_running() andalso cluster() of
+        [_, _ | _] = Nodes ->
+            Request = rabbit_runtime_parameters:value_global(?REQUEST),
+            Missed = [Queue || Queue <- hub_queues(), lacks_member(Queue, Nodes)],
+            Lacking = [Queue || Queue <- Missed, Before =:= unknown orelse is_map_key(amqqueue:get_name(Queue), Before)],
+            persistent_term:put(?MODULE, by_vhost(Lacking)),
+            Request =/= Served andalso Before =/= unknown andalso repair(Lacking, Nodes),
+            timer:sleep(?ROUND_MS),
+            Names = maps:from_keys([amqqueue:get_name(Queue) || Queue <- Missed], true),
+            watch(Names, if Missed =:= [] -> Request; true -> Served end);
+        _ ->
+            persistent_term:erase(?MODULE),
+            timer:sleep(?ROUND_MS),
+            watch(unknown, started)
+    end.
+
+%% ---- what is lacking -----------------------------------------------------------------------------
+
+cluster() ->
+    case erlang:function_exported(rabbit_nodes, list_members, 0) of
+        true -> rabbit_nodes:list_members();
+        false -> rabbit_nodes:all() % before RabbitMQ 3.12
+    end.
+
+hub_queues() ->
+    All = [Queue || Queue <- rabbit_amqqueue:list(), amqqueue:get_type(Queue) =/= rabbit_classic_queue],
+    Vhosts = [amqqueue:get_vhost(Queue) || Queue <- All, lists:member(name(Queue), ?HUB_STREAMS)],
+    [Queue || Queue <- All, lists:member(amqqueue:get_vhost(Queue), Vhosts)].
+
+%% In a cluster of more than three, the first nodes without a member take the free places.
+lacks_member(Queue, Nodes) ->
+    Members = [Node || Node <- members(Queue), lists:member(Node, Nodes)],
+    case lists:member(node(), Members) of
+        true -> not works(amqqueue:get_type(Queue), Queue);
+        false -> lists:member(node(), lists:sublist(lists:sort(Nodes -- Members), max(0, ?MEMBERS - length(Members))))
+    end.
+
+%% A new member of a quorum queue counts once it has caught up, and may vote.
+works(rabbit_quorum_queue, Queue) ->
+    {Name, _} = amqqueue:get_pid(Queue),
+    is_pid(whereis(Name)) andalso [Kind || {_, _, Kind} <- ets:lookup(ra_state, Name), Kind =/= voter] =:= [];
+%% Nobody can read a stream through a node that has no member of the streams' coordinator.
+works(rabbit_stream_queue, Queue) ->
+    Running = [Id || {Id, Pid, _, _} <- supervisor:which_children(osiris_server_sup), is_pid(Pid)],
+    is_pid(whereis(?COORDINATOR)) andalso lists:member(maps:get(name, amqqueue:get_type_state(Queue)), Running).
+
+%% Returns vhost => how many queues, and the first of them. The guard shows this to `hubex health`.
+by_vhost(Queues) ->
+    Add = fun(Queue, Vhosts) ->
+        Name = name(Queue),
+        More = fun(#{count := Count, first := First}) -> #{count => Count + 1, first => min(First, Name)} end,
+        maps:update_with(amqqueue:get_vhost(Queue), More, #{count => 1, first => Name}, Vhosts)
+    end,
+    lists:foldl(Add, #{}, Queues).
+
+members(Queue) -> maps:get(nodes, amqqueue:get_type_state(Queue)).
+
+name(Queue) ->
+    {resource, _, queue, Name} = amqqueue:get_name(Queue),
+    Name.
+
+%% ---- the repair ----------------------------------------------------------------------------------
+
+%% A node in maintenance has stopped its members on purpose. The next round repeats what fails.
+repair([], _) ->
+    ok;
+repair(Queues, Nodes) ->
+    case rabbit_maintenance:is_being_drained_local_read(node()) of
+        true -> ok;
+        false -> report([catch make_member(amqqueue:get_type(Queue), Queue, Nodes) || Queue <- Queues])
+    end.
+
+report(Results) ->
+    case [Result || Result <- Results, Result =/= ok] of
+        [] ->
+            ok;
+        [First | _] = Failed ->
+            logger:warning("hubex_members: ~b members were not made yet, the first: ~P", [length(Failed), First, 8]),
+            timer:sleep(?AFTER_FAILURE_MS)
+    end.
+
+make_member(rabbit_quorum_queue, Queue, Nodes) ->
+    {Vhost, Name, {RaName, _}} = {amqqueue:get_vhost(Queue), name(Queue), amqqueue:get_pid(Queue)},
+    case lists:member(node(), members(Queue)) andalso restart(quorum_queues, RaName) of
+        true ->
+            ok;
+        false ->
+            % A member that has lost its data has forgotten its votes too, so it leaves and comes back as a new one.
+            [ok = rabbit_quorum_queue:delete_member(Vhost, Name, Node) || Node <- [node() | members(Queue) -- Nodes]],
+            rabbit_quorum_queue:add_member(Vhost, Name, node(), ?CHANGE_MS)
+    end;
+%% The coordinator itself starts the members that a stream has.
+make_member(rabbit_stream_queue, Queue, Nodes) ->
+    restart(coordination, ?COORDINATOR) orelse rejoin_coordinator(Nodes),
+    case lists:member(node(), members(Queue)) of
+        true -> ok;
+        false -> rabbit_stream_queue:add_replica(amqqueue:get_vhost(Queue), name(Queue), node())
+    end.
+
+%% Returns whether this node's member runs now, and false if it has no data.
+restart(System, Name) ->
+    case is_pid(whereis(Name)) orelse ra:restart_server(System, {Name, node()}) of
+        true -> true;
+        ok -> true;
+        {error, name_not_registered} -> false
+    end.
+
+%% The coordinator's leader adds each node that is no member, once a minute or when it is told to look.
+rejoin_coordinator(Nodes) ->
+    {ok, Members, Leader} = ra:members([{?COORDINATOR, Node} || Node <- Nodes -- [node()]], ?CHANGE_MS),
+    Own = {?COORDINATOR, node()},
+    lists:member(Own, Members) andalso ra:remove_member(Leader, Own, ?CHANGE_MS),
+    ra:cast_aux_command(Leader, maybe_resize_coordinator_cluster).

@@ -1,0 +1,41 @@
+"""What health says of the members of quorum queues and streams. Pure.
+
+Each node reports the queues that lack their member on it (deploy/rabbitmq/hubex_members.erl). A node that does not run
+is DOWN itself, and has no part here.
+"""
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import Final
+
+from router.broker.monitor import Node
+from router.status.health import Health, Part, PartKind
+
+TWO_NODES: Final = "the cluster has two nodes, and the loss of either stops the hub: start the third"
+NOT_REPORTED: Final = (
+    "not known: it has just started, or it lacks the files of deploy/rabbitmq: install them and restart it"
+)
+DRAINED: Final = "it is in maintenance: restart it when the work is done"
+
+
+def member_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Part]:
+    """Yield a part for each running node of a cluster, about the queues of `vhosts`."""
+    if len(nodes) == 2:
+        yield Part(PartKind.MEMBERS, "all", Health.DEGRADED, TWO_NODES)
+    for node in nodes if len(nodes) > 1 else ():
+        if node.running:
+            why = _why(node, vhosts)
+            yield Part(PartKind.MEMBERS, node.name, Health.DEGRADED if why else Health.UP, why)
+
+
+def _why(node: Node, vhosts: Collection[str]) -> str:
+    if node.being_drained:
+        return DRAINED
+    guard = node.guard()
+    if guard is None or guard.lacks is None:
+        return NOT_REPORTED
+    lacks = {vhost: guard.lacks[vhost] for vhost in sorted(guard.lacks) if vhost in vhosts}
+    if not lacks:
+        return ""
+    vhost, count = next(iter(lacks)), sum(each.count for each in lacks.values())
+    example = f"{lacks[vhost].first} of {vhost}"
+    return f"queues and streams without their member here: {count}, such as {example}: `hubex topology apply`"

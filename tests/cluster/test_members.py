@@ -1,0 +1,96 @@
+"""Queues and streams that lack a member: health says so, a node that starts makes its own, `topology apply` all."""
+
+import json
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from deploy.local import LocalCluster
+from deploy.local.broker_files import install, peers_conf
+from router import names
+from router.core.clients import Client
+from tests.support.hub import A, Hub, wait_until
+from tests.support.needs import RABBITMQ_4
+
+pytestmark = [
+    pytest.mark.needs(RABBITMQ_4),
+    pytest.mark.covers("deploy/rabbitmq/hubex_members.erl", "admin/topology/members.py", "router/status/members.py"),
+]
+VHOST = "members"
+PATIENCE_SECONDS = 120
+
+
+@pytest.fixture
+def hub(three: LocalCluster, tmp_path: Path) -> Iterator[Hub]:
+    three.up()
+    with Hub(three, tmp_path, [Client(A)], vhost=VHOST, workers={"count": 1}) as made:
+        made.apply()
+        made.start()
+        wait_health(made, "")
+        yield made
+        made.kill()
+        three.up()
+        made.remove()
+
+
+def wait_health(hub: Hub, why: str) -> None:
+    """Wait until one of health's reasons has `why`; for "" until it has none."""
+
+    def says() -> bool:
+        reasons = json.loads(hub.get("/health")[1])["why"]
+        return any(why in reason for reason in reasons) if why else not reasons
+
+    try:
+        wait_until(f"health says {why or 'UP'}", says, PATIENCE_SECONDS)
+    except AssertionError as error:
+        raise AssertionError(f"{error}: {json.loads(hub.get('/health')[1])['why']}") from None
+
+
+def assert_whole(three: LocalCluster, hub: Hub) -> None:
+    """RabbitMQ's own tools find a spare member everywhere, and the directory can be changed through each node."""
+    for number, node in enumerate(three.nodes):
+        node.tool("rabbitmq-queues", "check_if_node_is_quorum_critical")
+        assert all(len(queue["members"]) == 3 for queue in node.api(f"queues/{VHOST}"))
+        through = {"HUBEX_BROKER__HOST": node.address, "HUBEX_BROKER__PORT": str(node.ports.amqp)}
+        add = ("clients", "add", f"fr.health.new{number}", "--vhost", VHOST, "--config", str(hub.config))
+        done = hub.hubex(*add, **through)
+        assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("is_forgotten", [False, True], ids=["still a member", "forgotten"])
+def test_a_node_that_comes_back_empty_makes_its_members(three: LocalCluster, hub: Hub, is_forgotten: bool) -> None:
+    node = three.nodes[2]
+    node.kill9()
+    wait_health(hub, f"broker node {node.name}: it is stopped")
+    shutil.rmtree(node.folder / "data")
+    (node.folder / "data").mkdir()
+    node.mark_whole()  # so that it starts as a pod does, without the local cluster's help
+    if is_forgotten:
+        three.ctl("forget_cluster_node", node.name)
+        wait_health(hub, "the cluster has two nodes")
+    install(node.folder / "conf.d" / "peers.conf", peers_conf([each.name for each in three.nodes]))
+    node.start()
+    assert node.wait_serving()
+    wait_health(hub, "")
+    assert_whole(three, hub)
+
+
+def test_apply_makes_members_that_were_deleted_stopped_or_lost(three: LocalCluster, hub: Hub) -> None:
+    node, own = three.nodes[2], hub.bench.config.hub.vhost
+    node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, "dispatch.00", node.name)
+    node.tool("rabbitmq-streams", "delete_replica", "-p", own, names.DIRECTORY, node.name)
+    node.tool(
+        "rabbitmqctl",
+        "eval",
+        f"ok = ra:stop_server(quorum_queues, {{'{VHOST}_dispatch.01', node()}}),"
+        f"ok = ra:force_delete_server(quorum_queues, {{'{VHOST}_dispatch.02', node()}}),"
+        "ok = ra:force_delete_server(coordination, {rabbit_stream_coordinator, node()}).",
+    )
+    wait_health(hub, f"members {node.name}: queues and streams without their member here: 5, such as dispatch.00")
+    line = f"+ [{VHOST}] members on {node.name}: 4, such as that of dispatch.00"
+    assert line in hub.hubex("topology", "plan", "--config", str(hub.config)).stdout
+    assert line in hub.apply()
+    assert_whole(three, hub)
+    wait_health(hub, "")
