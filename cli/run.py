@@ -13,7 +13,7 @@ from router.observe.logs import EventLog
 from router.observe.sink import check_target
 from router.process.child import supervision_of
 from router.process.machine import memory_faults
-from router.process.periodic_checks import SLOW_PERIOD_SECONDS, PeriodicChecks, ShippedLog, StuckDeadLetters
+from router.process.periodic_checks import SLOW_PERIOD_SECONDS, PeriodicChecks, StuckDeadLetters
 from router.process.supervisor import Supervisor
 from router.process.supervisor_metrics import SupervisorMetrics, registry_of
 from router.settings.config import Config, find_config, load_config
@@ -24,7 +24,7 @@ from router.status.broker_reader import PERIOD_SECONDS, TIMEOUT_SECONDS, BrokerR
 from router.status.certificates import CertificateExpiry
 from router.status.http import HttpServer
 from router.status.pages import router_routes
-from router.status.probe import Probe
+from router.status.probe import BACKGROUND_SECONDS, Probe
 
 
 def register(app: typer.Typer) -> None:
@@ -75,9 +75,8 @@ def serve(settings: Config, path: Path | None) -> int:
     monitor = monitor_of(settings, TIMEOUT_SECONDS)
     certificates = CertificateExpiry(settings.broker, monitor)
     stuck = StuckDeadLetters(monitor, lambda: supervisor.status.layout)
-    shipped = ShippedLog(settings.elasticsearch)
     log = EventLog(target)
-    checks = [PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, certificates.check, shipped.check)]
+    checks = [PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, certificates.check)]
     try:
         supervisor = Supervisor(supervision_of(settings), log)
         broker = BrokerReader(settings, monitor, supervisor.status.replica, lambda: supervisor.status.layout)
@@ -90,11 +89,12 @@ def serve(settings: Config, path: Path | None) -> int:
             version("hubex"),
             certificates.expiries,
             stuck.messages,
-            shipped.at,
-            broker.samples,
+            lambda: probe.parts(),
         )
         registry = registry_of(metrics, supervisor.metrics)
-        probe = Probe(settings, path, broker.parts, registry, lambda: supervisor.status)
+        probe: Probe = Probe(settings, path, broker.parts, registry, lambda: supervisor.status)
+        checks.append(PeriodicChecks(log.event, BACKGROUND_SECONDS, probe.check))
+        checks[-1].start(BACKGROUND_SECONDS)  # not at once: the workers need the CPU for their start
         health.serve(router_routes(registry, lambda: supervisor.status, probe.report))
         code = supervisor.run()
     finally:

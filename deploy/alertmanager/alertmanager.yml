@@ -23,9 +23,14 @@ route:
       repeat_interval: 1m
     - matchers: [severity = critical]
       receiver: pager
-      group_wait: 10s
+      # One page for all vhosts, and for all parts of health that one cause has hit.
+      group_by: [alertname]
+      group_wait: 20s
+      group_interval: 1m
       repeat_interval: 1h
       continue: true
+    - matchers: [alertname = HubUnhealthy, 'kind =~ "broker node|members|balancer"']
+      receiver: broker
     - matchers: [team = broker]
       receiver: broker
     - matchers: [team = partners]
@@ -71,25 +76,26 @@ receivers:
 inhibit_rules:
   # Without the broker nothing else can be well.
   - source_matchers: [alertname = BrokerDown]
-    target_matchers: ['alertname =~ "Hub.+|BrokerNodeDown|BrokerNodesApart|BrokerQuorumAtRisk|ScrapeDown"']
-  # A node that is down takes its own queue metrics with it.
-  - source_matchers: [alertname = BrokerNodeDown]
-    target_matchers: [alertname = ScrapeDown]
-    equal: [instance]
-  # A broker with an alarm blocks every publisher, of all nodes.
-  - source_matchers: ['alertname =~ "BrokerMemoryAlarm|BrokerDiskAlarm"']
-    target_matchers: ['alertname =~ "HubConnectionBlocked|HubDeliverySlow|HubConfirmsSlow"']
-  - source_matchers: [alertname = BrokerDiskAlarm]
-    target_matchers: ['alertname =~ "BrokerDiskLow|BrokerDiskFills"']
-    equal: [instance]
+    target_matchers: ['alertname =~ "Hub.+|ScrapeDown"']
+  # A node that is away, or has an alarm, holds up publishes; and its exporter may be gone.
+  - source_matchers: [alertname = HubUnhealthy, kind = "broker node"]
+    target_matchers: ['alertname =~ "HubPublishesSilent|HubDeliverySlow|HubConfirmsSlow"']
+  - source_matchers: [alertname = HubUnhealthy, kind = "broker node"]
+    target_matchers: [alertname = ScrapeDown, 'job =~ "rabbitmq.*"']
   # Without any worker anywhere no shard is read.
   - source_matchers: [alertname = HubDown]
-    target_matchers:
-      ['alertname =~ "HubRouterDown|HubNoActiveWorker|HubWorker.+|HubConnectionDown|HubWatchBlind|HubShard.+|HubNoTraffic|HubDeliverySlow"']
-  # One router of several that is down, or has no worker.
-  - source_matchers: ['alertname =~ "HubRouterDown|HubNoActiveWorker"']
-    target_matchers: ['alertname =~ "HubWorker.+|HubConnectionDown"']
+    target_matchers: ['alertname =~ "HubRouterDown|HubWorkerRestarts|HubWatchBlind|HubShard.+|HubNoTraffic|HubDeliverySlow"']
+  - source_matchers: [alertname = HubDown]
+    target_matchers: [alertname = HubUnhealthy, 'kind =~ "hub|replica|queues"']
+  # One router of several that is down.
+  - source_matchers: [alertname = HubRouterDown]
+    target_matchers: [alertname = HubWorkerRestarts]
     equal: [instance]
+  - source_matchers: [alertname = HubRouterDown]
+    target_matchers: [alertname = HubUnhealthy, kind = replica]
+  # Health names the queue that stands still, and who holds it.
+  - source_matchers: [alertname = HubUnhealthy, kind = queues]
+    target_matchers: ['alertname =~ "HubShardStalled|HubShardWithoutConsumer"']
   # The graver word on the same thing.
   - source_matchers: [alertname = HubInboxWithoutConsumer]
     target_matchers: ['alertname =~ "HubClientGone|HubInboxHeadOld"']

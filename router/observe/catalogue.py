@@ -143,6 +143,11 @@ METRICS: Final = (
     Metric(
         "hubex_log_written_seconds", _G, (), "When a worker last wrote a log line, seconds since 1970", merge="max",
     ),
+    Metric("hubex_health", _G, ("kind", "name"), "Each part of `hubex health`: 0 UP, 1 DEGRADED, 2 DOWN", _SUPERVISOR),
+    Metric(
+        "hubex_health_reason_info", _G, ("kind", "name", "why"),
+        "1 for each part that is not UP, labelled with its reason", _SUPERVISOR,
+    ),
     Metric("hubex_workers_wanted", _G, (), "Workers configured", _SUPERVISOR),
     Metric("hubex_workers_live", _G, (), "Workers running whose event loop beats", _SUPERVISOR),
     Metric("hubex_workers_ready", _G, (), "Workers that report ready", _SUPERVISOR),
@@ -167,28 +172,7 @@ METRICS: Final = (
         "Dead letters that the broker cannot bring to the hub (`messages_dlx`)",
         _SUPERVISOR,
     ),
-    Metric(
-        "hubex_link_up", _G, ("vhost", "client"),
-        "1 when all shovels of a link to a partner hub run, else 0", _SUPERVISOR,
-    ),
-    Metric(
-        "hubex_queue_standstill_seconds", _G, ("vhost", "queue", "holder"),
-        "How long a dispatch queue or a queue of dead letters has settled none of its messages; absent below 30",
-        _SUPERVISOR,
-    ),
-    Metric("hubex_broker_guarded", _G, ("node",), "1 when a node of the broker runs the guard, else 0", _SUPERVISOR),
-    Metric("hubex_broker_accepts_amqp10", _G, ("node",), "1 when a node accepts AMQP 1.0, else 0", _SUPERVISOR),
-    Metric(
-        "hubex_guard_closed_seconds", _G, ("node", "client"),
-        "When the guard last disconnected a client that held too much memory, seconds since 1970; kept for 5 minutes",
-        _SUPERVISOR,
-    ),
     Metric("hubex_supervisor_log_lines_lost_total", _C, (), "Log lines the supervisor lost", _SUPERVISOR),
-    Metric(
-        "hubex_log_shipped_seconds", _G, (),
-        "The time of the newest line that `elasticsearch.url` has of this machine, seconds since 1970; 0: none yet",
-        _SUPERVISOR,
-    ),
     Metric("hubex_build_info", _G, ("version",), "1, labelled with the hub's version", _SUPERVISOR),
     # `hubex watch`, on its own page.
     Metric("hubex_watch_connected", _G, (), "1 while the watch reads its queue and can send notices", _WATCH),

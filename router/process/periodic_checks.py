@@ -3,7 +3,6 @@
 A check only reads. What it cannot read keeps its last value, so that an alert on it goes on.
 """
 
-import socket
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -14,9 +13,6 @@ from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.observe.crash_output import traceback_of
 from router.observe.events import Fact, Notice
-from router.observe.shipping import ElasticsearchError, newest_shipped
-from router.settings.sections import ElasticsearchConfig
-from router.settings.strict import SettingsError
 from router.status.health import Layout
 
 SLOW_PERIOD_SECONDS: Final = 60.0
@@ -24,16 +20,18 @@ SLOW_PERIOD_SECONDS: Final = 60.0
 
 
 class PeriodicChecks:
-    """Runs `checks` one after the other, at once and then after each pause of `period_seconds`. An error in one is
-    logged (`notice`), and the others go on."""
+    """Runs `checks` one after the other, with pauses of `period_seconds`. An error in one is logged (`notice`), and the
+    others go on."""
 
     def __init__(self, notice: Callable[[Notice], None], period_seconds: float, *checks: Callable[[], None]) -> None:
         self._notice, self._period_seconds, self._checks = notice, period_seconds, checks
         self._stopped = threading.Event()
+        self._first_seconds = 0.0
         self._thread = threading.Thread(target=self._run, name="hubex-checks", daemon=True)
 
-    def start(self) -> None:
-        """Start the thread, without waiting for the first checks."""
+    def start(self, after_seconds: float = 0.0) -> None:
+        """Start the thread, without waiting for the first checks, which come after `after_seconds`."""
+        self._first_seconds = after_seconds
         self._thread.start()
 
     def stop(self) -> None:
@@ -41,43 +39,20 @@ class PeriodicChecks:
         self._stopped.set()
 
     def _run(self) -> None:
-        while True:
+        pause_seconds = self._first_seconds
+        while not self._stopped.wait(pause_seconds):
+            pause_seconds = self._period_seconds
             for check in self._checks:
                 try:
                     check()
                 except Exception as error:  # our bug: without this all gauges would stand still, unnoticed
                     self._notice(_failed(error))
-            if self._stopped.wait(self._period_seconds):
-                return
 
 
 def _failed(error: Exception) -> Notice:
     facts: dict[str, Fact] = {"error": type(error).__name__, "place": traceback_of(error)}
     text = "a periodic check failed"
     return Notice(at=datetime.now(UTC), level="error", action="internal_error", text=text, facts=facts)
-
-
-class ShippedLog:
-    """How far the log is shipped: the newest line of this machine that Elasticsearch has. `at` may be called from any
-    thread."""
-
-    def __init__(self, settings: ElasticsearchConfig) -> None:
-        self._settings = settings
-        self._at = 0.0 if settings.url else None
-
-    def at(self) -> float | None:
-        """Return the epoch time of the newest shipped line: 0 before the first, None without `elasticsearch.url`."""
-        return self._at
-
-    def check(self) -> None:
-        if self._at is None:
-            return
-        try:
-            newest = newest_shipped(self._settings, socket.gethostname())
-        except (ElasticsearchError, SettingsError):
-            return
-        if newest is not None:
-            self._at = newest.timestamp()
 
 
 class StuckDeadLetters:

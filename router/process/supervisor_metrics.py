@@ -19,10 +19,12 @@ from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, METRICS, H
 from router.observe.catalogue import Metric as Described
 from router.observe.metrics import Change, Series, Values
 from router.process.machine import cpu_seconds, resident_bytes
-from router.status.health import Cause, HubStatus
+from router.status.health import Cause, Health, HubStatus, Part
 
 Sample = tuple[tuple[str, ...], float]
 _BOUNDS: Final = (*map(str, LATENCY_BOUNDS_SECONDS), "+Inf")
+_LEVELS: Final = {Health.UP: 0, Health.DEGRADED: 1, Health.DOWN: 2}
+REASON_MAX_CHARACTERS: Final = 400
 
 
 class WorkerMetrics(Collector):
@@ -105,7 +107,7 @@ def family_of(metric: Described) -> CounterMetricFamily | GaugeMetricFamily:
 
 
 class SupervisorMetrics(Collector):
-    """The supervisor's own metrics, computed for each request. `of_broker` returns those read from the broker."""
+    """The supervisor's own metrics, computed for each request. None of the callables may block."""
 
     def __init__(
         self,
@@ -114,14 +116,12 @@ class SupervisorMetrics(Collector):
         version: str,
         expiries: Callable[[], Mapping[tuple[str, str], float]] = dict,
         stuck: Callable[[], Mapping[str, int]] = dict,
-        shipped_at: Callable[[], float | None] = lambda: None,
-        of_broker: Callable[[str], Mapping[tuple[str, ...], float]] = lambda metric: {},
+        parts: Callable[[], Iterable[Part]] = list,
     ) -> None:
         self._status = status
         self._lost_lines = lost_lines
         self._version = version
-        self._expiries, self._stuck, self._shipped_at = expiries, stuck, shipped_at
-        self._of_broker = of_broker
+        self._expiries, self._stuck, self._parts = expiries, stuck, parts
 
     def collect(self) -> Iterator[Metric]:
         """Yield the supervisor's metrics, in the order of the catalogue."""
@@ -129,7 +129,7 @@ class SupervisorMetrics(Collector):
         for metric in METRICS:
             if metric.home is Home.SUPERVISOR:
                 family = family_of(metric)
-                for labels, value in samples.get(metric.name) or self._of_broker(metric.name).items():
+                for labels, value in samples[metric.name]:
                     family.add_metric(labels, value)
                 yield family
 
@@ -137,8 +137,8 @@ class SupervisorMetrics(Collector):
         workers = status.workers
         pids = [("supervisor", os.getpid())]
         pids += [(f"worker{w.index}", w.pid) for w in workers if w.pid is not None]
-        now, shipped_at = time.monotonic(), self._shipped_at()
-        return {
+        now = time.monotonic()
+        return _health_samples(self._parts()) | {
             "hubex_workers_wanted": [((), len(workers))],
             "hubex_workers_live": [((), sum(w.live for w in workers))],
             "hubex_workers_ready": [((), sum(w.live and w.ready for w in workers))],
@@ -155,9 +155,23 @@ class SupervisorMetrics(Collector):
             "hubex_certificate_expires_seconds": list(self._expiries().items()),
             "hubex_stuck_dead_letters": [((vhost,), messages) for vhost, messages in self._stuck().items()],
             "hubex_supervisor_log_lines_lost_total": [((), self._lost_lines())],
-            "hubex_log_shipped_seconds": [] if shipped_at is None else [((), shipped_at)],
             "hubex_build_info": [((self._version,), 1)],
         }
+
+
+def _health_samples(parts: Iterable[Part]) -> dict[str, list[Sample]]:
+    """Return one series for the parts of each kind and name, with the worst health among them.
+
+    The reason is a metric of its own: it may change at each reading, which would start an alert's time anew.
+    """
+    named: defaultdict[tuple[str, str], list[Part]] = defaultdict(list)
+    for part in parts:
+        named[part.kind, part.name].append(part)
+    reasons = {key: "; ".join(each.why for each in same if each.health is not Health.UP) for key, same in named.items()}
+    return {
+        "hubex_health": [(key, max(_LEVELS[each.health] for each in same)) for key, same in named.items()],
+        "hubex_health_reason_info": [((*key, why[:REASON_MAX_CHARACTERS]), 1) for key, why in reasons.items() if why],
+    }
 
 
 def registry_of(supervisor: SupervisorMetrics, workers: WorkerMetrics) -> CollectorRegistry:

@@ -1,13 +1,13 @@
 """Reads the broker's state in the background. Health and metrics show the last reading, and never wait for the broker.
 
 A slow or failed answer is no fault while the last good one is younger than `STALE_SECONDS`. After that health says
-"not known", and metrics keep their last value, so that an alert on them goes on.
+"not known".
 """
 
 import re
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final
 
@@ -36,28 +36,20 @@ STALE_SECONDS: Final = 45.0
 INBOXES_SECONDS: Final = 60.0
 """The interval at which the names of all inboxes are read."""
 
-Samples = Mapping[tuple[str, ...], float]
-"""The values of one metric, by its labels."""
-
-
-class _Reading(Struct, frozen=True):
-    parts: list[Part]
-    metrics: dict[str, Samples] = {}
-
 
 class _Source(Struct):
     """One question. `kind` and `name` are those of the part that stands in for a stale reading."""
 
     kind: PartKind
     name: str
-    read: Callable[[], _Reading]
-    last: _Reading = _Reading([])
+    read: Callable[[], list[Part]]
+    last: list[Part] = []
     read_at: float = float("-inf")
     error: str = "the broker has not answered yet"
 
 
 class BrokerReader:
-    """One thread calls `check`; any may call `parts` and `samples`. `replica` is the name of this supervisor. `monitor`
+    """One thread calls `check`; any may call `parts`. `replica` is the name of this supervisor. `monitor`
     None: no monitoring user is configured."""
 
     def __init__(
@@ -98,12 +90,8 @@ class BrokerReader:
         now, parts = self._clock(), []
         for source in self._sources:
             unknown = Part(source.kind, source.name, Health.DEGRADED, f"not known: {source.error}")
-            parts += source.last.parts if now - source.read_at < STALE_SECONDS else [unknown]
+            parts += source.last if now - source.read_at < STALE_SECONDS else [unknown]
         return parts
-
-    def samples(self, metric: str) -> Samples:
-        """Return the last values of a metric."""
-        return {key: value for each in self._sources for key, value in each.last.metrics.get(metric, {}).items()}
 
     def _questions(self, monitor: Monitor) -> Iterable[_Source]:
         yield _Source(PartKind.REPLICA, "elsewhere", partial(self._read_replicas, monitor))
@@ -116,46 +104,37 @@ class BrokerReader:
         if self._layout().links:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
-    def _read_replicas(self, monitor: Monitor) -> _Reading:
+    def _read_replicas(self, monitor: Monitor) -> list[Part]:
         seen = [
             group_by_queue(monitor.consumers(vhost.name), self._config.broker.user) for vhost in self._layout().vhosts
         ]
         workers = {worker for of_vhost in seen for queue in of_vhost.values() for worker in queue.workers}
-        return _Reading(self._replicas.parts(workers, self._replica, self._clock()))
+        return self._replicas.parts(workers, self._replica, self._clock())
 
-    def _read_watch(self, monitor: Monitor) -> _Reading:
+    def _read_watch(self, monitor: Monitor) -> list[Part]:
         if any(each.queue.name == EVENTS for each in monitor.consumers(self._config.hub.vhost)):
-            return _Reading([Part(PartKind.WATCH, "hubex watch", Health.UP)])
+            return [Part(PartKind.WATCH, "hubex watch", Health.UP)]
         why = "none runs, so no sender is told of an overdue message: start it"
-        return _Reading([Part(PartKind.WATCH, "hubex watch", Health.DEGRADED, why)])
+        return [Part(PartKind.WATCH, "hubex watch", Health.DEGRADED, why)]
 
-    def _read_nodes(self, monitor: Monitor) -> _Reading:
+    def _read_nodes(self, monitor: Monitor) -> list[Part]:
         nodes = monitor.nodes()
-        guards = {node.name: node.guard() for node in nodes if node.applications}
-        guarded = [(name, guard) for name, guard in guards.items() if guard is not None]
-        closed = self._nodes.disconnected(nodes)
-        metrics: dict[str, Samples] = {
-            "hubex_broker_guarded": {(name,): guard is not None for name, guard in guards.items()},
-            "hubex_broker_accepts_amqp10": {(name,): guard.accepts_amqp10 for name, guard in guarded},
-            "hubex_guard_closed_seconds": {(node, user): at for node, user, at in closed},
-        }
         vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
-        return _Reading([*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts)], metrics)
+        return [*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts)]
 
-    def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> _Reading:
+    def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:
         queues = monitor.hub_queues(vhost)
-        faults, seconds = [], dict[tuple[str, ...], float]()
+        faults = []
         for still in movement.standstills(queues, self._clock()):
             who = holder(monitor.consumers_of(vhost, still.queue), self._config.broker.user)
-            seconds[vhost, still.queue, who] = still.seconds
             waits = f"{still.messages} waiting, none settled for {still.seconds:.0f} s"
             faults.append(f"{still.queue} stands still: {waits}, held by {who}")
         if unreadable := sum(queue.messages_ready for queue in queues if queue.name == UNREADABLE):
             faults.append(f"{UNREADABLE} holds messages that the hub could not read: {unreadable}")
         parts = [Part(PartKind.QUEUES, vhost, Health.DEGRADED, fault) for fault in faults]
-        return _Reading(parts or [Part(PartKind.QUEUES, vhost, Health.UP)], {"hubex_queue_standstill_seconds": seconds})
+        return parts or [Part(PartKind.QUEUES, vhost, Health.UP)]
 
-    def _read_policies(self, monitor: Monitor, vhost: str) -> _Reading:
+    def _read_policies(self, monitor: Monitor, vhost: str) -> list[Part]:
         """Check that the hub's policies are as configured, and that no foreign one could lose or refuse messages."""
         ours = tuple(hub_policies(self._config))
         there, operators = (policies_in(monitor.policies(vhost, which)) for which in ("policies", "operator-policies"))
@@ -168,7 +147,7 @@ class BrokerReader:
         queues = (*hub_queues(shards), *map(Queue, sorted(self._known_inboxes(monitor, vhost))))
         for fault in find_overruling_policies(vhost, ours, there, operators, queues):
             faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
-        return _Reading([Part(PartKind.POLICIES, vhost, Health.DEGRADED if faults else Health.UP, "; ".join(faults))])
+        return [Part(PartKind.POLICIES, vhost, Health.DEGRADED if faults else Health.UP, "; ".join(faults))]
 
     def _known_inboxes(self, monitor: Monitor, vhost: str) -> set[str]:
         """Return every inbox seen since the start, because a policy may have deleted one. (`hubex topology plan` knows
@@ -179,11 +158,10 @@ class BrokerReader:
             self._inboxes[vhost] = self._clock(), inboxes
         return inboxes
 
-    def _read_links(self, monitor: Monitor) -> _Reading:
-        parts, up = [], dict[tuple[str, ...], float]()
+    def _read_links(self, monitor: Monitor) -> list[Part]:
+        parts = []
         for state in link_states(self._layout().links, monitor):
             link, health = state.link, Health.DEGRADED if state.why else Health.UP
             why = state.why or host_and_port(link.host, link.port)
             parts.append(Part(PartKind.LINK, f"{link.client} ({link.vhost})", health, why))
-            up[link.vhost, link.client] = not state.why
-        return _Reading(parts, {"hubex_link_up": up})
+        return parts

@@ -27,7 +27,7 @@ class Nodes:
         self._cut_since: dict[Link, float] = {}
         self._earlier: set[tuple[str, str, int]] | None = None
 
-    def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
+    def _disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
         """Return node, user and time of each client that a guard has disconnected lately. What the first reading shows
         is left out: it happened before this router ran, perhaps to another hub on the same broker."""
         guards = [(node.name, guard) for node in nodes if (guard := node.guard())]
@@ -40,7 +40,7 @@ class Nodes:
         """Return a part for each node."""
         self._cut_since = {link: self._cut_since.get(link, now) for link in _cut_links(nodes)}
         cut = [link for link, since in self._cut_since.items() if now - since >= CUT_SECONDS]
-        closed, parts = self.disconnected(nodes), []
+        closed, parts = self._disconnected(nodes), []
         for node in nodes:
             ends = sorted(end for link in cut if node.name in link for end in link - {node.name})
             faults = [f"its link to {end} is cut" for end in ends]

@@ -1,4 +1,5 @@
-"""Makes the health report. The dependencies are checked every 3 s at most, the hub's own state for each report."""
+"""Makes the health report. The dependencies are checked for a report, every 3 s at most, and in the background for
+the metrics. The hub's own state is always the present one."""
 
 import threading
 import time
@@ -14,6 +15,8 @@ from router.settings.tls import broker_tls
 from router.status.health import HealthReport, HubStatus, Part, hub_parts, report
 
 KEPT_SECONDS: Final = 3.0
+BACKGROUND_SECONDS: Final = 15.0
+"""As often as Prometheus asks. Each check costs the broker a handshake."""
 LATELY_SECONDS: Final = 300.0
 _LOST: Final = ("hubex_log_lines_lost_total", "hubex_supervisor_log_lines_lost_total")
 _WRITTEN_AT: Final = "hubex_log_written_seconds"
@@ -37,11 +40,20 @@ class Probe:
         self._lock = threading.Lock()
         self._dependencies: tuple[Part, ...] = ()
         self._asked_at = float("-inf")
-        self._lost: deque[tuple[float, float]] = deque()
+        self._lost: deque[tuple[float, float]] = deque([(time.monotonic(), 0.0)])
 
     def report(self) -> HealthReport:
         """Return the health report. Waits up to a second for each dependency."""
-        # Imported for the first report: the validators are no part of the supervisor's start.
+        self.check()
+        return report(self.parts())
+
+    def parts(self) -> list[Part]:
+        """Return the parts without waiting: the dependencies are as the last check found them."""
+        return [*hub_parts(self._status(), time.monotonic()), *self._broker(), *self._dependencies]
+
+    def check(self) -> None:
+        """Check the dependencies, unless that has just been done."""
+        # Imported for the first check: the validators are no part of the supervisor's start.
         from router.status.dependencies import dependency_parts
 
         with self._lock:
@@ -54,7 +66,6 @@ class Probe:
                 parts = dependency_parts(self._config, self._config_file, layout, self._tls, lost, written_at)
                 self._dependencies = tuple(parts)
                 self._asked_at = time.monotonic()
-            return report([*hub_parts(self._status(), time.monotonic()), *self._broker(), *self._dependencies])
 
     def _figures(self) -> dict[str, float]:
         """Return the metrics of the log by name."""
@@ -62,7 +73,7 @@ class Probe:
         return {sample.name: sample.value for sample in samples if sample.name in (*_LOST, _WRITTEN_AT)}
 
     def _lost_lately(self, now: float, total: float) -> int:
-        """Return how many log lines were lost in the last 5 min, as far as earlier reports show."""
+        """Return how many log lines were lost in the last 5 min, as far as earlier checks show."""
         self._lost.append((now, total))
         while self._lost[0][0] < now - LATELY_SECONDS:
             self._lost.popleft()

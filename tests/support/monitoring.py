@@ -166,6 +166,7 @@ def _hurried_rules(rules: dict[str, Any]) -> dict[str, Any]:
         for rule in group["rules"]:
             if "for" in rule:
                 rule["for"] = HURRY
+            rule["expr"] = rule["expr"].replace("hubex_health[30s]", "hubex_health[3s]")
     return rules
 
 

@@ -22,12 +22,6 @@ groups:
         annotations:
           summary: 'A message on {{ $labels.vhost }} was given up after it had ended workers, and is parked'
           runbook_url: '{{ $externalLabels.runbooks }}#hubpoison'
-      - alert: HubUnreadableMessages
-        expr: queue:messages_ready:max{queue="hub.unreadable"} > 0
-        labels: {severity: critical, team: hub}
-        annotations:
-          summary: 'The broker could not deliver {{ $value }} messages of {{ $labels.vhost }}; their senders do not know'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubunreadablemessages'
       - alert: HubUnknownKey
         expr: sum by (vhost) (increase(hubex_messages_parked_total{reason="unknown_key"}[15m])) > 0
         labels: {severity: warning, team: partners}

@@ -23,15 +23,6 @@ groups:
         annotations:
           summary: '{{ $value }} shards of {{ $labels.vhost }} stand still: nothing takes the messages at their heads'
           runbook_url: '{{ $externalLabels.runbooks }}#hubshardstalled'
-      # Health says it after 30 s. A message in strict order may be held for 60 s, which must wake nobody.
-      - alert: HubShardStandstill
-        expr: max by (vhost, queue, holder) (hubex_queue_standstill_seconds) > 75
-        labels: {severity: critical, team: hub}
-        annotations:
-          summary: >-
-            {{ $labels.queue }} of {{ $labels.vhost }} has settled nothing for {{ $value | humanizeDuration }}, held by
-            {{ $labels.holder }}
-          runbook_url: '{{ $externalLabels.runbooks }}#hubshardstandstill'
       - alert: HubInboxWithoutConsumer
         expr: inbox:messages_ready:max > 0 and on (vhost, queue) inbox:consumers:max == 0
         for: 5m

@@ -95,7 +95,7 @@ def test_a_clients_consumers_with_the_tags_of_workers_are_no_replicas(hub: Hub) 
 
 
 def test_a_consumer_that_never_settles_is_named_until_its_connection_is_closed(hub: Hub) -> None:
-    """As in docs/alerts.md#hubshardstandstill. The alert's own story is in the tests of the rules."""
+    """As in docs/alerts.md#queues. The alert's own story is in the tests of the rules."""
     queue, a, s = shard_queue(hub.shard(S)), hub.party(A), hub.party(S)
     hub.stop()
     hub.admin.consume(queue)
@@ -107,13 +107,13 @@ def test_a_consumer_that_never_settles_is_named_until_its_connection_is_closed(h
         rf"queues health: {queue} stands still: 1 waiting, none settled for \d+ s, held by ({holder})", *why
     )
     assert found and report(hub)["health"] == "DEGRADED", why
-    assert hub.metric("hubex_queue_standstill_seconds", queue=queue, holder=found[1]) >= 30
+    assert hub.metric("hubex_health", kind="queues", name=hub.vhost) == 1
     listed = hub.cluster.ctl("-q", "list_connections", "pid", "name").splitlines()
     (pid,) = (line.split("\t")[0] for line in listed if found[2] in line)
     hub.cluster.ctl("close_connection", pid, "it holds a queue of the hub")
     a.receives(sent, marked=True)
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
-    assert hub.metric("hubex_queue_standstill_seconds") == 0
+    assert hub.metric("hubex_health", kind="queues") == 0
     hub.disconnect()
 
 

@@ -48,7 +48,7 @@ def test_open_transactions_count_by_client_and_committed_ones_do_not(hub: Hub) -
         honest.amqp.call(commands.Tx.Commit())
     wait_until("health names the client", lambda: f"it has disconnected {A}," in faults(hub))
     assert B not in faults(hub)
-    assert hub.metric("hubex_guard_closed_seconds", client=A) > 0
+    assert hub.metric("hubex_health", kind="broker node") == 1
 
 
 def test_a_client_that_does_not_read_its_deliveries_is_cut_only_near_the_alarm_and_loses_none(hub: Hub) -> None:
@@ -82,18 +82,16 @@ def test_a_node_that_accepts_amqp_1_0_is_named(hub: Hub) -> None:
     hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 64).")
     try:
         wait_until("health says so", lambda: ACCEPTS_AMQP10 in faults(hub))
-        assert hub.metric("hubex_broker_accepts_amqp10") == 1
     finally:
         hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 0).")
     wait_until("it is over", lambda: ACCEPTS_AMQP10 not in faults(hub))
 
 
 def test_a_node_without_the_guard_is_named(hub: Hub) -> None:
-    hub.wait_metric("hubex_broker_guarded", 1)
+    assert NO_GUARD not in faults(hub)
     hub.cluster.ctl("eval", "application:stop(hubex_guard).")
     try:
         wait_until("health says so", lambda: NO_GUARD in faults(hub))
-        assert hub.metric("hubex_broker_guarded") == 0
     finally:
         hub.cluster.ctl("eval", "application:start(hubex_guard).")
-    hub.wait_metric("hubex_broker_guarded", 1)
+    wait_until("it is over", lambda: NO_GUARD not in faults(hub))

@@ -16,6 +16,7 @@ class Case(NamedTuple):
 
 
 HUB: Final = 'job="hubex",instance="hub-1:9419"'
+OTHER_HUB: Final = HUB.replace("hub-1", "hub-2")
 VHOST: Final = f'{HUB},vhost="15-18"'
 INBOX: Final = 'instance="node-1:15692",vhost="15-18",queue="fr.health.essai.in.message"'
 OTHER: Final = INBOX.replace("essai", "autre")
@@ -63,25 +64,19 @@ ROUTER: Final = (
     level("HubDown", f"hubex_workers_ready{{{HUB}}}", 2, 0),
     Case("HubDown", {f"hubex_workers_ready{{{HUB}}}": "2x9 _x19 2x60"}, 9, 28, 38),
     level("HubRouterDown", f"up{{{HUB}}}", 1, 0),
-    level("HubNoActiveWorker", f"hubex_workers_ready{{{HUB}}}", 2, 0),
+    # Beside it a part that is UP, and one that is bad for a moment.
     Case(
-        "HubWorkerMissing",
-        {f"hubex_workers_ready{{{HUB}}}": "2x9 1x9 2x20", f"hubex_workers_wanted{{{HUB}}}": "2x60"},
-        9, 18, 25,
+        "HubUnhealthy",
+        {
+            f'hubex_health{{{HUB},kind="broker node",name="a"}}': "0x9 2x19 0x30",
+            f'hubex_health{{{OTHER_HUB},kind="broker node",name="a"}}': "0x9 1x19 0x30",
+            f'hubex_health{{{HUB},kind="broker node",name="b"}}': "0x60",
+            f'hubex_health{{{HUB},kind="queues",name="15-18"}}': "0x7 1x1 0x50",
+        },
+        9, 12, 31,
     ),
     once("HubWorkerRestarts", f'hubex_worker_restarts_total{{{HUB},worker="0",cause="exit"}}', 5),
     level("HubEventLoopLate", f"hubex_loop_lag_seconds{{{HUB}}}", 0.01, 3),
-    level("HubConnectionDown", f'hubex_connections{{{VHOST},role="publish",state="down"}}', 0, 2),
-    level("HubConnectionBlocked", f'hubex_connections{{{VHOST},role="publish",state="blocked"}}', 0, 2),
-    once("HubLogLinesLost", f"hubex_log_lines_lost_total{{{HUB}}}", 40),
-    once("HubLogLinesLost", f"hubex_supervisor_log_lines_lost_total{{{HUB}}}"),
-    # Written all the time; shipped until the tenth minute, and again from the fortieth on.
-    Case(
-        "HubLogShippingLate",
-        {f"hubex_log_written_seconds{{{HUB}}}": "0+60x70",
-         f"hubex_log_shipped_seconds{{{HUB}}}": "0+60x9 540x29 2400+60x30"},
-        9, 30, 45,
-    ),
     Case("HubClockSkew", {f"hubex_clock_seconds{{{HUB}}}": "0+60x9 607+60x9 1200+60x20"}, 9, 18, 25),
 )  # fmt: skip
 
@@ -89,7 +84,6 @@ MESSAGES: Final = (
     level("HubMessageParked", f"{READY}{{{PARKED}}}", 0, 1),
     Case("HubParkedGrows", {f"{READY}{{{PARKED}}}": "2x40 2+2x30 62x60"}, 39, 60, 125),
     once("HubPoison", f'hubex_messages_parked_total{{{VHOST},reason="poison"}}'),
-    level("HubUnreadableMessages", f'{READY}{{{VHOST},queue="hub.unreadable"}}', 0, 1),
     once("HubUnknownKey", f'hubex_messages_parked_total{{{VHOST},reason="unknown_key"}}'),
     Case("HubRetryLadder", {f'hubex_messages_retried_total{{{VHOST},rung="hub.retry.1s"}}': "0x10 1+1x10 11x30"},
          10, 20, 35),
@@ -127,12 +121,6 @@ MESSAGES: Final = (
 QUEUES: Final = (
     level("HubShardWithoutConsumer", f"{CONSUMERS}{{{SHARD}}}", 1, 0),
     level("HubShardBacklog", f"{READY}{{{SHARD}}}", 3, 4000),
-    Case(
-        "HubShardStandstill",
-        # First a message in strict order, held for a minute; then a consumer that never settles.
-        {f'hubex_queue_standstill_seconds{{{VHOST},queue="dispatch.03"}}': "_x5 65 stale _x3 30+60x19 stale"},
-        5, 20, 35,
-    ),
     level("HubShardStalled", f"hubex_stalled_queues{{{VHOST}}}", 0, 1),
     # Beside it one that is read while messages wait, and one that nobody reads and nobody writes to.
     Case(
@@ -186,24 +174,7 @@ QUEUES: Final = (
 )  # fmt: skip
 
 BROKER: Final = (
-    level("BrokerNodeDown", f"up{{{NODE}}}", 1, 0),
     level("BrokerDown", f"up{{{NODE}}}", 1, 0),
-    Case(
-        "BrokerQuorumAtRisk",
-        {f"up{{{NODE}}}": "1x9 0x9 1x30"} | {f'up{{job="rabbitmq",instance="node-{n}:15692"}}': "1x60" for n in (2, 3)},
-        9, 17, 22,
-    ),
-    # Afterwards one is down, which is BrokerNodeDown's: the others see all that are left.
-    Case(
-        "BrokerNodesApart",
-        {f'up{{job="rabbitmq",instance="node-{n}:15692"}}': "1x60" for n in (1, 2)}
-        | {'up{job="rabbitmq",instance="node-3:15692"}': "1x29 0x30"}
-        | {f'erlang_vm_dist_node_state{{{NODE},peer="node-{n}"}}': v
-           for n, v in ((2, "3x60"), (3, "3x9 1x14 3x5 1x30"))},
-        9, 22, 45,
-    ),
-    level("BrokerMemoryAlarm", f"rabbitmq_alarms_memory_used_watermark{{{NODE}}}", 0, 1),
-    level("BrokerDiskAlarm", f"rabbitmq_alarms_free_disk_space_watermark{{{NODE}}}", 0, 1),
     Case(
         "BrokerDiskLow",
         {
@@ -230,14 +201,6 @@ BROKER: Final = (
     level("BrokerDeadLettersStuck", f"hubex_stuck_dead_letters{{{VHOST}}}", 0, 4),
     # For as long as they are stuck, not for as long as they are new.
     level("BrokerDeadLettersStuck", f"hubex_stuck_dead_letters{{{VHOST}}}", 0, 4, minutes=180),
-    level("BrokerLinkBroken", f'hubex_link_up{{{VHOST},client="fr.fire.hub"}}', 1, 0),
-    level("BrokerWithoutGuard", f'hubex_broker_guarded{{{HUB},node="rabbit@a"}}', 1, 0),
-    level("BrokerAcceptsAmqp10", f'hubex_broker_accepts_amqp10{{{HUB},node="rabbit@a"}}', 0, 1),
-    Case(
-        "HubClientHeldMemory",
-        {f'hubex_guard_closed_seconds{{{HUB},node="rabbit@a",client="a"}}': "_x10 600x4 stale"},
-        9, 12, 20,
-    ),
     once("BrokerMessagesDropped", f'rabbitmq_global_messages_unroutable_dropped_total{{{NODE},protocol="amqp091"}}'),
 )  # fmt: skip
 

@@ -6,10 +6,12 @@ from typing import Any
 import pytest
 
 from cli.app import groups
+from router.status.health import PartKind
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, DEPLOY, PROMETHEUS, alerts, load, needs_monitoring, tool
 
 RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
-ENTRIES = dict(re.findall(r"^## (\w+)\n\n(.*?)(?=^## |\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
+ENTRIES = dict(re.findall(r"^## (\w+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
+KINDS = dict(re.findall(r"^### ([\w ]+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
 PARTS = ("Means", "Look", "Fix", "Tell")
 ALERTS = {alert["alert"]: alert for alert in alerts()}
 ROUTES = {
@@ -24,7 +26,7 @@ ROUTES = {
 
 ASKED = {
     "router down": "HubRouterDown HubDown",
-    "no active worker": "HubNoActiveWorker",
+    "whatever part of health is not UP": "HubUnhealthy",
     "restart loop": "HubWorkerRestarts",
     "parked grows": "HubParkedGrows",
     "retry ladder in use": "HubRetryLadder",
@@ -32,16 +34,12 @@ ASKED = {
     "inbox backlog without consumer": "HubInboxWithoutConsumer",
     "the head of an inbox older than 5 minutes": "HubInboxHeadOld",
     "`messages_dlx` > 0": "BrokerDeadLettersStuck",
-    "unreadable messages": "HubUnreadableMessages",
     "events dropped": "HubEventsDropped",
     "a client that was connected all week is gone": "HubClientGone",
     "error ratio of one sender": "HubSenderRefused",
     "unacknowledged functional messages beyond 5 minutes for a pair of actors": "HubUnacknowledged",
     "p99": "HubDeliverySlow",
     "publish confirms slow": "HubConfirmsSlow",
-    "broker alarm": "BrokerMemoryAlarm BrokerDiskAlarm HubConnectionBlocked",
-    "node down": "BrokerNodeDown",
-    "quorum at risk": "BrokerQuorumAtRisk",
     "disk": "BrokerDiskLow BrokerDiskFills",
     "certificate expiring (30/7/1 days)": "HubCertificateMonth HubCertificateWeek HubCertificateDay",
     "clock skew": "HubClockSkew",
@@ -63,7 +61,8 @@ def test_an_alert_has_severity_team_sentence_and_runbook(name: str) -> None:
     assert labels.keys() == {"severity", "team"}
     assert (labels["severity"], labels["team"]) in ROUTES
     assert annotations.keys() == {"summary", "runbook_url"}
-    assert annotations["runbook_url"] == "{{ $externalLabels.runbooks }}#" + name.lower()
+    anchor = '{{ $labels.kind | reReplaceAll " " "-" }}' if name == "HubUnhealthy" else name.lower()
+    assert annotations["runbook_url"] == "{{ $externalLabels.runbooks }}#" + anchor
     said = dict(re.findall(r"^- \*\*(\w+):\*\* (.+)", ENTRIES[name], re.MULTILINE))
     assert tuple(said) == PARTS
     assert re.fullmatch(r"`[^`]+`", said["Look"]), "the first look is a command"
@@ -72,6 +71,11 @@ def test_an_alert_has_severity_team_sentence_and_runbook(name: str) -> None:
 def test_the_runbooks_have_no_other_entries_and_the_order_of_the_rules() -> None:
     assert list(ENTRIES) and set(ENTRIES) == set(ALERTS)
     assert len(ALERTS) == len(alerts()), "two alerts of one name"
+
+
+def test_each_kind_of_part_of_health_has_its_runbook() -> None:
+    assert KINDS.keys() == set(PartKind), "docs/alerts.md, under HubUnhealthy"
+    assert all("**Fix:**" in entry for entry in KINDS.values())
 
 
 def test_every_command_of_the_hub_in_the_runbooks_exists() -> None:
@@ -103,9 +107,8 @@ def test_an_inhibition_names_alerts_that_exist_and_never_silences_its_own_cause(
 
 
 def _named(matchers: list[Any]) -> set[str]:
-    """The alerts that a rule's one matcher on alertname takes; each of its words takes at least one."""
-    (matcher,) = matchers
-    name, value = re.split(r"\s*=~?\s*", matcher)
+    """The alerts that a rule's first matcher, on alertname, takes; each of its words takes at least one."""
+    name, value = re.split(r"\s*=~?\s*", matchers[0])
     assert name == "alertname"
     by_word = {word: {alert for alert in ALERTS if re.fullmatch(word, alert)} for word in value.strip('"').split("|")}
     assert all(by_word.values()), by_word

@@ -17,7 +17,6 @@ RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
 SENDER, QUEUE = "fr.health.essai", "fr.health.autre.in.message"
 COMMON: dict[str, Any] = {"at": datetime.now(UTC), "worker": 0, "vhost": "15-18", "sender": SENDER}
 LINES: dict[str, events.Event] = {
-    "HubWorkerMissing": events.Notice(at=COMMON["at"], action="worker_ended"),
     "HubWorkerRestarts": events.Notice(at=COMMON["at"], action="worker_hangs"),
     "HubShardStalled": events.Notice(at=COMMON["at"], action="held"),
     "HubPoison": events.Notice(at=COMMON["at"], action="internal_error"),

@@ -9,39 +9,36 @@ from tests.support.waiting import wait_until
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
 pytestmark = needs_monitoring
-A, B = "hub-1:9419", "hub-2:9419"
-NODE, OTHER_NODE = "node-1:15692", "node-2:15692"
-OF_B = {"HubConnectionDown": B, "HubWorkerRestarts": B, "HubWorkerMissing": B, "HubShardWithoutConsumer": OTHER_NODE}
+A, B = {"instance": "hub-1:9419"}, {"instance": "hub-2:9419"}
+NODE, MEMBERS, REPLICA, QUEUES = ({"kind": kind} for kind in ("broker node", "members", "replica", "queues"))
 
-STORIES: dict[str, tuple[dict[str, str], dict[str, str], dict[str, str]]] = {
-    "a router is down": ({"HubRouterDown": A}, {"HubConnectionDown": A, "HubWorkerRestarts": A}, OF_B),
-    "a router has no worker": ({"HubNoActiveWorker": A}, {"HubConnectionDown": A}, OF_B),
+Alerts = dict[str, dict[str, str]]
+STORIES: dict[str, tuple[Alerts, Alerts, Alerts]] = {
+    "a router is down": (
+        {"HubRouterDown": A},
+        {"HubUnhealthy": REPLICA},
+        {"HubWorkerRestarts": B, "HubShardWithoutConsumer": {}},
+    ),
     "no worker anywhere": (
-        {"HubDown": ""},
-        {"HubRouterDown": A, "HubNoActiveWorker": B, "HubShardWithoutConsumer": NODE, "HubWatchBlind": "hub-1:9439"},
-        {"HubInboxWithoutConsumer": NODE, "BrokerNodeDown": NODE},
+        {"HubDown": {}},
+        {"HubRouterDown": A, "HubUnhealthy": QUEUES, "HubShardWithoutConsumer": {}, "HubWatchBlind": {}},
+        {"HubInboxWithoutConsumer": {}},
     ),
+    "no worker anywhere, and health knows why": ({"HubDown": {}}, {"HubRouterDown": A}, {"HubUnhealthy": NODE}),
     "a broker node is down": (
-        {"BrokerNodeDown": NODE},
-        {"ScrapeDown": NODE},
-        OF_B | {"HubSuspectInboxes": "", "HubConfirmsSlow": "", "BrokerNodesApart": OTHER_NODE},
+        {"HubUnhealthy": NODE},
+        {"ScrapeDown": {"job": "rabbitmq"}, "HubPublishesSilent": {}},
+        {"HubWorkerRestarts": B, "HubShardWithoutConsumer": {}, "HubSuspectInboxes": {}},
     ),
-    "a node's disk is full": (
-        {"BrokerDiskAlarm": NODE},
-        {"BrokerDiskLow": NODE, "HubConnectionBlocked": A},
-        {"BrokerDiskFills": OTHER_NODE},
-    ),
+    "the broker is down": ({"BrokerDown": {}}, {"HubDown": {}, "HubUnhealthy": MEMBERS}, {"NotificationsFail": {}}),
 }
-"""Cause, what it silences, what it does not: alert -> its instance."""
+"""Cause, what it silences, what it does not: alert -> its labels."""
 
 
 @pytest.mark.parametrize("story", STORIES)
 def test_a_cause_silences_its_consequences_only(story: str, tmp_path: Path) -> None:
     cause, consequences, others = STORIES[story]
-    alerts = [
-        {"alertname": name} | ({"instance": instance} if instance else {})
-        for name, instance in [*cause.items(), *consequences.items(), *others.items()]
-    ]
+    alerts = [{"alertname": name} | labels for name, labels in (cause | consequences | others).items()]
     with silencing(tmp_path) as silenced:
         wait_until("the consequences are silent", lambda: silenced(alerts) >= consequences.keys())
         assert silenced(alerts) == consequences.keys()

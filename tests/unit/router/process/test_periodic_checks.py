@@ -1,6 +1,5 @@
 """What the supervisor looks at, and what it keeps while nobody answers."""
 
-import socket
 import threading
 from typing import Any
 
@@ -10,10 +9,8 @@ from router.broker.management import Management, Unreachable
 from router.broker.monitor import Monitor
 from router.core.vhosts import Vhost
 from router.observe.events import Notice
-from router.process.periodic_checks import PeriodicChecks, ShippedLog, StuckDeadLetters
-from router.settings.sections import ElasticsearchConfig
+from router.process.periodic_checks import PeriodicChecks, StuckDeadLetters
 from router.status.health import Layout
-from tests.support.elasticsearch import Elasticsearch
 
 
 class Api(Management):
@@ -48,25 +45,6 @@ def test_letters_are_added_up_and_kept_while_the_api_is_away(monkeypatch: pytest
     api.stuck = 0
     stuck.check()
     assert stuck.messages() == {"15-18": 1}
-
-
-def test_the_newest_line_that_the_store_has_is_known_while_it_is_away() -> None:
-    assert ShippedLog(ElasticsearchConfig()).at() is None
-    store = Elasticsearch()
-    store.start()
-    try:
-        shipped = ShippedLog(ElasticsearchConfig(url=store.url))
-        shipped.check()
-        assert shipped.at() == 0.0, "none yet"
-        for at in ("1970-01-01T00:00:07Z", "1970-01-01T00:00:05Z"):
-            store.documents.append(("hubex-logs-1", {"@timestamp": at, "host.name": socket.gethostname()}))
-        store.documents.append(("hubex-logs-1", {"@timestamp": "1970-01-01T00:00:09Z", "host.name": "another"}))
-        shipped.check()
-        assert shipped.at() == 7.0
-    finally:
-        store.stop()
-    shipped.check()
-    assert shipped.at() == 7.0
 
 
 def test_a_look_that_fails_is_told_without_values_and_taken_again() -> None:

@@ -11,28 +11,26 @@ from router.observe.catalogue import METRICS, Home
 from router.observe.metrics import Change, Counts
 from router.process.machine import cpu_seconds, resident_bytes
 from router.process.supervisor_metrics import SupervisorMetrics, WorkerMetrics
-from router.status.health import Cause, HubStatus, Phase, WorkerStatus
+from router.status.health import Cause, Health, HubStatus, Part, PartKind, Phase, WorkerStatus
 from tests.support.counting import added_up
 
 
 def test_every_metric_of_the_supervisor_is_exported() -> None:
     worker = WorkerStatus(0, os.getpid(), True, True, "", time.monotonic(), {Cause.HANG: 2})
     dead = WorkerStatus(1, None, False, False, "died (exit)", None, {})
-    of_broker: dict[str, dict[tuple[str, ...], float]] = {
-        "hubex_link_up": {("15-18", "fr.fire.hub"): False},
-        "hubex_queue_standstill_seconds": {("15-18", "dispatch.00", "no consumer"): 30},
-        "hubex_broker_guarded": {("a",): True},
-        "hubex_broker_accepts_amqp10": {("a",): False},
-        "hubex_guard_closed_seconds": {("a", "fr.health.a"): 5},
-    }
+    parts = [
+        Part(PartKind.LOG, "hub.log", Health.UP, "shipped"),
+        Part(PartKind.NODE, "a", Health.DOWN, "stopped"),
+        Part(PartKind.QUEUES, "15-18", Health.DEGRADED, "one"),
+        Part(PartKind.QUEUES, "15-18", Health.DEGRADED, "two"),
+    ]
     vitals = SupervisorMetrics(
         lambda: HubStatus(0.0, Phase.RUNNING, (worker, dead)),
         lambda: 7,
         "1.2",
         lambda: {("client", "a"): 5.0},
         lambda: {"15-18": 3},
-        lambda: 9.0,
-        lambda metric: of_broker.get(metric, {}),
+        lambda: parts,
     )
     registry = CollectorRegistry()
     registry.register(vitals)
@@ -47,7 +45,13 @@ def test_every_metric_of_the_supervisor_is_exported() -> None:
     (clock,) = re.findall(r"^hubex_clock_seconds (\S+)$", text, re.MULTILINE)
     assert abs(float(clock) - time.time()) < 5
     assert "hubex_supervisor_log_lines_lost_total 7.0" in text
-    assert 'hubex_link_up{client="fr.fire.hub",vhost="15-18"} 0.0' in text
+    assert re.findall(r"^hubex_health(.*)$", text, re.MULTILINE) == [
+        '{kind="log",name="hub.log"} 0.0',
+        '{kind="broker node",name="a"} 2.0',
+        '{kind="queues",name="15-18"} 1.0',
+        '_reason_info{kind="broker node",name="a",why="stopped"} 1.0',
+        '_reason_info{kind="queues",name="15-18",why="one; two"} 1.0',
+    ]
     assert 'process="worker1"' not in text
 
 

@@ -61,10 +61,9 @@ def test_a_link_is_up_when_all_its_shovels_run() -> None:
     assert part.health is Health.DEGRADED and "away" in part.why
 
 
-def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale_and_the_metric_keeps_its_value() -> None:
+def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale() -> None:
     api, now = Api(dict.fromkeys(NAMES, "running")), 0.0
     reader = BrokerReader(CONFIG, Monitor(api), "replica", lambda: LAYOUT, lambda: now)
-    assert reader.samples("hubex_link_up") == {}, "not asked yet is not down"
     assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered yet"]
     reader.check()
     api.error = Unreachable("away")
@@ -72,10 +71,8 @@ def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale_and_the_metric
         now = at
         reader.check()
         assert [part.why for part in links_in(reader)] == [why]
-        assert reader.samples("hubex_link_up") == {(VHOST, FIRE.id): 1}
     api.error, api.states = None, dict.fromkeys(NAMES, "starting")
     reader.check()
-    assert reader.samples("hubex_link_up") == {(VHOST, FIRE.id): 0}
     now += STALE_SECONDS
     assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered for 45 s"]
 
@@ -87,7 +84,6 @@ def test_health_follows_a_link_that_is_added_and_removed() -> None:
         layout = replace(LAYOUT, links=links)
         reader.check()
         assert [part.health for part in links_in(reader)] == [Health.UP] * len(links)
-        assert len(reader.samples("hubex_link_up")) == len(links)
 
 
 def test_without_a_monitoring_user_nothing_is_known() -> None:

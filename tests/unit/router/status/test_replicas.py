@@ -22,6 +22,7 @@ def test_machines_without_the_own_replica() -> None:
 
 def test_who_was_there_is_missed_for_a_while() -> None:
     found, again = Replicas(), "hub-2-00000009"  # started again, under a new name
+    told(found, -replicas.OVERLAP_SECONDS)
     assert told(found, 0.0, f"{OTHER}-0", f"{OTHER}-1") == [("hub-2", Health.UP, "2 of 2 workers read")]
     assert told(found, 5.0, f"{OTHER}-1") == [("hub-2", Health.DEGRADED, "1 of 2 workers read")]
     assert told(found, 65.0) == [("hub-2", Health.DOWN, "none of its workers has read anything for 60 s")]
@@ -30,6 +31,16 @@ def test_who_was_there_is_missed_for_a_while() -> None:
         ("hub-2", Health.UP, "1 of 1 workers read")
     ]
     assert told(found, 73.0 + 2 * replicas.REMEMBERED_SECONDS) == []
+
+
+def test_a_machine_that_a_new_one_has_replaced_is_not_missed() -> None:
+    found = Replicas()
+    old, older, new, late = (f"{name}-00000000-0" for name in ("old", "older", "new", "late"))
+    for now, workers in ((0, [older, old]), (20, [old]), (30, [old, new]), (50, [new]), (500, [new])):
+        assert {health for _, health, _ in told(found, now, *workers)} == {Health.UP}, "a rolling update"
+    assert told(found, 510.0) == [("new", Health.DOWN, "none of its workers has read anything for 10 s")]
+    assert told(found, 800.0, late) == [("late", Health.UP, "1 of 1 workers read")]
+    assert [health for _, health, _ in told(found, 810.0)] == [Health.DOWN]
 
 
 def test_a_worker_is_called_by_its_machine() -> None:
