@@ -78,8 +78,10 @@ works(rabbit_quorum_queue, Queue) ->
     is_pid(whereis(Name)) andalso [Kind || {_, _, Kind} <- ets:lookup(ra_state, Name), Kind =/= voter] =:= [];
 %% Nobody can read a stream through a node that has no member of the streams' coordinator.
 works(rabbit_stream_queue, Queue) ->
-    Running = [Id || {Id, Pid, _, _} <- supervisor:which_children(osiris_server_sup), is_pid(Pid)],
-    is_pid(whereis(?COORDINATOR)) andalso lists:member(maps:get(name, amqqueue:get_type_state(Queue)), Running).
+    % The id of a writer is a binary, that of a replica a string.
+    Running = [iolist_to_binary(Id) || {Id, Pid, _, _} <- supervisor:which_children(osiris_server_sup), is_pid(Pid)],
+    Own = iolist_to_binary(maps:get(name, amqqueue:get_type_state(Queue))),
+    is_pid(whereis(?COORDINATOR)) andalso lists:member(Own, Running).
 
 %% Returns vhost => how many queues, and the first of them. The guard shows this to `hubex health`.
 by_vhost(Queues) ->

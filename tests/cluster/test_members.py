@@ -72,7 +72,7 @@ def test_a_node_that_comes_back_empty_makes_its_members(three: LocalCluster, hub
         wait_health(hub, "the cluster has two nodes")
     install(node.folder / "conf.d" / "peers.conf", peers_conf([each.name for each in three.nodes]))
     node.start()
-    assert node.wait_serving()
+    wait_until("it serves", node.serves, PATIENCE_SECONDS)
     wait_health(hub, "")
     assert_whole(three, hub)
 

@@ -1,0 +1,39 @@
+"""What health says of the members of queues and streams."""
+
+import json
+from typing import Any
+
+from router.broker.monitor import GUARD, Application, Node
+from router.status.health import Health
+from router.status.members import DRAINED, NOT_REPORTED, TWO_NODES, member_parts
+
+THREE_LACK = {"v": {"count": 2, "first": "dispatch.00"}, "w": {"count": 1, "first": "hub.cases"}}
+
+
+def node(name: str, lacks: dict[str, Any] | None, **more: Any) -> Node:
+    facts = {"accepts_amqp10": False, "peers": [], "closed": {}, "lacks": lacks}
+    return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
+
+
+def said(*nodes: Node) -> dict[str, str]:
+    parts = list(member_parts(nodes, {"v", "w"}))
+    assert all((part.health is Health.UP) == (not part.why) for part in parts)
+    return {part.name: part.why for part in parts}
+
+
+def test_each_running_node_with_what_it_lacks_in_the_vhosts_of_this_hub() -> None:
+    elsewhere = {"of another hub": {"count": 5, "first": "dispatch.00"}}
+    assert said(node("a", elsewhere), node("b", THREE_LACK | elsewhere), Node("stopped")) == {
+        "a": "",
+        "b": "queues and streams without their member here: 3, such as dispatch.00 of v: `hubex topology apply`",
+    }
+
+
+def test_a_node_that_has_not_looked_or_is_in_maintenance_is_not_whole() -> None:
+    nodes = node("a", None), Node("b", True), node("c", THREE_LACK, being_drained=True)
+    assert said(*nodes) == {"a": NOT_REPORTED, "b": NOT_REPORTED, "c": DRAINED}
+
+
+def test_a_cluster_that_has_forgotten_its_third_node_is_not_whole_and_a_single_node_has_no_members() -> None:
+    assert said(node("a", {}), node("b", {})) == {"all": TWO_NODES, "a": "", "b": ""}
+    assert said(node("a", None)) == {}
