@@ -69,7 +69,7 @@ const TEXTS = {
   queue: ["File", "Queue"], readers: ["lecteurs", "readers"], noReader: ["aucun lecteur", "no reader"], connections: ["connexions", "connections"],
   what: ["Quoi", "What"], part: ["Composant", "Part"], reason: ["Raison", "Reason"], within: ["jusqu'à", "up to"], beyond: ["au-delà", "beyond"],
   updated: ["mis à jour à ", "updated at "], UP: ["EN SERVICE", "UP"], DEGRADED: ["DÉGRADÉ", "DEGRADED"], DOWN: ["ARRÊTÉ", "DOWN"],
-  "part replica": ["réplique", "replica"], "part broker node": ["nœud du broker", "broker node"], "part balancer": ["répartiteur", "balancer"],
+  "part members": ["membres des files", "members of queues"], "part replica": ["réplique", "replica"], "part broker node": ["nœud du broker", "broker node"], "part balancer": ["répartiteur", "balancer"],
   "part log": ["journal", "log"], "part file": ["fichier", "file"], "part queues": ["files", "queues"], "part policies": ["politiques", "policies"],
   "part pack": ["modèles", "model pack"], "part link": ["liaison", "link"], "part watch": ["veille", "watch"], "part directory": ["annuaire", "directory"],
 };

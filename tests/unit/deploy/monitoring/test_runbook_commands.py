@@ -1,4 +1,4 @@
-"""The first looks that search the hub's log find what they look for, in lines as the hub writes them."""
+"""The runbooks' commands are those of deploy/commands.sh, and their searches find lines as the hub writes them."""
 
 import re
 import subprocess
@@ -17,6 +17,7 @@ RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
 SENDER, QUEUE = "fr.health.essai", "fr.health.autre.in.message"
 COMMON: dict[str, Any] = {"at": datetime.now(UTC), "worker": 0, "vhost": "15-18", "sender": SENDER}
 LINES: dict[str, events.Event] = {
+    "replica": events.Notice(at=COMMON["at"], action="worker_ended"),
     "HubWorkerRestarts": events.Notice(at=COMMON["at"], action="worker_hangs"),
     "HubShardStalled": events.Notice(at=COMMON["at"], action="held"),
     "HubPoison": events.Notice(at=COMMON["at"], action="internal_error"),
@@ -33,17 +34,28 @@ LINES: dict[str, events.Event] = {
     ),
 }
 """Alert -> a line that its first look must find."""
+ALL_LOOKS = dict(re.findall(r"^###? ([\w ]+)\n(?:(?!^##).)*?^- \*\*Look:\*\* `([^`]+)`", RUNBOOKS, re.M | re.DOTALL))
+SEARCH = "logs router | grep"
 LOOKS = {
-    alert: next(command for command in look.split("; ") if "hub.log" in command)
-    for alert, look in re.findall(r"^## (\w+)\n.*?^- \*\*Look:\*\* `([^`]+)`", RUNBOOKS, re.MULTILINE | re.DOTALL)
-    if "hub.log" in look
+    alert: next(command for command in look.split("; ") if SEARCH in command)
+    for alert, look in ALL_LOOKS.items()
+    if SEARCH in look
 }
+PLATFORMS = {"systemd": "systemctl", "compose": "docker", "kubernetes": "kubectl"}
 
 
-def test_no_look_searches_the_journal_for_what_is_in_the_log() -> None:
-    """The journal has standard error: tracebacks, and complaints about the log itself."""
-    searched = re.findall(r"journalctl -u hubex[^`;|]*\| *grep ([^`;]+)", RUNBOOKS)
-    assert searched == ["-i 'log'"]
+@pytest.mark.parametrize("platform", PLATFORMS)
+def test_every_look_begins_with_a_command_that_the_platform_has(platform: str) -> None:
+    """Under systemd, hubex and RabbitMQ's tools are installed programs."""
+    begun = {command.split()[0] for look in ALL_LOOKS.values() for command in look.split("; ")}
+    installed = {name for name in begun if platform == "systemd" and name.startswith(("hubex", "rabbitmq"))}
+    script = f". {DEPLOY}/commands.sh {platform} && declare -F {' '.join(begun - installed)}"
+    assert subprocess.run(["bash", "-c", script], capture_output=True, timeout=20).returncode == 0, begun
+
+
+def test_no_entry_has_the_commands_of_one_platform() -> None:
+    entries = RUNBOOKS.partition("## HubDown")[2]
+    assert not re.findall("|".join((*PLATFORMS.values(), "journalctl", "curl", "/var/log")), entries)
 
 
 def written(log: Path, *lines: events.Event) -> None:
@@ -59,7 +71,8 @@ def test_every_look_into_the_log_has_its_line() -> None:
 
 @pytest.mark.parametrize("alert", LINES)
 def test_a_look_into_the_log_finds_its_line_and_no_other(alert: str, tmp_path: Path) -> None:
-    command = ["bash", "-o", "pipefail", "-c", LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)]
+    look = LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)
+    command = ["bash", "-o", "pipefail", "-c", f"logs() {{ cat hub.log; }}; {look}"]
     written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON), LINES[alert])
     found = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20)
     assert found.returncode == 0 and found.stdout.strip() and not found.stderr, found

@@ -1,0 +1,91 @@
+# `. commands.sh systemd`, `compose` or `kubernetes`, in bash or zsh: from then on the commands of docs/alerts.md and
+# docs/operation.md work in this shell. docs/alerts.md#commands says what each does.
+#
+# A PART is router, watch, broker, prometheus or alertmanager. Kubernetes: the namespace is that of kubectl's context, and
+# the broker is broker-0, or the pod that BROKER names. Compose: set COMPOSE_FILE as for `docker compose`.
+
+case ${1-} in
+systemd)
+    export HUBEX_CONFIG=${HUBEX_CONFIG:-/etc/hubex/hubex.toml}
+    _unit() {
+        case $1 in
+        router) echo hubex ;;
+        watch) echo hubex-watch ;;
+        broker) echo rabbitmq-server ;;
+        alertmanager) echo prometheus-alertmanager ;;
+        *) echo "$1" ;;
+        esac
+    }
+    on() { shift && "$@"; }
+    state() { systemctl status --no-pager "$(_unit "$1")"; }
+    start() { systemctl start "$(_unit "$1")"; }
+    stop() { systemctl stop "$(_unit "$1")"; }
+    restart() { systemctl restart "$(_unit "$1")"; }
+    logs() {
+        # The journal has standard error; these two write their logs to files.
+        case $1 in
+        router) tail -n 100000 /var/log/hubex/hub.log ;;
+        broker) tail -q -n 100000 /var/log/rabbitmq/rabbit@*.log ;;
+        esac
+        journalctl -u "$(_unit "$1")" -o cat -n 200 --no-pager
+    }
+    ;;
+compose)
+    _service() { case $1 in watch) echo administration ;; *) echo "$1" ;; esac; }
+    on() { docker compose exec -T "$(_service "$1")" "${@:2}"; }
+    state() { docker compose ps --all "$(_service "$1")"; }
+    start() { docker compose start "$(_service "$1")"; }
+    stop() { docker compose stop "$(_service "$1")"; }
+    restart() { docker compose restart "$(_service "$1")"; }
+    logs() { docker compose logs --no-log-prefix --tail 100000 "$(_service "$1")"; }
+    hubex() { on watch env HUBEX_OPERATOR="$(id -un)" hubex "$@"; }
+    ;;
+kubernetes)
+    _pod() {
+        case $1 in
+        router) echo deployment/router ;;
+        watch) echo administration-0 ;;
+        broker) echo "${BROKER:-broker-0}" ;;
+        *) echo monitoring-0 ;;
+        esac
+    }
+    _container() { case $1 in router) echo hubex ;; broker) echo rabbitmq ;; *) echo "$1" ;; esac; }
+    on() { kubectl exec -i "$(_pod "$1")" -c "$(_container "$1")" -- "${@:2}"; }
+    state() { kubectl get pods -o wide && kubectl get events --field-selector type=Warning | tail; }
+    # Kubernetes starts every other part by itself.
+    start() { if [ "$1" = router ]; then kubectl scale deployment/router --replicas=2; else state "$1"; fi; }
+    stop() { [ "$1" = router ] && kubectl scale deployment/router --replicas=0; }
+    restart() {
+        if [ "$1" = router ]; then kubectl rollout restart deployment/router; else kubectl delete pod "$(_pod "$1")"; fi
+    }
+    logs() {
+        case $1 in
+        router) kubectl logs --selector app.kubernetes.io/name=router --tail 100000 ;;
+        *) kubectl logs "$(_pod "$1")" -c "$(_container "$1")" --tail 100000 ;;
+        esac
+    }
+    hubex() {
+        on watch env HUBEX_OPERATOR="$(kubectl auth whoami --output 'jsonpath={.status.userInfo.username}')" hubex "$@"
+    }
+    ;;
+*)
+    echo 'say where the hub runs: . commands.sh systemd|compose|kubernetes' >&2
+    return 2
+    ;;
+esac
+
+if [ "$1" != systemd ]; then
+    rabbitmqctl() { on broker rabbitmqctl "$@" </dev/null; }
+    rabbitmq-diagnostics() { on broker rabbitmq-diagnostics "$@" </dev/null; }
+    rabbitmq-plugins() { on broker rabbitmq-plugins "$@" </dev/null; }
+    rabbitmq-queues() { on broker rabbitmq-queues "$@" </dev/null; }
+    rabbitmq-streams() { on broker rabbitmq-streams "$@" </dev/null; }
+    rabbitmq-upgrade() { on broker rabbitmq-upgrade "$@" </dev/null; }
+fi
+
+# The image has no curl. No proxy of the environment is asked.
+metrics() {
+    on "$1" python3 -c 'import sys, urllib.request as r
+port = {"router": 9419, "watch": 9439}[sys.argv[1]]
+print(r.build_opener(r.ProxyHandler({})).open(f"http://127.0.0.1:{port}/metrics").read().decode())' "$1"
+}
