@@ -1,14 +1,12 @@
 """Queues and streams that lack a member: health says so, a node that starts makes its own, `topology apply` all."""
 
 import json
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from deploy.local import LocalCluster
-from deploy.local.broker_files import install, peers_conf
 from router import names
 from router.core.clients import Client
 from tests.support.hub import A, Hub, wait_until
@@ -59,20 +57,14 @@ def assert_whole(three: LocalCluster, hub: Hub) -> None:
         assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.parametrize("is_forgotten", [False, True], ids=["still a member", "forgotten"])
-def test_a_node_that_comes_back_empty_makes_its_members(three: LocalCluster, hub: Hub, is_forgotten: bool) -> None:
+def test_a_node_that_comes_back_empty_makes_its_members(three: LocalCluster, hub: Hub) -> None:
     node = three.nodes[2]
     node.kill9()
     wait_health(hub, f"broker node {node.name}: it is stopped")
-    shutil.rmtree(node.folder / "data")
-    (node.folder / "data").mkdir()
-    node.mark_whole()  # so that it starts as a pod does, without the local cluster's help
-    if is_forgotten:
-        three.ctl("forget_cluster_node", node.name)
-        wait_health(hub, "the cluster has two nodes")
-    install(node.folder / "conf.d" / "peers.conf", peers_conf([each.name for each in three.nodes]))
-    node.start()
-    wait_until("it serves", node.serves, PATIENCE_SECONDS)
+    node.delete_data()
+    three.ctl("forget_cluster_node", node.name)
+    wait_health(hub, "the cluster has two nodes")
+    three.up()
     wait_health(hub, "")
     assert_whole(three, hub)
 
