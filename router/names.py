@@ -151,6 +151,11 @@ def flat_inbox(client_id: str, kind: str) -> str:
     return f"{client_id}.{kind}"
 
 
+def reader_of(inbox: str) -> str:
+    """Return the id of the client that reads an inbox, under either naming."""
+    return inbox.rpartition(".")[0].removesuffix(".in")
+
+
 def all_inboxes(client_id: str) -> tuple[str, ...]:
     """Return a client's queues under both namings."""
     return tuple(inbox(client_id, kind) for inbox in (in_out_inbox, flat_inbox) for kind in KINDS)

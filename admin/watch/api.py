@@ -1,11 +1,11 @@
-"""The HTTP API of `hubex watch` (`/events`, `/totals`, `/pairs`), and its client.
+"""The HTTP API of `hubex watch` (`/events`, `/totals`, `/pairs`, `/summary`), and its client.
 
 Other programs read these pages: add fields, never rename them. They send `Authorization: Bearer <watch.token>`.
 """
 
 from collections.abc import Collection
 from http.client import HTTPException
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final, Literal, TypeVar
 from urllib.error import HTTPError
 from urllib.parse import urlencode
 from urllib.request import Request
@@ -22,6 +22,9 @@ WAIT_SECONDS_MAX: Final = 20.0
 MOST_EVENTS: Final = 10_000
 IDS_AT_ONCE: Final = 50
 """A request line holds 64 KiB, and an id up to 768 bytes when it is escaped."""
+IDS_MAX: Final = 500
+"""The most messages that a query by state finds."""
+OVERDUE: Final = "overdue"
 
 _T = TypeVar("_T")
 
@@ -33,12 +36,14 @@ class EventsError(Exception):
 class Query(
     Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, rename={"sender": "from", "recipient": "to"}
 ):
-    """The parameters of `/events`. There are three ways to ask:
+    """The parameters of `/events`. There are four ways to ask:
 
     - `id`: every event that has or references one of these ids, oldest first.
     - `after`: the events after this number, oldest first. The answer waits up to `wait` seconds for one.
-    - Otherwise the newest first, filtered by `sender` (or publisher), `recipient`, `client` (either side), `outcome`
-      (an action), `since` (seconds ago) and `before` (a number).
+    - Otherwise the newest first, filtered by `sender` (or publisher), `recipient`, `client` (either side), `use_case`,
+      `outcome` (an action), `since` and `until` (seconds ago) and `before` (a number). A party is given by its id, or
+      by its name as the pages show it ("SDIS 50").
+    - `state`, with the filters of parties, use case and time: every event of the newest 500 messages in this state.
     """
 
     id: list[str] = []
@@ -48,7 +53,10 @@ class Query(
     recipient: str = ""
     client: str = ""
     outcome: str = ""
+    use_case: str = ""
+    state: Literal["", "overdue", "failed"] = ""
     since: float = 0.0
+    until: float = 0.0
     before: int = 2**62
     most: Annotated[int, Meta(ge=1, le=MOST_EVENTS)] = 1000
 
@@ -92,6 +100,57 @@ class _Pairs(Struct, frozen=True):
     pairs: list[WaitingPair]
 
 
+class ClientDay(Struct, frozen=True):
+    """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in which the watch knew.
+
+    `sent` and `received` count deliveries, without acknowledgements and error reports. `refused` counts what it sent,
+    by cause. The percentiles are of the times that it took for its `acknowledged` messages."""
+
+    client: str
+    connected_seconds: float
+    observed_seconds: float
+    sent: int
+    received: int
+    refused: dict[str, int]
+    acknowledged: int
+    median_seconds: float | None
+    p95_seconds: float | None
+
+
+class Minute(Struct, frozen=True, array_like=True):
+    """The deliveries and refusals of the whole hub in the minute that begins `at` (epoch seconds)."""
+
+    at: int
+    forwarded: int
+    refused: int
+
+
+class Inbox(Struct, frozen=True, omit_defaults=True):
+    """A client's inbox for messages. Times are epoch seconds; `absent_since` and `unread_since` are when the watch
+    first saw it so. `cases` counts the cases, and `overdue` the messages, that the client has not acknowledged."""
+
+    vhost: str
+    client: str
+    absent_since: float | None = None
+    unread_since: float | None = None
+    cases: int = 0
+    overdue: int = 0
+    overdue_delivered_at: float | None = None
+    """Of the oldest overdue message."""
+    held: int = 0
+    """If a notice said that the client does not read: while that lasts, the inbox has at least so many messages."""
+
+
+class Summary(Struct, frozen=True):
+    """The answer of `/summary`: the last day, and what waits now. Unless the watch `hears`, it is out of date."""
+
+    hears: bool
+    last_forwarded_at: float | None
+    minutes: list[Minute]
+    clients: list[ClientDay]
+    inboxes: list[Inbox]
+
+
 class WatchClient:
     """Asks `hubex watch`. Every method blocks, is thread-safe, and raises EventsError if the watch does not answer."""
 
@@ -119,6 +178,9 @@ class WatchClient:
 
     def pairs(self) -> list[WaitingPair]:
         return self._get("pairs", _Pairs).pairs
+
+    def summary(self) -> Summary:
+        return self._get("summary", Summary)
 
     def _get(self, page: str, shape: type[_T], wait_seconds: float = 0.0) -> _T:
         try:

@@ -4,12 +4,14 @@ Each event is kept once, and numbers have no holes. Rows and bytes are bounded: 
 that go before their time are counted.
 """
 
+import re
 import sqlite3
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable
+from functools import lru_cache
 from itertools import accumulate
-from typing import Final
+from typing import Any, Final
 from zlib import crc32
 
 from msgspec.structs import asdict
@@ -18,7 +20,7 @@ from admin.watch.api import MOST_EVENTS, Events, IndexedEvent, Query, Totals
 from admin.watch.database import Transaction
 from admin.watch.listening import Batch
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
-from router.observe.events import MessageEvent, decode_event
+from router.observe.events import Action, MessageEvent, decode_event
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000
@@ -37,13 +39,9 @@ CREATE TABLE IF NOT EXISTS total (name, label, count, PRIMARY KEY (name, label))
 """
 """`term` finds events by the CRC-32 of their ids. An index over a whole day's ids would be written in a thousand places
 for a thousand events. One for each slice of 2^14 events stays small, and costs a third of the time (measured)."""
-_NEWEST: Final = """
-SELECT number, line FROM event
-WHERE number >= :first AND number < :before
-  AND (:sender = '' OR :sender IN (sender, client)) AND (:recipient = '' OR recipient = :recipient)
-  AND (:client = '' OR :client IN (sender, recipient, client)) AND (:outcome = '' OR stage = :outcome)
-ORDER BY number DESC LIMIT :most
-"""
+_IS_RARE: Final = "stage NOT IN ('received', 'forwarded')"
+_RARE_INDEX: Final = f"CREATE INDEX IF NOT EXISTS event_rare ON event (stage, number) WHERE {_IS_RARE};"
+"""Finds a day's few refusals without reading all its events."""
 _COUNTED: Final = "INSERT INTO total VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count"
 _WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
 _LAST, _SINCE, _EARLY, _LATENCY = "last", "since", "early", "latency"
@@ -60,7 +58,7 @@ class Index:
         """Create the missing tables. Raises sqlite3.Error.
 
         Numbers start at the time in microseconds, so those of a new file exceed any that a reader still holds."""
-        self._database.executescript(_SCHEMA)
+        self._database.executescript(_SCHEMA + _RARE_INDEX)
         with Transaction(self._database) as database:
             database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_SINCE, now))
             database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_LAST, int(now * 1e6)))
@@ -151,8 +149,18 @@ class Index:
         """Return the events that match the query's filters, newest first."""
         oldest, last = self.oldest, self.last
         bounds = {"first": self._first_since(now - query.since) if query.since else oldest}
-        bounds["before"] = min(query.before, last + 1)
-        return Events(oldest, last, _decode_rows(self._database.execute(_NEWEST, asdict(query) | bounds)))
+        bounds["before"] = min(query.before, self._first_since(now - query.until) if query.until else last + 1)
+        is_rare = query.outcome not in ("", Action.RECEIVED, Action.FORWARDED)
+        stage = f"stage = :outcome AND {_IS_RARE}" if is_rare else ":outcome IN ('', stage)"
+        rows = self._database.execute(
+            f"""SELECT number, line FROM event WHERE number >= :first AND number < :before AND {stage}
+            AND {named_as("sender", "sender", "client")} AND {named_as("recipient", "recipient")}
+            AND {named_as("client", "sender", "recipient", "client")}
+            AND (:use_case = '' OR instr(CAST(line AS TEXT), '"hubex.use_case":' || json_quote(:use_case)))
+            ORDER BY number DESC LIMIT :most""",  # noqa: S608
+            with_names(self._database, query) | bounds,
+        )
+        return Events(oldest, last, _decode_rows(rows))
 
     def following(self, after: int, most: int) -> Events:
         """Return the events after a number, oldest first."""
@@ -182,6 +190,34 @@ class Index:
         """Return when an event arrived, in epoch seconds; 0 if it is not kept."""
         found = self._database.execute("SELECT heard_at FROM event WHERE number = ?", (number,)).fetchone()
         return found[0] if found else 0.0
+
+
+def named_as(parameter: str, *columns: str) -> str:
+    """Return the SQL condition that a parameter is empty, or names the party in one of the columns (`with_names`)."""
+    # LIKE spares most rows the call of Python.
+    tests = (f"{column} LIKE :{parameter}_like AND is_named(:{parameter}, {column})" for column in columns)
+    return f"(:{parameter} = '' OR {' OR '.join(tests)})"
+
+
+def with_names(database: sqlite3.Connection, query: Query) -> dict[str, Any]:
+    """Prepare a connection for `named_as`, and return the query's parameters."""
+    database.create_function("is_named", 2, is_named, deterministic=True)
+    asked = asdict(query)
+    return asked | {f"{key}_like": f"%{'%'.join(_words(asked[key]))}%" for key in ("sender", "recipient", "client")}
+
+
+@lru_cache(maxsize=4096)
+def is_named(name: str, party: str) -> bool:
+    """Return whether a name is a party's id, or its last part or the first words of that: "SDIS 50", "samu"."""
+    words = _words(name)
+    return name == party or (
+        bool(words) and "." not in name and _words(party.rpartition(".")[2])[: len(words)] == words
+    )
+
+
+def _words(name: str) -> list[str]:
+    """Split "samu050" into "samu" and "50"."""
+    return re.findall(r"[a-z]+|[1-9][0-9]*|0(?![0-9])", name.lower())
 
 
 def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:

@@ -1,4 +1,4 @@
-"""The metrics of `hubex watch`. None of them names a client."""
+"""The metrics of `hubex watch`. Only `DayMetrics` name clients, so they have a page that needs the token."""
 
 import time
 from bisect import bisect_left
@@ -12,6 +12,7 @@ from prometheus_client import Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
+from admin.watch.api import ClientDay
 from admin.watch.index import Index
 from admin.watch.listening import Listener
 from admin.watch.notices import Notices
@@ -20,6 +21,7 @@ from router.observe.catalogue import METRICS, Home, MetricType
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """Software acknowledges in seconds, people in minutes."""
+OF_CLIENTS: Final = tuple(metric for metric in METRICS if metric.home is Home.WATCH and "client" in metric.labels)
 
 Sample = tuple[tuple[str, ...], float]
 
@@ -40,7 +42,7 @@ class WatchMetrics(Collector):
     def collect(self) -> Iterator[Metric]:
         """Yield the families in the order of the catalogue."""
         samples = self._samples()
-        for metric in (metric for metric in METRICS if metric.home is Home.WATCH):
+        for metric in (metric for metric in METRICS if metric.home is Home.WATCH and metric not in OF_CLIENTS):
             if metric.kind is MetricType.HISTOGRAM:
                 yield self._acknowledgements(HistogramMetricFamily(metric.name, metric.meaning, labels=metric.labels))
                 continue
@@ -80,3 +82,32 @@ class WatchMetrics(Collector):
         for vhost, counts in list(self._buckets.items()):
             family.add_metric((vhost,), list(zip(bounds, accumulate(counts), strict=True)), self._waited_seconds[vhost])
         return family
+
+
+class DayMetrics(Collector):
+    """The last day of each client of the directory."""
+
+    def __init__(self, open_store: Callable[[], Store]) -> None:
+        self._open_store = open_store
+
+    def collect(self) -> Iterator[Metric]:
+        families = {each.name: GaugeMetricFamily(each.name, each.meaning, labels=each.labels) for each in OF_CLIENTS}
+        with closing(self._open_store()) as store:
+            days = store.client_days()
+        for day in days:
+            for name, labels, value in _day_samples(day):
+                families[name].add_metric((day.client, *labels), value)
+        yield from families.values()
+
+
+def _day_samples(day: ClientDay) -> Iterator[tuple[str, tuple[str, ...], float]]:
+    """Yield each metric's name, its labels after the client, and its value."""
+    yield "hubex_watch_day_connected_seconds", (), day.connected_seconds
+    yield "hubex_watch_day_observed_seconds", (), day.observed_seconds
+    yield "hubex_watch_day_messages", ("sent",), day.sent
+    yield "hubex_watch_day_messages", ("received",), day.received
+    for cause, count in day.refused.items():
+        yield "hubex_watch_day_refusals", (cause,), count
+    for percentile, seconds in (("50", day.median_seconds), ("95", day.p95_seconds)):
+        if seconds is not None:
+            yield "hubex_watch_day_acknowledgement_seconds", (percentile,), seconds

@@ -68,6 +68,10 @@ class Notices:
         """Whether the last attempt to read the directory, and to publish, succeeded."""
         return not (self._trouble.get("directory") or self._trouble.get("notices"))
 
+    def directory(self) -> Content | None:
+        """Return the directory in force; None until it was read."""
+        return self._content
+
     async def run(self) -> None:
         """Follow the directory and judge messages until cancelled."""
         login = self._login

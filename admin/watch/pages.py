@@ -18,10 +18,10 @@ from starlette.responses import Response
 from starlette.routing import Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from admin.watch.api import WAIT_SECONDS_MAX, Events, Query
+from admin.watch.api import WAIT_SECONDS_MAX, Events, Query, Summary
 from admin.watch.index import Index
 from admin.watch.listening import Listener
-from admin.watch.metrics import WatchMetrics
+from admin.watch.metrics import DayMetrics, WatchMetrics
 from admin.watch.store import LATE_SECONDS, PAIRS_MAX, Store
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
@@ -43,13 +43,16 @@ class WatchPages:
         """The number of the newest stored event. The watch sets it, and requests that wait for an event poll it."""
 
     def routes(self) -> list[Route]:
-        registry = CollectorRegistry()
+        registry, of_clients = CollectorRegistry(), CollectorRegistry()
+        of_clients.register(DayMetrics(self._open_store))
         registry.register(self._metrics)
         return [
             metrics_route(registry),
+            Route("/metrics/clients", metrics_route(of_clients).endpoint),
             Route("/pairs", self._pairs),
             Route("/events", self._events),
             Route("/totals", self._totals),
+            Route("/summary", self._summary),
             Route("/livez", self._livez),
         ]
 
@@ -62,10 +65,18 @@ class WatchPages:
         deadline = time.monotonic() + min(query.wait, WAIT_SECONDS_MAX)
         while query.after is not None and self.last_number <= query.after and time.monotonic() < deadline:  # noqa: ASYNC110
             await asyncio.sleep(POLL_SECONDS)
-        return json_response(await run_in_threadpool(self._read, lambda store: _search(Index(store.database), query)))
+        return json_response(await run_in_threadpool(self._read, lambda store: _search(store, query)))
 
     def _totals(self, request: Request) -> Response:
         return json_response(self._read(lambda store: Index(store.database).totals()))
+
+    def _summary(self, request: Request) -> Response:
+        with closing(self._open_store()) as store:
+            daily, inboxes = store.daily, list(store.unanswered.inboxes())
+            found = Summary(
+                self._listener.hears, daily.last_forwarded_at(), daily.minutes(), store.client_days(), inboxes
+            )
+        return json_response(found)
 
     def _pairs(self, request: Request) -> Response:
         pairs = self._read(lambda store: store.pairs(time.time()))
@@ -108,7 +119,10 @@ class _TokenCheck:
             return False
 
 
-def _search(index: Index, query: Query) -> Events:
+def _search(store: Store, query: Query) -> Events:
+    index = Index(store.database)
+    if query.state:
+        return index.find(store.unanswered.find_ids(query, time.time()))
     if query.after is not None:
         return index.following(query.after, query.most)
     return index.find(set(query.id)) if query.id else index.newest(query, time.time())

@@ -18,6 +18,7 @@ from admin.watch.listening import Batch, Listener
 from admin.watch.metrics import WatchMetrics
 from admin.watch.notices import Notices
 from admin.watch.pages import WatchPages, require_token
+from admin.watch.presence import Presence
 from admin.watch.store import Store
 from client.connect import watch_login
 from router.broker.connection import cancel_all
@@ -50,6 +51,7 @@ class Watch:
         open_store = partial(Store, config.watch.file)
         self._listener = Listener(login, self.take, _say)
         self._notices = Notices(store.database, login, monitor_of(config), _say)
+        self._presence = Presence(store, monitor_of(config), self._notices.directory)
         self.metrics = WatchMetrics(self._listener, self._notices, open_store)
         self._pages = WatchPages(self._listener, self.metrics, open_store)
         self._pages.last_number = self._index.last
@@ -64,7 +66,7 @@ class Watch:
         except SettingsError as error:  # senders get their overdue notices all the same
             _say(f"its pages refuse everybody, also `hubex trace`: {error}")
         server.serve(require_token(self._pages.routes(), self._settings))
-        work = stop.wait(), self._listener.run(), self._notices.run(), self._trim_often()
+        work = stop.wait(), self._listener.run(), self._notices.run(), self._presence.run(), self._trim_often()
         tasks = [asyncio.create_task(each) for each in work]
         done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         await cancel_all(*pending)
@@ -87,6 +89,7 @@ class Watch:
                 if step > 0:
                     self._index.add(batch, now)
                     waited += self._store.take(batch.events)
+                    self._store.daily.count_events(batch.events)
                     events += batch.events
                 if batch.complete_until:
                     self._store.owed.hear(batch.stream, batch.complete_until)

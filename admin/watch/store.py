@@ -11,7 +11,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch import owed, recent
+from admin.watch import daily, owed, recent, unanswered
+from admin.watch.api import ClientDay
 from admin.watch.database import Transaction, open_database
 from admin.watch.state import State, Status, is_answer
 from router.core.message_ids import ABOUT_ANOTHER
@@ -90,8 +91,10 @@ class Store:
     def __init__(self, file: Path, *, messages_max: int = MESSAGES_MAX) -> None:
         """Open the file. Raises SettingsError if it is no database or cannot be written."""
         self._messages_max = messages_max
-        self._database = open_database(file, "watch.file", _SCHEMA + recent.SCHEMA + owed.SCHEMA)
+        schema = _SCHEMA + recent.SCHEMA + owed.SCHEMA + daily.SCHEMA + unanswered.SCHEMA
+        self._database = open_database(file, "watch.file", schema)
         self.owed = owed.OwedMessages(self._database)
+        self.daily, self.unanswered = daily.Daily(self._database), unanswered.Unanswered(self._database)
 
     def close(self) -> None:
         self._database.close()
@@ -116,6 +119,7 @@ class Store:
         if status.delivered_at is None:
             return None
         self.owed.note(status)
+        reader = self.unanswered.note(status)
         subject, sent_at = status.subject, status.delivered_at.timestamp()
         key, vhost = (subject.distribution_id, subject.client, subject.recipient), subject.inbox_vhost or subject.vhost
         ended_at = (status.answer or status.events[-1]).at.timestamp()
@@ -125,8 +129,11 @@ class Store:
             "INSERT OR REPLACE INTO delivery VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
             (*key, vhost, subject.sender, sent_at, None if status.state is State.DELIVERED else ended_at, status.state),
         )
-        is_news = status.state is State.ACKNOWLEDGED and before != (State.ACKNOWLEDGED,)
-        return (vhost, max(0.0, ended_at - sent_at)) if is_news else None
+        if status.state is not State.ACKNOWLEDGED or before == (State.ACKNOWLEDGED,):
+            return None
+        waited_seconds = max(0.0, ended_at - sent_at)
+        self.daily.count_acknowledgement(reader, ended_at, waited_seconds)
+        return vhost, waited_seconds
 
     def trim(self, now: float) -> int:
         """Apply the limits. Return how many waiting messages were dropped for room."""
@@ -143,14 +150,21 @@ class Store:
                 ).fetchall()
             database.execute(_DROP_UNUSED_EVENTS, {"before": now - ENDED_SECONDS, "most": self._messages_max})
             self.owed.trim(now)
+            self.daily.trim(now)
+            self.unanswered.trim(now)
             return gone.count((None,))
 
     def forget(self) -> int:
         """Drop all waiting messages, because their answers may have been missed. Return how many there were."""
         with Transaction(self._database) as database:
             self.owed.forget()
+            self.unanswered.forget()
             database.execute("DELETE FROM recent WHERE id IN (SELECT id FROM delivery WHERE ended_at IS NULL)")
             return database.execute("DELETE FROM delivery WHERE ended_at IS NULL").rowcount
+
+    def client_days(self) -> list[ClientDay]:
+        """Return the last day of each client of the directory."""
+        return self.daily.clients(client.id for client in self.unanswered.directory.clients)
 
     def vhosts(self) -> list[str]:
         """Return the vhosts in which messages wait, or were answered in the last hour."""

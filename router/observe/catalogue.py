@@ -195,6 +195,20 @@ METRICS: Final = (
         "Pairs of actors with a message not acknowledged for five minutes; `hubex trace --late` names them", _WATCH,
     ),
     Metric("hubex_watch_acknowledgement_seconds", _H, ("vhost",), "From the inbox to the acknowledgement", _WATCH),
+    Metric("hubex_watch_day_connected_seconds", _G, ("client",), "Time connected in the last day", _WATCH),
+    Metric("hubex_watch_day_observed_seconds", _G, ("client",), "Time of it in which the watch could tell", _WATCH),
+    Metric(
+        "hubex_watch_day_messages", _G, ("client", "direction"),
+        "Messages delivered in the last day, sent or received, without acknowledgements and reports", _WATCH,
+    ),
+    Metric(
+        "hubex_watch_day_refusals", _G, ("client", "cause"),
+        "Its messages refused in the last day, by error code, or `policy` for the sharing policy", _WATCH,
+    ),
+    Metric(
+        "hubex_watch_day_acknowledgement_seconds", _G, ("client", "percentile"),
+        "Time that it took to acknowledge in the last day: median (50) and 95, within 5 %", _WATCH,
+    ),
 )  # fmt: skip
 
 BY_NAME: Final = {metric.name: metric for metric in METRICS}

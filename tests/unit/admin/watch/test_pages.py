@@ -53,10 +53,11 @@ def port(listener: Listener, tmp_path: Path) -> Iterator[int]:
 
 def test_every_metric_of_the_watch_is_exported(port: int) -> None:
     status, text = page(port, "/metrics")
+    of_clients = page(port, "/metrics/clients", WATCH_TOKEN)[1]
     assert status == 200
     for metric in METRICS:
         if metric.home is Home.WATCH:
-            assert f"# HELP {metric.name} {metric.meaning}" in text
+            assert f"# HELP {metric.name} {metric.meaning}" in (of_clients if "client" in metric.labels else text)
     assert 'hubex_watch_waiting{vhost="v"} 1.0' in text and 'hubex_watch_late_pairs{vhost="v"} 1.0' in text
     assert 'hubex_watch_waiting_older{seconds="300",vhost="v"} 1.0' in text
     assert 'hubex_watch_waiting_older{seconds="900",vhost="v"} 0.0' in text

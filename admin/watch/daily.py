@@ -1,0 +1,129 @@
+"""The figures of the last day, for each client and for the whole hub, in SQLite.
+
+Counts are added up when they arrive, so neither memory nor the time of a reading grows with the traffic. They leave in
+slots of 15 minutes: "the last day" is up to that much longer than 24 hours. Times are seconds since 1970.
+"""
+
+import math
+import sqlite3
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping
+from itertools import accumulate
+from typing import Final
+
+from admin.watch.api import ClientDay, Minute
+from router import names
+from router.core.message_ids import ABOUT_ANOTHER
+from router.observe.events import Action, MessageEvent
+
+DAY_SECONDS: Final = 86_400
+SLOT_SECONDS: Final = 900
+STEP: Final = 1.1
+"""Times to acknowledge are counted in buckets that grow by this factor, so a percentile is within 5 %."""
+SHORTEST_SECONDS: Final = 0.001
+BY_POLICY: Final = "policy"
+"""The cause of a refusal by the sharing policy. Any other cause is the code of the error report."""
+
+SCHEMA: Final = """
+CREATE TABLE IF NOT EXISTS slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS day (client, name, label, count, PRIMARY KEY (client, name, label)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS minute (at PRIMARY KEY, forwarded, refused, last_forwarded_at) WITHOUT ROWID;
+"""
+"""`day` is the sum of all rows of `slot`. Counts are integers, so that it returns to exactly 0."""
+_ADD: Final = "ON CONFLICT DO UPDATE SET count = count + excluded.count"
+_ADD_MINUTE: Final = """
+INSERT INTO minute VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET forwarded = forwarded + excluded.forwarded,
+    refused = refused + excluded.refused, last_forwarded_at = max(last_forwarded_at, excluded.last_forwarded_at)
+"""
+_SUBTRACT: Final = f"INSERT INTO day SELECT client, name, label, -count FROM slot WHERE at < ? {_ADD}"  # noqa: S608
+_SENT, _RECEIVED, _REFUSED, _WAITED, _CONNECTED, _OBSERVED = (
+    "sent", "received", "refused", "waited", "connected_ms", "observed_ms",
+)  # fmt: skip
+
+_Key = tuple[int, str, str, str]
+
+
+class Daily:
+    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise sqlite3.Error."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+
+    def count_events(self, events: Iterable[MessageEvent]) -> None:
+        """Count deliveries and refusals. The caller gives each event once."""
+        counts, minutes = Counter[_Key](), defaultdict[int, list[float]](lambda: [0, 0, 0.0])
+        for event in events:
+            if event.action not in (Action.FORWARDED, Action.REFUSED):
+                continue
+            at = event.at.timestamp()
+            minute = minutes[int(at // 60) * 60]
+            if event.action == Action.REFUSED:
+                minute[1] += 1
+                counts[_slot(at), event.client, _REFUSED, BY_POLICY if event.rule else str(event.status_code)] += 1
+                continue
+            minute[0] += 1
+            minute[2] = max(minute[2], at)
+            if event.kind not in ABOUT_ANOTHER:
+                counts[_slot(at), event.client, _SENT, ""] += 1
+                counts[_slot(at), names.reader_of(event.queue), _RECEIVED, ""] += 1
+        self._add(counts)
+        self._database.executemany(_ADD_MINUTE, [(at, *figures) for at, figures in minutes.items()])
+
+    def count_acknowledgement(self, client: str, at: float, waited_seconds: float) -> None:
+        bucket = round(math.log(max(waited_seconds, SHORTEST_SECONDS), STEP))
+        self._add({(_slot(at), client, _WAITED, str(bucket)): 1})
+
+    def count_presence(self, is_connected: Mapping[str, bool], now: float, seconds: float) -> None:
+        """Count `seconds` as observed for each client, and as connected for those that are."""
+        ms = round(1000 * seconds)
+        self._add({(_slot(now), client, _OBSERVED, ""): ms for client in is_connected})
+        self._add({(_slot(now), client, _CONNECTED, ""): ms for client in filter(is_connected.get, is_connected)})
+
+    def _add(self, counts: Mapping[_Key, int]) -> None:
+        rows = [(*key, count) for key, count in counts.items()]
+        self._database.executemany(f"INSERT INTO slot VALUES (?, ?, ?, ?, ?) {_ADD}", rows)  # noqa: S608
+        self._database.executemany(f"INSERT INTO day VALUES (?, ?, ?, ?) {_ADD}", [row[1:] for row in rows])  # noqa: S608
+
+    def trim(self, now: float) -> None:
+        first = _slot(now - DAY_SECONDS)
+        if self._database.execute(_SUBTRACT, (first,)).rowcount:
+            self._database.execute("DELETE FROM slot WHERE at < ?", (first,))
+            self._database.execute("DELETE FROM day WHERE count = 0")
+        self._database.execute("DELETE FROM minute WHERE at < ?", (first,))
+
+    def clients(self, ids: Iterable[str]) -> list[ClientDay]:
+        """Return the figures of these clients, in their order."""
+        counts = defaultdict[tuple[str, str], dict[str, int]](dict)
+        for client, name, label, count in self._database.execute("SELECT * FROM day"):
+            counts[client, name][label] = count
+        return [
+            ClientDay(
+                client,
+                *(counts[client, name].get("", 0) / 1000 for name in (_CONNECTED, _OBSERVED)),
+                *(counts[client, name].get("", 0) for name in (_SENT, _RECEIVED)),
+                refused=counts[client, _REFUSED],
+                acknowledged=sum(counts[client, _WAITED].values()),
+                median_seconds=_percentile_seconds(counts[client, _WAITED], 50),
+                p95_seconds=_percentile_seconds(counts[client, _WAITED], 95),
+            )
+            for client in ids
+        ]
+
+    def minutes(self) -> list[Minute]:
+        """Return the minutes in which something was delivered or refused, oldest first."""
+        return [Minute(*row) for row in self._database.execute("SELECT at, forwarded, refused FROM minute ORDER BY at")]
+
+    def last_forwarded_at(self) -> float | None:
+        (at,) = self._database.execute("SELECT max(last_forwarded_at) FROM minute").fetchone()
+        return float(at) if at else None
+
+
+def _slot(at: float) -> int:
+    return int(at // SLOT_SECONDS) * SLOT_SECONDS
+
+
+def _percentile_seconds(buckets: Mapping[str, int], percent: int) -> float | None:
+    """Return the middle of the bucket that has the percentile's nearest rank; None without a count."""
+    ordered, total = sorted(buckets, key=int), sum(buckets.values())
+    ranks = zip(ordered, accumulate(map(buckets.__getitem__, ordered)), strict=True)
+    return next((STEP ** int(bucket) for bucket, rank in ranks if 100 * rank >= percent * total), None)
