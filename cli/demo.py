@@ -128,7 +128,7 @@ def _advice(hub: DemoHub, invitation: str) -> list[str]:
         translate("  Deux robots vous répondent :", "  Two robots answer you:"),
         f"    {ROBOTS[0].id} (SAMU), {ROBOTS[1].id} (SDIS)",
         translate("  Puis, ce qui passe :", "  Then, the overview:"),
-        f"    {hub.config.ihm.address}/exploitation/apercu",
+        f"    {hub.config.ihm.address}/exploitation",
         "",
         translate("Dans d'autres terminaux :", "In other terminals:"),
         translate("  SAMU 50 lit et acquitte :", "  SAMU 50 reads and acknowledges:"),

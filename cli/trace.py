@@ -8,7 +8,7 @@ import msgspec
 import typer
 
 from admin.trace.live import Following, events_after
-from admin.trace.search import by_id, by_parties, find_events
+from admin.trace.search import MOST_EVENTS, by_filters, by_id, find_events
 from admin.trace.story import Message, describe_messages, list_text, message_text, stage_of, stage_text
 from admin.watch.api import EventsError, Query, WatchClient
 from cli.parts.fail import fail, failing, tell
@@ -69,7 +69,7 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
     if time is None:
         fail(f"--since {printable(since)}: say a number and s, m, h or d, such as 30m or 2h")
     seconds = int(time[1]) * _UNIT_SECONDS[time[2]]
-    messages, cut = by_parties(settings, sender, recipient, seconds)
+    messages, cut = by_filters(settings, Query(sender=sender, recipient=recipient, since=seconds, most=MOST_EVENTS))
     for message in messages:
         say(msgspec.json.encode(message).decode() if json else list_text(message))
     if cut:

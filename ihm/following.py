@@ -7,7 +7,7 @@ this program was away is read first, nothing is missed and nothing taken twice.
 import asyncio
 import sqlite3
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -17,14 +17,15 @@ from client.connect import ClientError
 from ihm.access import Access
 from ihm.history import History
 from ihm.parties import Parties
-from router.observe.events import Action
+from router.names import reader_of
+from router.observe.events import Action, MessageEvent
 from router.settings.strict import SettingsError
 
 AGAIN_SECONDS: Final = 2.0
 SOURCE: Final = "watch"
 
 Flows = Counter[tuple[str, str, State]]
-"""Messages by sender, recipient and state."""
+"""Messages by publisher, reader and state. Only a delivered message has a reader."""
 
 
 class Following:
@@ -69,11 +70,7 @@ class Following:
         kept = [event for event in events if not wanted.isdisjoint({event.sender, event.recipient, event.client})]
         self._history.take(kept, SOURCE, found.last)
         for counts in self._counts:
-            counts.update(
-                (event.client, event.recipient, STATE_AFTER.get(event.action, State.UNKNOWN))
-                for event in kept
-                if event.action != Action.RECEIVED
-            )
+            counts.update(_flows(events))
 
     async def _wanted(self) -> set[str]:
         """Return the clients whose messages can be shown: test clients, and those that guests are invited for."""
@@ -87,3 +84,10 @@ class Following:
         if why != self.why:
             self.why = why
             self._history.wake()
+
+
+def _flows(events: Iterable[MessageEvent]) -> Iterator[tuple[str, str, State]]:
+    for event in events:
+        if event.action != Action.RECEIVED:
+            reader = reader_of(event.queue) if event.action == Action.FORWARDED else ""
+            yield event.client, reader, STATE_AFTER.get(event.action, State.UNKNOWN)

@@ -1,8 +1,8 @@
 """The API of the pages about the whole hub: overview, search and map. None shows a message's content."""
 
 import asyncio
+import time
 from collections.abc import AsyncGenerator
-from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -10,18 +10,18 @@ import orjson
 from starlette.requests import Request
 from starlette.responses import Response
 
-from admin.trace.search import by_id, by_parties
+from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import Message as Traced
-from admin.watch.api import EventsError
+from admin.watch.api import EventsError, Query
+from admin.watch.index import is_named
 from admin.watch.state import State
-from client.connect import ClientError
+from ihm.access import Guest
 from ihm.event_stream import EventStream
 from ihm.hub import Hub
 from ihm.requests import ApiError, answer, guest_of, hub_of, number_of
-from router.settings.strict import SettingsError
+from router.settings.config import Config
 
 MAP_SECONDS: Final = 0.25
-DIRECTORY_SECONDS: Final = 2.0
 
 
 def _require_operator(request: Request) -> None:
@@ -33,34 +33,51 @@ async def overview(request: Request) -> Response:
     """Return the figures of the whole hub, to operators only."""
     _require_operator(request)
     hub = hub_of(request)
-    # The page matters most when the broker is away. Then the vhosts are those that were last read.
-    with suppress(ClientError, SettingsError, TimeoutError):
-        await asyncio.wait_for(hub.parties.directories(), DIRECTORY_SECONDS)
-    return answer(await asyncio.to_thread(hub.overview.figures, [vhost.name for vhost in hub.parties.vhosts]))
+    return answer(await asyncio.to_thread(hub.overview.figures, await hub.parties.newest_content()))
 
 
 async def operations(request: Request) -> Response:
-    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say what is missing."""
+    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say what is missing.
+
+    `id` is a message's id, or else a client on either side. `from`, `to`, `model` and `state` filter the `since`
+    seconds before `until` (epoch seconds), of which the newest `most` events are read.
+    """
     _require_operator(request)
-    asked, config, notes = request.query_params, hub_of(request).parties.config, list[str]()
-    if identifier := asked.get("id", ""):
-        try:
-            found = await asyncio.to_thread(by_id, config, identifier, notes.append)
-        except EventsError as error:
-            raise ApiError(502, f"Aucun journal ne peut être lu : {error}", f"No log can be read: {error}") from None
+    asked, parties, notes = request.query_params, hub_of(request).parties, list[str]()
+    words, state = asked.get("id", "").strip(), asked.get("state", "")
+    until_seconds = max(0.0, time.time() - number_of(request, "until", float("inf")))
+    query = Query(
+        sender=asked.get("from", ""),
+        recipient=asked.get("to", ""),
+        client=words,
+        use_case=asked.get("model", "").upper(),
+        since=until_seconds + number_of(request, "since", 600),
+        until=until_seconds,
+        most=int(max(1, min(MOST_EVENTS, number_of(request, "most", MOST_EVENTS)))),
+    )
+    is_client = " " in words or any(is_named(words, client.id) for client in parties.content.clients)
+    if words and not is_client:
+        found = await asyncio.to_thread(_find_id, parties.config, words, notes)
     else:
-        parties, since_seconds = (asked.get("from", ""), asked.get("to", "")), number_of(request, "since", 600)
-        try:
-            found, cut = await asyncio.to_thread(by_parties, config, *parties, since_seconds)
-        except EventsError as error:
-            raise ApiError(
-                502,
-                f"Cette machine seulement : cherchez un identifiant, dans son journal. ({error})",
-                f"This machine only: search an id, in its log. ({error})",
-            ) from None
-        if cut:
-            notes.append(cut)
+        found = await asyncio.to_thread(_find_filtered, parties.config, query, state, notes)
     return answer({"notes": notes, "messages": [_with_command(message) for message in reversed(found)]})
+
+
+def _find_id(config: Config, identifier: str, notes: list[str]) -> list[Traced]:
+    try:
+        return by_id(config, identifier, notes.append)
+    except EventsError as error:
+        raise ApiError(502, "Aucun journal ne peut être lu.", f"No log can be read: {error}") from None
+
+
+def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -> list[Traced]:
+    try:
+        found, cut = by_filters(config, query, state)
+    except EventsError as error:
+        french = "La veille ne répond pas. Cette machine seulement : cherchez un identifiant, dans son journal."
+        raise ApiError(502, french, f"This machine only: search an id, in its log. ({error})") from None
+    notes += filter(None, [cut])
+    return found
 
 
 def _with_command(message: Traced) -> dict[str, Any]:
@@ -70,15 +87,25 @@ def _with_command(message: Traced) -> dict[str, Any]:
 
 
 async def flows(request: Request) -> Response:
-    """Stream the flows between clients as server-sent events, four times a second: sender, recipient, state, count."""
-    guest_of(request)
-    return EventStream(request, _flows(hub_of(request)))
+    """Stream the map as server-sent events: `clients`, and four times a second publisher, reader, state and count.
+
+    An operator gets all clients. Any other guest gets their own, with what these sent and what was delivered to them.
+    """
+    return EventStream(request, _flows(hub_of(request), guest_of(request)))
 
 
-async def _flows(hub: Hub) -> AsyncGenerator[bytes, None]:
+async def _flows(hub: Hub, guest: Guest) -> AsyncGenerator[bytes, None]:
+    def is_shown(client: str) -> bool:
+        return guest.is_operator or client in guest.clients
+
     with hub.following.counted() as counts:
+        told, content = None, await hub.parties.newest_content()
         while True:
+            if content is not told:
+                clients = [client.id for client in content.clients if is_shown(client.id)]
+                yield b"event: clients\ndata: %b\n\n" % orjson.dumps(clients)
             await asyncio.sleep(MAP_SECONDS)
-            shown = [[*key, count] for key, count in counts.items()]
+            shown = [[*key, count] for key, count in counts.items() if any(map(is_shown, key[:2]))]
             counts.clear()
             yield b"data: %b\n\n" % orjson.dumps(shown) if shown else b": \n\n"
+            told, content = content, hub.parties.content

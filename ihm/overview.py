@@ -1,37 +1,41 @@
-"""The figures of the operators' overview: a router's health, the watch's counts, the broker's clients and queues.
+"""The figures of the operators' first page, from a router's health, the watch, and the broker's clients and queues.
 
 They are cached for 2 s, however many pages are open. A broker that answers slowly is asked less often.
 """
 
 import threading
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from typing import Final
 
 from msgspec import Struct
 
 from admin.health import fetch_health
-from admin.watch.api import EventsError, Totals, WatchClient
-from router.broker.management import ManagementError
-from router.broker.monitor import Connection, Monitor, QueueDepth
-from router.names import CASES, DIRECTORY, PROBE
+from admin.watch.api import ClientDay, EventsError, Minute, Totals, WatchClient
+from admin.watch.presence import find_connected
+from ihm.causes import BROKER, BrokerView, Call, Cause, Passing, find_calls, find_causes
+from router.broker.management import ManagementError, Unreachable
+from router.broker.monitor import Monitor, QueueDepth
+from router.core.version import Content
+from router.names import CASES, DIRECTORY, PARKED, PROBE
 from router.settings.config import Config
-from router.status.health import HealthReport
 
 KEPT_SECONDS: Final = 2.0
-WATCH_TIMEOUT_SECONDS: Final = 2.0
+WATCH_TIMEOUT_SECONDS: Final = 3.0
 REST_FACTOR: Final = 10
 """The broker is asked again after so many times as long as its last answer took: an open page must not load it."""
 MOST_QUEUES: Final = 12
 """The longest ones: what a page can show."""
+NOT_HEARING: Final = "`hubex watch` runs, and hears no router"
 
 
-class ConnectedClient(Struct, frozen=True):
-    """A user with connections to one of the hub's vhosts."""
+class ClientRow(Struct, frozen=True):
+    """A client of the directory. None: not known."""
 
     id: str
-    vhost: str
-    connections: int
+    phone: str
+    is_connected: bool | None
+    day: ClientDay | None
 
 
 class WaitingQueue(Struct, frozen=True):
@@ -44,19 +48,19 @@ class WaitingQueue(Struct, frozen=True):
 
 
 class Figures(Struct, frozen=True):
-    """The answer of /api/overview. `at` is epoch seconds. `watch` says why there are no `totals`, and `broker` why
-    there are no clients and queues; each is "" if it answered."""
+    """The answer of /api/overview. Times are epoch seconds. What is None is not known, and `causes` say why."""
 
     at: float
-    health: HealthReport
+    passing: Passing
+    causes: list[Cause]
+    calls: list[Call] | None
+    overdue: int | None
+    parked: int | None
+    last_forwarded_at: float | None
+    minutes: list[Minute] | None
+    clients: list[ClientRow]
     totals: Totals | None
-    watch: str
-    clients: tuple[ConnectedClient, ...]
-    queues: tuple[WaitingQueue, ...]
-    broker: str
-
-
-_OfBroker = tuple[tuple[ConnectedClient, ...], tuple[WaitingQueue, ...], str]
+    queues: tuple[WaitingQueue, ...] | None
 
 
 class Overview:
@@ -64,48 +68,63 @@ class Overview:
 
     def __init__(self, config: Config, monitor: Monitor | None) -> None:
         self._http, self._watch = config.http, WatchClient(config.watch, WATCH_TIMEOUT_SECONDS)
-        self._own_users = (config.broker.user, config.management.user, config.watch.user)
         self._monitor = monitor
         self._lock = threading.Lock()
         self._kept: Figures | None = None
         self._asked_at = self._broker_due_at = float("-inf")
-        self._broker: _OfBroker = (), (), ""
+        self._broker = BrokerView()
 
-    def figures(self, vhosts: Collection[str]) -> Figures:
+    def figures(self, content: Content) -> Figures:
         """Return figures that are at most two seconds old. Blocks while it asks."""
         with self._lock:
             if self._kept is None or time.monotonic() - self._asked_at >= KEPT_SECONDS:
-                self._kept = self._now(vhosts)
+                self._kept = self._collect(content)
                 self._asked_at = time.monotonic()
             return self._kept
 
-    def _now(self, vhosts: Collection[str]) -> Figures:
-        try:
-            totals, watch = self._watch.totals(), ""
-        except EventsError as error:
-            totals, watch = None, str(error)
+    def _collect(self, content: Content) -> Figures:
         if (began := time.monotonic()) >= self._broker_due_at:
-            self._broker = self._of_broker(vhosts)
-            self._broker_due_at = began + REST_FACTOR * (time.monotonic() - began)
-        return Figures(time.time(), fetch_health(self._http), totals, watch, *self._broker)
-
-    def _of_broker(self, vhosts: Collection[str]) -> _OfBroker:
-        if self._monitor is None:
-            return (), (), "monitor.password is not set"
+            self._broker = self._ask_broker(content)
+            self._broker_due_at = began + (0 if self._broker.error else REST_FACTOR * (time.monotonic() - began))
         try:
-            connections = self._monitor.connections()
-            queues = [queue for vhost in vhosts for queue in self._monitor.all_queues(vhost)]
-        except ManagementError as error:
-            return (), (), str(error)
-        return self._clients(connections, vhosts), waiting(queues), ""
+            totals, summary = self._watch.totals(), self._watch.summary()
+            watch_error = "" if summary.hears else NOT_HEARING
+        except EventsError as error:
+            totals, summary, watch_error = None, None, str(error)
+        broker = self._broker
+        passing, causes = find_causes(fetch_health(self._http), broker, watch_error)
+        is_known = not broker.error and all(cause.kind != BROKER for cause in causes)
+        inboxes = summary.inboxes if summary and summary.hears else None
+        calls = find_calls(content, broker, inboxes) if is_known else None
+        acknowledging = {client.id for client in content.clients if client.acknowledges}
+        days = {day.client: day for day in summary.clients} if summary else {}
+        connected = {user for vhost, user in broker.connected if content.vhost(vhost)}
+        return Figures(
+            time.time(),
+            passing,
+            causes,
+            calls,
+            None if inboxes is None else sum(each.overdue for each in inboxes if each.client in acknowledging),
+            sum(queue.messages for queue in broker.queues if queue.name == PARKED) if is_known else None,
+            summary.last_forwarded_at if summary else None,
+            summary.minutes if summary else None,
+            [
+                ClientRow(client.id, client.phone, client.id in connected if is_known else None, days.get(client.id))
+                for client in content.clients
+            ],
+            totals,
+            waiting(broker.queues) if is_known else None,
+        )
 
-    def _clients(self, connections: Iterable[Connection], vhosts: Collection[str]) -> tuple[ConnectedClient, ...]:
-        found: dict[tuple[str, str], int] = {}
-        for connection in connections:
-            user, vhost = connection.user, connection.vhost
-            if vhost in vhosts and user and user not in self._own_users:
-                found[user, vhost] = found.get((user, vhost), 0) + 1
-        return tuple(ConnectedClient(*key, count) for key, count in sorted(found.items()))
+    def _ask_broker(self, content: Content) -> BrokerView:
+        if self._monitor is None:
+            return BrokerView(error="monitor.password is not set")
+        try:
+            connected = find_connected(self._monitor, content)
+            queues = [queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)]
+        except ManagementError as error:
+            return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable))
+        return BrokerView(frozenset(connected), tuple(queues))
 
 
 def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:

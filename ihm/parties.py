@@ -2,22 +2,27 @@
 
 import asyncio
 import time
+from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
 
-from client.connect import directory_in_force
+from client.connect import ClientError, directory_in_force
 from router.core.clients import Client
 from router.core.decisions import Rules
 from router.core.directory import Directory
-from router.core.version import Version
+from router.core.version import Content, Version, completed
+from router.core.vhosts import Vhost
 from router.process.rules import rules_of
 from router.settings.config import Config
 from router.settings.directory_file import listed_content
 from router.settings.packs import Packs
+from router.settings.strict import SettingsError
 from validators import Pack
 
 KEPT_SECONDS: Final = 5.0
+PATIENCE_SECONDS: Final = 3.0
+"""A page waits so long for a newer directory than the one that it has."""
 
 
 class Party(Struct, frozen=True):
@@ -39,32 +44,57 @@ class Parties:
     """The clients of the hub's directory. Belongs to the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        """Start with the vhosts of this machine's file. Raises DirectoryFileError."""
+        """Start with this machine's file. Raises DirectoryFileError."""
         self.config = config
-        self.vhosts = listed_content(config).vhosts
-        """As they were when the directory was last read; before that, those of this machine's file."""
+        self.content = completed(listed_content(config), None)
+        """The directory as it was last read; before that, this machine's file. Nobody is played by the file."""
         self.packs: dict[str, Pack] = {}
         """By vhost, of all that were read."""
         self._files = Packs(config.packs.folder)
         self._version: Version | None = None
         self._directories: dict[str, Directory] = {}
         self._rules: dict[str, Rules] = {}
-        self._read_at = float("-inf")
-        self._one = asyncio.Lock()
+        self._read_at = self._patient_until = float("-inf")
+        self._reading: asyncio.Task[None] | None = None
+        self._error: ClientError | SettingsError | None = None
+
+    @property
+    def vhosts(self) -> tuple[Vhost, ...]:
+        return self.content.vhosts
 
     async def directories(self) -> dict[str, Directory]:
-        """Return the directory of each vhost, at most five seconds old. Raises ClientError, SettingsError."""
-        async with self._one:
-            if time.monotonic() - self._read_at > KEPT_SECONDS:
-                version = await directory_in_force(self.config)
-                if version != self._version:
-                    for vhost in version.content.vhosts:
-                        _, self.packs[vhost.name] = await asyncio.to_thread(self._files.load, vhost.pack)
-                    self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
-                    self._version, self._directories = version, version.directories(self.config.hub.id)
-                    self.vhosts = version.content.vhosts
-                self._read_at = time.monotonic()
-            return self._directories
+        """Return the directory of each vhost: at most five seconds old, or the last one while the broker is away.
+
+        Raises ClientError or SettingsError if none was ever read."""
+        is_due = self._version is None or time.monotonic() - self._read_at > KEPT_SECONDS
+        if self._reading is None or (self._reading.done() and is_due):
+            self._reading, self._patient_until = asyncio.create_task(self._read()), time.monotonic() + PATIENCE_SECONDS
+        reading, left_seconds = self._reading, max(0.0, self._patient_until - time.monotonic())
+        await asyncio.wait([reading], timeout=left_seconds if self._version or self._error else None)
+        if reading.done():
+            reading.result()
+        if self._version is None and self._error is not None:
+            raise self._error.with_traceback(None)
+        return self._directories
+
+    async def _read(self) -> None:
+        try:
+            version = await directory_in_force(self.config)
+            if version != self._version:
+                for vhost in version.content.vhosts:
+                    _, self.packs[vhost.name] = await asyncio.to_thread(self._files.load, vhost.pack)
+                self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
+                self._version, self._directories = version, version.directories(self.config.hub.id)
+                self.content = version.content
+        except (ClientError, SettingsError) as error:
+            self._error = error
+        self._read_at = time.monotonic()
+
+    async def newest_content(self) -> Content:
+        """Return `content`, read again if the broker answers."""
+        with suppress(ClientError, SettingsError):
+            await self.directories()
+        return self.content
 
     async def directory(self, vhost: str) -> Directory:
         """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as `directories`."""
@@ -76,16 +106,25 @@ class Parties:
         return self._rules.get(vhost)
 
     async def of(self, client_id: str) -> list[Party]:
-        """Return a party for each of a client's vhosts: playable ones first, and among them those where it receives."""
+        """Return a party for each of a client's vhosts: playable ones first, and among them those where it receives.
+
+        They are those of `content`, so a page can name them while the broker is away."""
+        content = await self.newest_content()
         ihm = self.config.ihm  # a robot is not playable, because its inboxes hold the messages of all guests
         found = [
-            Party(client, vhost, directory.pack, client.test and vhost in ihm.vhosts and client_id not in ihm.robots)
-            for vhost, directory in (await self.directories()).items()
-            if (client := directory.by_id.get(client_id)) is not None
+            Party(
+                client, vhost.name, vhost.pack, client.test and vhost.name in ihm.vhosts and client_id not in ihm.robots
+            )
+            for client in content.clients
+            for vhost in content.vhosts
+            if client.id == client_id and client.is_on(vhost.name)
         ]
         return sorted(found, key=lambda party: (not party.playable, not party.client.receives_on(party.vhost)))
 
     async def named(self, name: str) -> Party | None:
-        """Find a party by its name in a URL: `CLIENT@VHOST`, or `CLIENT` for the first that `of` returns."""
+        """Find a party by its name in a URL: `CLIENT@VHOST`, or `CLIENT` for the first that `of` returns.
+
+        Raises as `directories`."""
+        await self.directories()
         client_id, _, vhost = name.partition("@")
         return next((party for party in await self.of(client_id) if vhost in ("", party.vhost)), None)

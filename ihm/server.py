@@ -21,6 +21,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from client.connect import ClientError
 from ihm import api
 from ihm.access import Access
 from ihm.body_limit import BodyLimit
@@ -85,6 +86,11 @@ async def _wrong(request: Request, error: Exception) -> Response:
     return Response(f'{{"error": {text}}}', error.status_code, media_type="application/json")
 
 
+async def _broker_away(request: Request, error: Exception) -> Response:
+    french = "Le broker ne répond pas, ou refuse ces pages. Réessayez dans un instant."
+    return await _wrong(request, ApiError(503, french, f"The broker cannot be used: {error}"))
+
+
 async def _page(request: Request) -> Response:
     """Serve the single-page application, which renders whatever its URL names."""
     return FileResponse(PAGES / "index.html")
@@ -119,15 +125,14 @@ def application(config: Config) -> Starlette:
             Mount("/pages", StaticFiles(directory=PAGES)),
             Mount("/vendor", StaticFiles(directory=VENDOR)),
             *(Mount(f"/packs/{name}", StaticFiles(directory=folder)) for name, folder in folders.items()),
-            *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte")),
-            *(Route(path, _page) for path in ("/exploitation", "/exploitation/apercu")),
+            *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte", "/exploitation")),
         ],
         middleware=[
             Middleware(SecurityMiddleware),
             Middleware(BodyLimit, config.delivery.max_message_bytes),
             Middleware(GZipMiddleware, minimum_size=1000),
         ],
-        exception_handlers={HTTPException: _wrong},
+        exception_handlers={HTTPException: _wrong, ClientError: _broker_away},
         lifespan=living,
     )
     app.state.specifications = Site(config, parties.vhosts)

@@ -1,16 +1,19 @@
-"""Finds messages for `hubex trace` and for the operators' page: by any id, or by sender, recipient and time."""
+"""Finds messages for `hubex trace` and for the operators' page: by any id, or by parties, state and time."""
 
 from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
+
+from msgspec.structs import replace
 
 from admin.trace.files import LocalLogs
 from admin.trace.inboxes import with_inboxes
 from admin.trace.story import Message, describe_messages, find_related_events
-from admin.watch.api import EventsError, Query, WatchClient
+from admin.watch.api import IDS_MAX, OVERDUE, EventsError, Query, WatchClient
+from admin.watch.state import STATE_AFTER, State
 from router.broker.management import monitor_api
-from router.observe.events import MessageEvent
+from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
 
@@ -19,6 +22,12 @@ MOST_EVENTS: Final = 5000
 TIMEOUT_SECONDS: Final = 2.0
 """The timeout of each request to the broker. Without an answer, only the events are shown."""
 NOT_IN_WATCH: Final = "`hubex watch` has no event of it in the last 24 hours"
+_BY_STATE: Final[dict[str, dict[str, Any]]] = {
+    **{state: {"outcome": action} for action, state in STATE_AFTER.items()},
+    State.ACKNOWLEDGED: {"outcome": Action.FORWARDED},
+    **{state: {"state": str(state)} for state in (OVERDUE, State.FAILED)},
+}
+"""The filter by which the watch finds the messages that may be in a state."""
 
 
 def by_id(settings: Config, identifier: str, tell: Callable[[str], None], log: Path | None = None) -> list[Message]:
@@ -28,15 +37,26 @@ def by_id(settings: Config, identifier: str, tell: Callable[[str], None], log: P
     return messages if api is None else with_inboxes(messages, api, datetime.now(UTC))
 
 
-def by_parties(settings: Config, sender: str, recipient: str, since_seconds: float) -> tuple[list[Message], str]:
-    """Return the messages, oldest first, and a warning if there are more. "" matches anybody. Raises EventsError."""
+def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Message], str]:
+    """Return the messages that match the query's filters, oldest first, and a warning if there are more.
+
+    `state` is a `State`, `OVERDUE`, or "" for any. Raises EventsError."""
     watch = WatchClient(settings.watch)
-    events = watch.events(Query(sender=sender, recipient=recipient, since=since_seconds, most=MOST_EVENTS)).events
-    ids = {each.event.distribution_id for each in events} - {""}
-    # Ask again by id, because answers go the other way.
-    messages = [message for message in describe_messages(watch.find(ids)) if message.distribution_id in ids]
-    cut = f"these are the last {MOST_EVENTS} events only: ask for a shorter time" if len(events) == MOST_EVENTS else ""
-    return messages, cut
+    events = [each.event for each in watch.events(replace(query, **_BY_STATE.get(state, {}))).events]
+    ids = {event.distribution_id for event in events} - {""}
+    # Ask again by id, because answers go the other way. A message that the hub could not read may have none.
+    found = describe_messages(watch.find(ids))
+    nameless = [describe_messages([event])[0] for event in events if not event.distribution_id and event.outcome]
+    wanted = State.DELIVERED if state == OVERDUE else state
+    messages = [message for message in found if message.distribution_id in ids] + nameless
+    messages = [message for message in messages if wanted in ("", message.outcome)]
+    if "state" in _BY_STATE.get(state, {}):
+        messages = [message for message in messages if not message.about]
+        is_cut = len({event.distribution_id for event in events if not event.references}) >= IDS_MAX
+    else:
+        is_cut = len(events) == query.most
+    cut = f"these are the last {len(events)} events only: ask for a shorter time" if is_cut else ""
+    return sorted(messages, key=lambda message: message.stages[0].at), cut
 
 
 def find_events(

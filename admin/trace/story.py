@@ -40,6 +40,8 @@ class Message(Struct, frozen=True, kw_only=True, omit_defaults=True):
     inbox_vhost: str = ""
     """Its recipient's, if that is another one."""
     sender: str = ""
+    client: str = ""
+    """Its publisher, if the hub could not read a sender."""
     recipient: str = ""
     kind: str = ""
     use_case: str = ""
@@ -83,6 +85,7 @@ def describe(status: Status) -> Message:
         vhost=subject.vhost,
         inbox_vhost=subject.inbox_vhost,
         sender=subject.sender,
+        client="" if subject.sender else subject.client,
         recipient=subject.recipient,
         kind=subject.kind,
         use_case=subject.use_case,

@@ -7,13 +7,12 @@ import { showPlayer } from "./player.js";
 import { language, otherLanguage, text } from "./texts.js";
 
 const PAGES = {
-  "": "exchanges", ecrire: "write", robot: "robot", fiche: "sheet", verifier: "check", carte: "map", exploitation: "operations",
+  "": "exchanges", ecrire: "write", robot: "robot", fiche: "sheet", verifier: "check", carte: "map", exploitation: "overview",
 };
 
 /** What the address says: /c/CLIENT@VHOST/ecrire → {client, page}; `rest` follows the page. */
 function place() {
   const [first, second, third, ...rest] = location.pathname.split("/").slice(1).map(decodeURIComponent);
-  if (first === "exploitation" && second === "apercu") return { page: "overview", client: null, rest: [] };
   if (first !== "c") return { page: PAGES[first], client: null, rest: [] };
   return { page: third === "m" ? "exchanges" : PAGES[third ?? ""], client: second, rest: third === "m" ? rest : [] };
 }
@@ -22,7 +21,7 @@ const here = place();
 const of = (client, page = "") => `/c/${encodeURIComponent(client)}/${page}`;
 
 function head(guest, client) {
-  const link = (page, address, name) => html`<a href=${address} aria-current=${(here.page === "overview" ? "operations" : here.page) === page ? "page" : nothing}>${text(name)}</a>`;
+  const link = (page, address, name) => html`<a href=${address} aria-current=${here.page === page ? "page" : nothing}>${text(name)}</a>`;
   const chosen = guest?.clients.find((each) => each.name === client);
   // Operators, and guests of a real client, see the states of real messages.
   const isTest = chosen?.playable || here.page === "check";
@@ -34,7 +33,7 @@ function head(guest, client) {
       ${link("check", "/verifier", "check")}
       ${link("specs", "/specs/", "specs")}
       ${guest ? link("map", "/carte", "map") : ""}
-      ${guest?.is_operator ? link("operations", "/exploitation/apercu", "operations") : ""}
+      ${guest?.is_operator ? link("overview", "/exploitation", "overview") : ""}
     </nav>
     <span class="push"></span>
     ${chosen?.playable ? html`<div class="player" role="radiogroup" aria-label=${text("playedBy")}></div>` : ""}
@@ -52,7 +51,7 @@ function invitation(main, token) {
   const enter = async () => {
     try {
       const { clients } = await post("/api/enter", token);
-      location.replace(clients.length ? of(clients[0]) : "/exploitation/apercu");
+      location.replace(clients.length ? of(clients[0]) : "/exploitation");
     } catch (error) {
       draw(error.message);
     }
@@ -71,7 +70,7 @@ function welcome(main, guest) {
       <h1>hubex</h1>
       <p>${text("enterWhat")}</p>
       ${guest ? guest.clients.map((each) => html`<p><a href=${of(each.name)}>${short(each.id)} · ${each.vhost}</a></p>`) : html`<p>${text("invitation")}</p>`}
-      ${guest?.is_operator ? html`<p><a href="/exploitation/apercu">${text("operations")}</a></p>` : ""}
+      ${guest?.is_operator ? html`<p><a href="/exploitation">${text("overview")}</a></p>` : ""}
       <p><a href="/verifier">${text("checkFree")}</a></p>
     </div>`, main);
 }
@@ -101,7 +100,13 @@ async function start() {
     return render(html`<p>${text("pageMissing")}</p>`, main);
   }
   const page = await import(`./${here.page}.js`);
-  await page.show(main, { client, guest, rest: here.rest, of });
+  try {
+    await page.show(main, { client, guest, rest: here.rest, of });
+  } catch (error) {
+    if (error.status !== 503) throw error;
+    main.replaceWith(Object.assign(document.createElement("main"), { className: "page bad", textContent: error.message }));
+    setTimeout(() => location.reload(), 3000);
+  }
 }
 
 start();

@@ -1,11 +1,60 @@
-// The reasons of /health, in the page's language.
+// What is wrong with the hub, in the page's language.
 
 import { inFrench } from "./french.js";
 import { language } from "./texts.js";
 
+// For each kind of cause (`ihm/causes.py`): what it means and what to do, in French, then in English.
+const KINDS = {
+  "broker": ["Le broker (RabbitMQ) est arrêté ou injoignable.", "Vérifiez RabbitMQ, son répartiteur et le réseau. Le hub reprendra tout seul.",
+    "The broker (RabbitMQ) is down or cannot be reached.", "Check RabbitMQ, its balancer and the network. The hub resumes by itself."],
+  "alarm": ["Le broker manque de disque ou de mémoire et n'accepte plus rien.", "Libérez-en sur ce nœud. Le hub reprendra tout seul.",
+    "The broker is short of disk or memory and accepts nothing.", "Free some on this node. The hub resumes by itself."],
+  "management": ["L'état du broker n'est pas connu en entier.", "Vérifiez son API de gestion et l'utilisateur monitor.user.",
+    "The broker's state is not fully known.", "Check its management API and the user monitor.user."],
+  "hub": ["Le routeur de cette machine ne fonctionne pas.", "Lisez son journal, puis relancez `hubex run`.",
+    "The router of this machine does not work.", "Read its log, then start `hubex run` again."],
+  "replica": ["Des workers du routeur ne travaillent pas.", "Les autres prennent leur part. Lisez le journal de leur machine.",
+    "Some workers of the router do not work.", "The others take their share. Read the log of their machine."],
+  "directory": ["L'annuaire n'est pas appliqué en entier.", "", "The directory is not fully applied.", ""],
+  "broker node": ["Un nœud du broker est en difficulté.", "", "A node of the broker is in trouble.", ""],
+  "members": ["Des files n'ont pas toutes leurs copies sur les nœuds du broker.", "", "Some queues lack copies on the broker's nodes.", ""],
+  "queues": ["Des messages sont bloqués dans les files du hub.", "", "Messages are stuck in the hub's queues.", ""],
+  "policies": ["Les politiques du broker ne sont pas celles du hub.", "Voyez `hubex topology plan`.",
+    "The broker's policies are not the hub's.", "See `hubex topology plan`."],
+  "link": ["Une liaison avec un hub partenaire est coupée.", "", "A link to a partner hub is down.", ""],
+  "watch": ["La veille fait défaut : un émetteur risque de ne pas être prévenu d'un retard.", "Vérifiez `hubex watch`.",
+    "The watch fails: a sender may not be told of a delay.", "Check `hubex watch`."],
+  "balancer": ["L'adresse du broker fait défaut aux nouvelles connexions.", "Vérifiez le répartiteur et les certificats.",
+    "The broker's address fails new connections.", "Check the balancer and the certificates."],
+  "log": ["Le journal perd des lignes ou prend du retard.", "", "The log loses lines or is behind.", ""],
+  "file": ["Un fichier de configuration est inutilisable.", "Corrigez-le avant tout redémarrage.",
+    "A configuration file cannot be used.", "Correct it before any restart."],
+  "pack": ["Des modèles manquent ou sont abîmés.", "Réinstallez-les avant tout redémarrage.",
+    "A model pack is missing or damaged.", "Install it again before any restart."],
+};
+// A newer router may report a kind that this page does not know.
+const otherKind = (kind) => [`Un composant du hub est en défaut (${kind}).`, "", `A part of the hub has a fault (${kind}).`, ""];
+const told = (kind) => (KINDS[kind] ?? otherKind(kind)).slice(language() === "en" ? 2 : 0);
+
+export const sentence = (kind) => told(kind)[0];
+export const advice = (kind) => told(kind)[1] || (language() === "en" ? "More: `hubex health`." : "Pour le détail : `hubex health`.");
+
 const REASONS = [
-  [/^no answer at (.*)$/, "pas de réponse à $1"],
-  [/^not known: (.*)$/, "inconnu : $1"],
+  [/^no answer at (\S+).*$/, "pas de réponse à $1"],
+  [/^Connection refused$/, "connexion refusée"],
+  [/^the management API at (\S+) .*$/, "l'API de gestion ne répond pas à $1"],
+  [/^the management API refuses user '(\S+)'.*$/, "l'API de gestion refuse l'utilisateur $1"],
+  [/^`hubex watch` does not answer .*watch\.token.*$/, "watch.token manque ici, ou n'est pas le sien"],
+  [/^`hubex watch` does not answer at (\S+).*$/, "pas de réponse à $1"],
+  [/^`hubex watch` runs, and hears no router$/, "elle tourne, mais n'entend aucun routeur"],
+  [/^none runs, .*$/, "aucune ne tourne"],
+  [/^the broker has no directory: .*$/, "le broker n'a pas d'annuaire : lancez `hubex topology apply`"],
+  [/^it does not answer the balancer's check: .*$/, "il ne répond pas au contrôle du répartiteur : installez deploy/rabbitmq/hubex_check.erl et redémarrez-le"],
+  [/^the cluster has two nodes, .*$/, "il n'y a que deux nœuds, et la perte d'un seul arrête le hub : démarrez le troisième"],
+  [/^not known: it has just started, .*$/, "il vient de démarrer, ou il lui manque les fichiers de deploy/rabbitmq"],
+  [/^it is in maintenance: .*$/, "il est en maintenance : redémarrez-le ensuite"],
+  [/^queues and streams without their member here: (\d+), .*$/, "files sans copie ici : $1 ; lancez `hubex topology apply`"],
+  [/^worker (\S+)$/, "le worker $1"],
   [/^(\S+) is not set$/, "$1 n'est pas renseigné"],
   [/^it is stopped, or cut off from the other nodes$/, "il est arrêté, ou coupé des autres nœuds"],
   [/^its link to (\S+) is cut$/, "sa liaison avec $1 est coupée"],
@@ -17,14 +66,14 @@ const REASONS = [
   [/^it accepts AMQP 1\.0: [^;]*$/, "il accepte AMQP 1.0 : installez deploy/rabbitmq/advanced.config et redémarrez-le"],
   [/^it has disconnected (\S+), which held too much of its memory$/, "il a déconnecté $1, dont les transactions ouvertes étaient trop volumineuses"],
   [/^(\S+) stands still: (\d+) waiting, none settled for (\d+) s, held by (.*)$/, "$1 n'avance plus : $2 en attente, aucun traité depuis $3 s, tenue par $4"],
-  [/^(.*) \(user (\S+), connection (.*), node (\S+)\)$/, "$1 (utilisateur $2, connexion $3, nœud $4)"],
+  [/^(.*) \(user (\S+), connection .*, node (\S+)\)$/, "$1 (utilisateur $2, nœud $3)"],
   [/^(\S+) holds messages that the hub could not read: (\d+)$/, "$1 contient des messages que le hub n'a pas pu lire : $2"],
   [/^a foreign consumer$/, "un consommateur étranger"],
   [/^no consumer$/, "aucun consommateur"],
   [/^memory alarm: publishers are blocked$/, "alarme de mémoire : plus rien ne peut être publié"],
   [/^disk alarm: publishers are blocked$/, "alarme de disque : plus rien ne peut être publié"],
   [/^apart from (.*)$/, "séparé de $1"],
-  [/^policy (\S+) is not as this hub's configuration wants it: (.*)$/, "la politique $1 n'est pas celle de la configuration : $2"],
+  [/^policy (\S+) is not as this hub's configuration wants it: [^;]*$/, "la politique $1 n'est pas celle de la configuration"],
   [/^no TLS: (.*)$/, "pas de TLS : $1"],
   [/^no connection \((.*)\)$/, "pas de connexion ($1)"],
   [/^no answer in time$/, "pas de réponse à temps"],
@@ -33,10 +82,8 @@ const REASONS = [
   [/^it hung up: no broker is behind it$/, "il a raccroché : aucun broker n'est derrière lui"],
   [/^what answers there is no AMQP broker$/, "ce qui répond là n'est pas un broker AMQP"],
   [/^(\d+) lines were lost in the last minutes$/, "$1 lignes perdues dans les dernières minutes"],
-  [/^no line was lost lately$/, "aucune ligne perdue récemment"],
   [/^elasticsearch has no line of this machine$/, "Elasticsearch n'a aucune ligne de cette machine"],
   [/^shipping is (\d+) s behind$/, "l'envoi du journal a $1 s de retard"],
-  [/^shipped$/, "envoyé"],
   [/^a restart would not take it: (.*)$/, "un redémarrage le refuserait : $1"],
   [/^topology apply would not take it: (.*)$/, "topology apply le refuserait : $1"],
   [/^a restart would not find it \((.*)\)$/, "un redémarrage ne le trouverait pas ($1)"],
@@ -51,4 +98,9 @@ const REASONS = [
   [/^died \((.*)\)$/, "arrêté ($1)"],
 ];
 
-export const reason = (why) => (language() === "en" ? why : inFrench(why, REASONS));
+/** Returns a reason of /health. In French, names and numbers stay, and other unknown words are left out. */
+export function reason(why) {
+  if (language() === "en") return why;
+  const french = inFrench(why, REASONS, (english) => (english.includes(" ") || english === why ? "…" : english));
+  return french.includes("…") && !REASONS.some(([english]) => why.split("; ").some((each) => english.test(each))) ? "" : french;
+}

@@ -45,7 +45,7 @@ const FRENCH = [
   // What limits a search.
   [/^this machine only: (.*)$/, "cette machine seulement : $1"],
   [/^`hubex watch` has no event of it in the last 24 hours$/, "`hubex watch` n'en a aucun événement depuis 24 heures"],
-  [/^`hubex watch` does not answer at (.*)$/, "`hubex watch` ne répond pas à $1"],
+  [/^`hubex watch` does not answer at (\S+).*$/, "`hubex watch` ne répond pas à $1"],
   [/^these are the last (\d+) events only: ask for a shorter time$/, "seulement les $1 derniers événements : demandez une durée plus courte"],
   [/^(.*) is damaged: not all of it can be read$/, "$1 est abîmé : tout n'a pas pu être lu"],
 ];

@@ -7,32 +7,41 @@ import { text } from "./texts.js";
 
 const MOST_DOTS_A_SECOND = 20;
 const FLIGHT_MS = 900;
-const GONE_MS = 600_000; // a client that was silent for so long leaves the map
+const CELL = { width: 96, height: 52 }, HUB_ROW = 96;
 const SVG = "http://www.w3.org/2000/svg";
+
+/** Returns the places of the hub and of `count` clients: on a ring while their names fit there, else in rows. */
+function layout(count, width, height) {
+  const [across, down] = [width / 2 - CELL.width / 2, height / 2 - CELL.height], indexes = [...Array(count).keys()];
+  if (count * CELL.width * 0.8 <= 2 * Math.PI * Math.min(across, down)) {
+    const hub = { x: width / 2, y: height / 2 }, angle = (index) => (2 * Math.PI * index) / count - Math.PI / 2;
+    return { hub, height, isRing: true, places: indexes.map((index) => ({ x: hub.x + across * Math.cos(angle(index)), y: hub.y + down * Math.sin(angle(index)) })) };
+  }
+  const columns = Math.max(1, Math.floor(width / CELL.width));
+  const places = indexes.map((index) => ({ x: ((index % columns) + 0.5) * (width / columns), y: HUB_ROW + 16 + Math.floor(index / columns) * CELL.height }));
+  return { hub: { x: width / 2, y: 36 }, height: (places.at(-1)?.y ?? HUB_ROW) + CELL.height, isRing: false, places };
+}
 
 export async function show(main) {
   main.className = "";
-  const clients = new Map(); // id → {x, y, at, count}
-  let recent = [];
-  render(html`<svg class="map" viewBox="0 0 800 600" role="img" aria-label=${text("mapWhat")}><g></g><g></g></svg>`, main);
+  main.tabIndex = 0; // a large map scrolls
+  const clients = new Map(); // id → {x, y, busy}
+  let recent = [], hub = null, hasMoved = false;
+  render(html`<svg class="map" width="100%" role="img" aria-label=${text("mapWhat")}><g></g><g></g></svg>`, main);
   const picture = main.querySelector("svg"), [fixed, moving] = picture.children;
+  const add = (id) => clients.has(id) || clients.set(id, { busy: 0 });
 
   function draw() {
-    const now = Date.now();
-    for (const [id, client] of clients) if (now - client.at > GONE_MS) clients.delete(id);
-    const ids = [...clients.keys()].sort();
-    ids.forEach((id, index) => {
-      const angle = (2 * Math.PI * index) / ids.length - Math.PI / 2;
-      Object.assign(clients.get(id), { x: 400 + 300 * Math.cos(angle), y: 300 + 230 * Math.sin(angle) });
-    });
-    render(svg`${ids.map((id) => {
-        const { x, y, busy = 0 } = clients.get(id);
-        return svg`<line x1="400" y1="300" x2=${x} y2=${y} stroke-width=${1 + Math.min(12, busy / 4)}></line>`;
-      })}
-      <circle class="client" cx="400" cy="300" r="28"></circle><text x="400" y="300" text-anchor="middle">hub</text>
-      ${ids.map((id) => svg`<circle class="client" cx=${clients.get(id).x} cy=${clients.get(id).y} r="8"><title>${id}</title></circle>
-        <text x=${clients.get(id).x} y=${clients.get(id).y + 26} text-anchor="middle">${short(id)}</text>`)}
-      ${ids.length ? "" : svg`<text x="400" y="360" text-anchor="middle">${text("quietNow")}</text>`}`, fixed);
+    const ids = [...clients.keys()].sort((one, other) => short(one).localeCompare(short(other), "fr", { numeric: true }));
+    const laid = layout(ids.length, main.clientWidth, main.clientHeight);
+    hub = laid.hub;
+    picture.setAttribute("height", laid.height);
+    const all = ids.map((id, index) => Object.assign(clients.get(id), { id }, laid.places[index]));
+    render(svg`${all.filter(({ busy }) => laid.isRing || busy > 0.1).map(({ x, y, busy }) =>
+        svg`<line x1=${hub.x} y1=${hub.y} x2=${x} y2=${y} stroke-width=${1 + Math.min(12, busy / 4)}></line>`)}
+      <circle class="client" cx=${hub.x} cy=${hub.y} r="28"></circle><text x=${hub.x} y=${hub.y}>hub</text>
+      ${all.map(({ id, x, y }) => svg`<circle class="client" cx=${x} cy=${y} r="8"><title>${id}</title></circle><text x=${x} y=${y + 20}>${short(id)}</text>`)}
+      ${hasMoved ? "" : svg`<text x=${hub.x} y=${hub.y + 44}>${text("quietNow")}</text>`}`, fixed);
   }
 
   function fly(from, to, state) {
@@ -40,20 +49,26 @@ export async function show(main) {
     dot.setAttribute("r", "5");
     dot.setAttribute("class", `dot ${state}`);
     moving.append(dot);
-    const stops = [from, { x: 400, y: 300 }, ...(state === "refused" ? [from] : to ? [to] : [])];
+    const stops = [from, hub, ...(state === "refused" ? [from] : to ? [to] : [])];
     const flight = dot.animate(stops.map(({ x, y }) => ({ transform: `translate(${x}px, ${y}px)` })), { duration: FLIGHT_MS });
     flight.onfinish = () => dot.remove();
   }
 
   follow(() => "/api/map", {
+    clients: (ids) => {
+      clients.clear();
+      ids.forEach(add);
+      draw();
+    },
     message: (flows) => {
+      hasMoved = true;
       const now = Date.now();
       const total = flows.reduce((all, [, , , count]) => all + count, 0);
       recent = [...recent.filter((each) => now - each.at < 1000), { at: now, total }];
       const perSecond = recent.reduce((all, each) => all + each.total, 0);
-      for (const client of clients.values()) client.busy = 0.8 * (client.busy ?? 0);
+      for (const client of clients.values()) client.busy = 0.8 * client.busy;
       for (const [sender, recipient, , count] of flows) {
-        for (const id of [sender, recipient]) if (id) clients.set(id, { ...clients.get(id), at: now, busy: (clients.get(id)?.busy ?? 0) + count });
+        for (const id of [sender, recipient]) if (id && add(id)) clients.get(id).busy += count;
       }
       draw();
       if (perSecond <= MOST_DOTS_A_SECOND) {
@@ -63,5 +78,6 @@ export async function show(main) {
       }
     },
   });
+  addEventListener("resize", draw);
   draw();
 }

@@ -1,129 +1,101 @@
-// The operators' overview. It asks for the figures every two seconds; when the server is silent, the last ones stay.
+// "Exploitation", for whoever is woken at 3 a.m. From the top: do messages pass, whom to call, what went wrong.
+// It asks for the figures every two seconds; when the server is silent, the last ones stay.
 
-import { html, render, svg } from "/vendor/lit-html.js";
+import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
-import { reason } from "./health.js";
-import { said } from "./hub.js";
-import { operatorTabs } from "./operations.js";
+import { charts, clientDays, internals, number } from "./figures.js";
+import { advice, reason, sentence } from "./health.js";
+import { hour, short, span } from "./names.js";
+import { searching } from "./operations.js";
 import { locale, text } from "./texts.js";
 
-const EVERY_MS = 2000, TIMEOUT_MS = 15000, SPAN_SECONDS = 300;
-const LEFT = 44, RIGHT = 712, TOP = 12, BOTTOM = 176;
-
-const number = (value, digits = 0) => new Intl.NumberFormat(locale(), { maximumFractionDigits: digits }).format(value);
-const moment = (seconds, style) => new Intl.DateTimeFormat(locale(), style).format(1000 * seconds);
-const sum = (values) => values.reduce((all, value) => all + value, 0);
+const EVERY_MS = 2000, TIMEOUT_MS = 30000, CALLS_SHOWN = 5, NAMES_SHOWN = 6, DETAILS_SHOWN = 3;
 
 export async function show(main) {
-  main.className = "page stack overview";
-  let figures = null, problem = "", samples = [];
+  main.className = "page overview";
+  render(html`<h1>${text("overview")}</h1><div></div><section id="search" class="stack"></section><div></div>`, main);
+  const [, above, form, below] = main.children, search = searching(form);
+  let figures = null, problem = "";
+  const draw = () => {
+    render(html`${problem ? html`<p class="bad" role="alert">${problem}</p>` : ""}
+      ${figures ? firstScreen(figures, !problem, search) : html`<p class="quiet">${text("loading")}</p>`}`, above);
+    render(figures ? html`${clientDays(figures.clients, search)}${internals(figures)}` : "", below);
+  };
+  draw();
   while (true) {
+    const isFirst = !figures;
     try {
-      figures = await get("/api/overview", { signal: AbortSignal.timeout(TIMEOUT_MS) });
-      [problem, samples] = ["", withSample(samples, figures)];
+      [figures, problem] = [await get("/api/overview", { signal: AbortSignal.timeout(TIMEOUT_MS) }), ""];
     } catch (error) {
       if (error.status === 401) return location.assign("/");
       problem = error.status ? error.message : text("silent");
     }
-    render(html`${operatorTabs("overview")}
-      ${problem ? html`<p class="bad" role="alert">${problem}</p>` : ""}
-      ${figures ? page(figures, samples, !problem) : ""}`, main);
+    draw();
+    if (isFirst && location.search) form.scrollIntoView();
     await new Promise((resolve) => setTimeout(resolve, EVERY_MS));
   }
 }
 
-/** Returns the totals of the last five minutes, with the new one. A watch with a new file counts from 0 again. */
-function withSample(samples, { at, totals }) {
-  if (!totals || at <= samples.at(-1)?.at) return samples;
-  const [forwarded, refused] = [totals.counters.forwarded, totals.counters.refused].map((each) => sum(Object.values(each)));
-  const kept = samples.filter((each) => each.since === totals.since && each.at >= at - SPAN_SECONDS);
-  return [...kept, { at, since: totals.since, forwarded, refused }];
+const isCutOff = (call) => call.reason !== "not_acknowledging";
+// Test clients come and go: one gets a row only when something waits for it.
+const isIdle = (call) => call.is_test && !call.messages && !call.overdue;
+
+function firstScreen(figures, isFresh, search) {
+  const { at, passing, causes, last_forwarded_at: last } = figures;
+  const cut = figures.calls?.filter((call) => isCutOff(call) && !isIdle(call)) ?? [];
+  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : causes.length || cut.length ? "DEGRADED" : "UP";
+  const but = passing === "all" && cut.length ? text("exceptTo") + (cut.length > 1 ? counted(cut.length, "rooms") : short(cut[0].client)) : "";
+  const lastOne = last ? `${text("lastDelivery").replace("{}", span(at - last))} · ` : figures.minutes ? `${text("noDelivery")} · ` : "";
+  return html`<section id="verdict" class=${health}>
+      <h2 id="health" role="status">${isFresh ? text(`passing ${passing}`) + but : text("passing unknown")}</h2>
+      ${causes.length ? html`<ul id="causes">${causes.map(cause)}</ul>` : ""}
+      <p class="quiet">${lastOne}${text("updated")}${new Intl.DateTimeFormat(locale(), { timeStyle: "medium" }).format(1000 * at)}</p>
+    </section>
+    <section id="calls"><h2>${text("toCall")}</h2>${calls(figures)}</section>
+    ${wrong(figures, search)}
+    ${figures.minutes ? charts(figures.minutes, at) : ""}`;
 }
 
-function page(figures, samples, isFresh) {
-  const { totals, health } = figures;
-  const section = (id, title, content) => html`<section id=${id}><h2>${text(title)}</h2>${content}</section>`;
-  const ofWatch = (draw) => (totals ? draw() : html`<p class="warn">${text("uncounted")}${said(figures.watch)}</p>`);
-  const ofBroker = (draw) => (figures.broker ? html`<p class="warn">${text("brokerUnread")}${reason(figures.broker)}</p>` : draw());
-  return html`<div class="row">
-      <p id="health" role="status" class="badge ${isFresh ? health.health : "unknown"}">${text(isFresh ? health.health : "unknown")}</p>
-      <p class="quiet">${text("updated")}${moment(figures.at, { timeStyle: "medium" })}${totals ? ` · ${text("countedSince")}${moment(totals.since, { dateStyle: "medium", timeStyle: "short" })}` : ""}</p>
-    </div>
-    <div class="columns">
-      ${section("flows", "flows", ofWatch(() => flows(samples, figures.queues)))}
-      ${totals ? section("latency", "latency", latency(totals.latency)) : ""}
-      ${totals ? section("failures", "failures", failures(totals.counters)) : ""}
-      ${section("queues", "waiting", ofBroker(() => queues(figures.queues)))}
-      ${section("clients", "whoConnected", ofBroker(() => clients(figures.clients)))}
-      ${section("states", "parts", parts(health.parts))}
-    </div>`;
+const some = (all, most) => [...all.slice(0, most), ...(all.length > most ? [`+${all.length - most}`] : [])];
+
+function cause({ kind, health, names, details }) {
+  const said = some([...new Set(details.map(reason))].filter(Boolean), DETAILS_SHOWN).join(" · ");
+  const where = some(names.filter((name) => name !== "all"), NAMES_SHOWN).join(", ");
+  return html`<li><b class=${health}>${sentence(kind)}</b>
+    <p>${[where, said].filter(Boolean).join(" — ")}</p><p class="quiet">${advice(kind)}</p></li>`;
 }
 
-function flows(samples, waiting) {
-  const series = ["forwarded", "refused"].map((name) => ({
-    name, points: samples.slice(1).map((now, at) => [now.at, (now[name] - samples[at][name]) / (now.at - samples[at].at)]),
-  }));
-  return html`<div class="numbers">
-      ${series.map(({ name, points }) => html`<div id="rate-${name}"><span class=${name}>${text(`${name}Rate`)}</span>
-        <b>${points.length ? number(points.at(-1)[1], 1) : "…"}</b>${number(samples.at(-1)[name])} ${text("total")}</div>`)}
-      <div>${text("waitingInAll")}<b>${number(sum(waiting.map((queue) => queue.messages)))}</b></div>
-    </div>
-    ${chart(series, samples.at(-1).at)}`;
+function calls({ calls: all, causes, at }) {
+  if (!all) return html`<p>${text(causes.some((each) => each.kind === "broker") ? "allCutOff" : "callsUnknown")}</p>`;
+  const rows = all.filter((call) => !isIdle(call)).map((call) => callRow(call, at)), idle = all.filter(isIdle);
+  return html`${rows.length ? html`<ul>${rows.slice(0, CALLS_SHOWN)}</ul>` : html`<p class="good">${text("nobodyToCall")}</p>`}
+    ${rows.length > CALLS_SHOWN ? html`<details><summary>${counted(rows.length - CALLS_SHOWN, "moreCalls")}</summary><ul>${rows.slice(CALLS_SHOWN)}</ul></details>` : ""}
+    ${idle.length ? html`<p class="quiet">${text("idleTests")}${some(idle.map((call) => short(call.client)), NAMES_SHOWN).join(", ")}</p>` : ""}`;
 }
 
-function chart(series, now) {
-  const highest = Math.max(1, ...series.flatMap((each) => each.points.map((point) => point[1])));
-  const power = 10 ** Math.floor(Math.log10(highest)), top = [1, 2, 5, 10].find((step) => step * power >= highest) * power;
-  const x = (at) => RIGHT - ((now - at) / SPAN_SECONDS) * (RIGHT - LEFT), y = (value) => BOTTOM - (value / top) * (BOTTOM - TOP);
-  return html`<svg id="flow" role="img" aria-label=${text("chart")} viewBox="0 0 720 200">
-    ${[0, top / 2, top].map((level) => svg`<line x1=${LEFT} x2=${RIGHT} y1=${y(level)} y2=${y(level)}></line>
-      <text x=${LEFT - 6} y=${y(level) + 4} text-anchor="end">${number(level, 1)}</text>`)}
-    ${[5, 4, 3, 2, 1].map((minutes) => svg`<text x=${x(now - 60 * minutes)} y=${BOTTOM + 22} text-anchor="middle">−${minutes} min</text>`)}
-    ${series.map(({ name, points }) => svg`<polyline class=${name} points=${points.map(([at, value]) => `${x(at).toFixed(1)},${y(value).toFixed(1)}`).join(" ")}></polyline>`)}
-  </svg>`;
+/** Returns "2 dossiers". The text has its singular, "|", and its plural. */
+const counted = (count, name) => `${number(count)}\u00a0${text(name).split("|")[new Intl.PluralRules(locale()).select(count) === "one" ? 0 : 1]}`;
+
+function callRow(call, now) {
+  const cases = isCutOff(call) && call.cases ? counted(call.cases, "casesWait") : "";
+  const [lead = text("nothingWaiting"), ...more] = [cases, !cases && call.overdue && counted(call.overdue, "overdueMessages"),
+    call.messages && counted(call.messages, "inInbox")].filter(Boolean);
+  return html`<li class=${isCutOff(call) ? "cut" : "late"}>
+    <p><b title=${call.client}>${short(call.client)}</b> <b class=${isCutOff(call) ? "bad" : "warn"}>${text(`call ${call.reason}`)}</b>
+      ${call.is_test ? html`<span class="quiet">(${text("testClient")})</span>` : ""}<br>
+      ${call.since ? `${text("atLeastSince")} ${hour(call.since)} (${span(now - call.since)})` : ""}
+      <span class="quiet">${call.vhosts.join(", ")}</span></p>
+    <div><b>${lead}</b><p class="quiet">${more}</p></div>
+    <p class="phone">${call.phone ? telephone(call.phone) : html`<span class="quiet">${text("noPhone")}</span>`}</p></li>`;
 }
 
-const count = (value) => html`<td class="number">${number(value)}</td>`;
-const bar = (share, kind) => html`<td class="bar ${kind}"><svg viewBox="0 0 100 10" preserveAspectRatio="none" aria-hidden="true">
-  <rect width=${Math.max(0.5, 100 * share)} height="10"></rect></svg></td>`;
+/** Returns a link to dial, unless the directory has more than one plain number there. */
+const telephone = (phone) => (/^\+?[\d .-]+$/.test(phone) ? html`<a href="tel:${phone.replace(/[ .-]/g, "")}">${phone}</a>` : html`<b>${phone}</b>`);
 
-/** Returns a table, or the text `empty` if it has no rows. `heads` are names of texts; a "#" marks a column of numbers. */
-function table(title, heads, rows, empty) {
-  if (!rows.length) return html`<p>${text(empty)}</p>`;
-  const head = (name) => (name ? html`<th scope="col" class=${name.startsWith("#") ? "number" : ""}>${text(name.replace("#", ""))}</th>` : html`<td></td>`);
-  return html`<table aria-label=${text(title)}><thead><tr>${heads.map(head)}</tr></thead><tbody>${rows}</tbody></table>`;
-}
-
-function latency(cumulative) {
-  const bounds = Object.entries(cumulative), all = cumulative["+Inf"];
-  const rows = bounds.flatMap(([bound, upTo], at) => {
-    const messages = upTo - (bounds[at - 1]?.[1] ?? 0);
-    const name = bound === "+Inf" ? text("beyond") : `${text("within")} ${number(1000 * bound, 1)} ms`;
-    return messages ? [html`<tr><td>${name}</td>${bar(messages / all, bound <= 1 ? "" : "bad")}${count(messages)}</tr>`] : [];
-  });
-  return table("latency", ["", "", "#messages"], rows, "noDelivery");
-}
-
-function failures(counters) {
-  const found = ["refused", "parked", "retried", "discarded"].flatMap((name) => Object.entries(counters[name]).map((each) => [name, ...each]));
-  const most = Math.max(...found.map((each) => each[2]));
-  const rows = found.map(([name, label, messages]) => html`<tr><td>${text(name)} ${label}</td>${bar(messages / most, name)}${count(messages)}</tr>`);
-  return table("failures", ["what", "", "#messages"], rows, "nothingFailed");
-}
-
-function queues(waiting) {
-  const rows = waiting.map((queue) => html`<tr><td>${queue.name}</td>${bar(queue.messages / waiting[0].messages, queue.consumers ? "" : "warn")}
-    ${count(queue.messages)}${queue.consumers ? count(queue.consumers) : html`<td class="number warn">${text("noReader")}</td>`}</tr>`);
-  return table("waiting", ["queue", "", "#messages", "#readers"], rows, "nothingWaits");
-}
-
-function clients(connected) {
-  const rows = connected.map((client) => html`<tr><td>${client.id}</td><td>${client.vhost}</td>${count(client.connections)}</tr>`);
-  return table("whoConnected", ["client", "vhost", "#connections"], rows, "noClient");
-}
-
-function parts(all) {
-  const kind = (part) => text(`part ${part.kind}`).replace(/^part /, "");
-  const rows = all.map((part) => html`<tr><td>${kind(part)} ${part.name}</td><td class=${part.health}>${text(part.health)}</td><td>${reason(part.why)}</td></tr>`);
-  return table("parts", ["part", "state", "reason"], rows, "unknown");
+function wrong({ overdue, parked, minutes, at }, search) {
+  const refused = minutes && minutes.reduce((all, [minute, , count]) => all + (minute > at - 3660 ? count : 0), 0);
+  const figure = (state, count, since, colour) => html`<button id="count-${state}" @click=${() => search({ state, since })}>
+    <b class=${count ? colour : ""}>${count === null ? "?" : number(count)}</b> ${text(`count ${state}`)}</button>`;
+  return html`<section class="numbers" aria-label=${text("wrong")}>
+    ${figure("overdue", overdue, 86400, "bad")}${figure("refused", refused, 3600, "bad")}${figure("parked", parked, 86400, "warn")}</section>`;
 }

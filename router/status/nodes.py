@@ -10,6 +10,7 @@ from router.status.health import Health, Part, PartKind
 CUT_SECONDS: Final = 12.0
 """A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link for that long."""
 UNREACHED: Final = "it is stopped, or cut off from the other nodes"
+BLOCKED: Final = "publishers are blocked"
 NO_GUARD: Final = (
     "it has no guard, so a client can stop the hub by a transaction, and perhaps by AMQP 1.0: "
     "install the files of deploy/rabbitmq and restart it"
@@ -70,9 +71,9 @@ def _faults(node: Node, cluster: Sequence[Node], disconnected: Iterable[str]) ->
     if len(cluster) > 1 and sum(each.running for each in cluster) == 1:
         yield "it reaches no other node"
     if node.mem_alarm:
-        yield "memory alarm: publishers are blocked"
+        yield f"memory alarm: {BLOCKED}"
     if node.disk_free_alarm:
-        yield "disk alarm: publishers are blocked"
+        yield f"disk alarm: {BLOCKED}"
     if node.partitions:
         yield f"apart from {', '.join(node.partitions)}"
     guard = node.guard()

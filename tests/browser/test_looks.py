@@ -66,11 +66,9 @@ def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
         page.locator(".cm-content").fill('{"createCase": {"caseId": 5}}')
         expect(page.get_by_text("5 erreurs")).to_be_visible()
         look(page, "check", scheme)
-        page.goto(f"{site.url}/exploitation/apercu")
-        expect(page.locator("#health")).to_contain_text("EN SERVICE")
-        look(page, "overview", scheme)
         page.goto(f"{site.url}/exploitation")
-        expect(page.locator("table td").first).to_be_visible()
+        expect(page.locator("#health")).to_contain_text("Les messages passent")
+        expect(page.locator("#search td").first).to_be_visible()
         look(page, "operations", scheme)
         page.goto(f"{site.url}/exploitation?id=nobody")
         expect(page.get_by_text("Rien ne correspond.")).to_be_visible()
@@ -78,9 +76,9 @@ def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
         page.goto(f"{site.url}/carte")
         expect(page.get_by_text("Rien ne passe en ce moment.")).to_be_visible()
         look(page, "map-empty", scheme)
-        for sender, recipient in ((S, A), (A, B), (A, S)):
-            say(page, sender, recipient)
-        expect(page.locator(".map circle.client")).to_have_count(4)
+        expect(page.locator(".map circle.client")).to_have_count(len(site.hub.clients) + 1)
+        say(page, S, A)
+        expect(page.get_by_text("Rien ne passe en ce moment.")).to_be_hidden()
         look(page, "map", scheme)
 
 

@@ -21,7 +21,7 @@ SAID = {
         "pas remis : expiré dans q.in.message, son émetteur a été prévenu (500)"
     ),
     "this machine only: `hubex watch` does not answer at localhost:1 (refused)": (
-        "cette machine seulement : `hubex watch` ne répond pas à localhost:1 (refused)"
+        "cette machine seulement : `hubex watch` ne répond pas à localhost:1"
     ),
 }
 """What `hubex trace` says, and the pages in French."""
@@ -44,8 +44,8 @@ def test_stages_and_states_are_told_in_the_pages_language(site: Site, browser: B
         page.get_by_role("tab", name="Journal").click()
         expect(page.get_by_role("tabpanel")).to_contain_text("transmis et confirmé")
         page.goto(f"{site.url}/exploitation?id={identifier}")
-        page.locator("td button").first.click()
-        expect(page.locator("table")).to_contain_text("transmis et confirmé")
+        page.locator("#search td button").first.click()
+        expect(page.locator("#search table")).to_contain_text("transmis et confirmé")
 
         assert page.evaluate(SCRIPT, list(SAID)) == list(SAID.values())
         unchanged = [one for one, french in zip(ALL, page.evaluate(SCRIPT, ALL), strict=True) if one == french]

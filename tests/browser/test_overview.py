@@ -1,38 +1,49 @@
-"""The operators' overview, on a hub without any test client."""
+"""The operators' first page and the map, on a hub without any test client."""
 
 import json
+import re
+import time
 import urllib.error
 from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from http.client import HTTPConnection, HTTPResponse
+from typing import Any
+from urllib.parse import urlencode, urlsplit
 
 import pytest
-from playwright.sync_api import Browser, expect
+from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
-from tests.support.browser import ARTEFACTS, window
-from tests.support.hub import A, Hub, S, removed_afterwards, wait_until
+from router.core.clients import Client, Format
+from router.core.overdue import Deadline
+from tests.support.browser import SIZES, look, window
+from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
 from tests.support.ihm import Site
 from tests.support.pages import Guest, page
 
-MESSAGES = 40
+PHONE = "02 33 00 00 15"
+CLIENTS = (Client(A, phone=PHONE), Client(B), Client(S, format=Format.JSON, notices=False))
 REASONS = {
-    "not known: monitor.password is not set": "inconnu : monitor.password n'est pas renseigné",
+    "monitor.password is not set": "monitor.password n'est pas renseigné",
     "memory alarm: publishers are blocked; apart from rabbit@b": (
         "alarme de mémoire : plus rien ne peut être publié ; séparé de rabbit@b"
     ),
     "dispatch.00 stands still: 1 waiting, none settled for 31 s, held by a foreign consumer (user u, connection c, "
     "node n)": (
         "dispatch.00 n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un consommateur étranger "
-        "(utilisateur u, connexion c, nœud n)"
+        "(utilisateur u, nœud n)"
     ),
     "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
-    "a sentence that is not known": "a sentence that is not known",
+    "no TLS: the certificate has expired": "pas de TLS : …",
+    "a sentence that is not known, sorry": "",
 }
 """What /health says, and the page in French."""
 
 
 @pytest.fixture(scope="module")
 def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with Hub(cluster, tmp_path_factory.mktemp("hub"), vhost="overview") as hub, removed_afterwards(hub):
+    folder, deadlines = tmp_path_factory.mktemp("hub"), [Deadline("*", 2)]
+    with Hub(cluster, folder, CLIENTS, vhost="overview", deadlines=deadlines) as hub, removed_afterwards(hub):
         hub.apply()
         hub.start()
         site = Site(hub)
@@ -56,38 +67,111 @@ def test_only_an_operator_gets_the_figures(production: Site) -> None:
     assert [production.hub.get(path)[0] for path in ("/", "/overview.json")] == [404, 404]
 
 
-def test_the_overview_follows_the_hub_without_a_reload(production: Site, browser: Browser) -> None:
-    hub = production.hub
-    a, s = hub.party(A), hub.party(S)
-    ARTEFACTS.mkdir(parents=True, exist_ok=True)
-    with window(browser) as context:
+@contextmanager
+def opened_map(site: Site, guest: Guest) -> Iterator[HTTPResponse]:
+    with closing(HTTPConnection(urlsplit(site.url).netloc, timeout=60)) as connection:
+        connection.request("GET", "/api/map", headers={"Cookie": guest.cookie.partition(";")[0]})
+        with connection.getresponse() as stream:
+            yield stream
+
+
+def next_data(stream: HTTPResponse) -> Any:
+    def read() -> Any:
+        line = stream.readline()
+        return line.startswith(b"data: ") and json.loads(line[6:])
+
+    return wait_until("the map shows something", read)
+
+
+def test_an_operators_map_has_all_clients_and_a_guests_only_their_own(production: Site) -> None:
+    operator, guest = Guest(production.invite(operator=True)), Guest(production.invite(B))
+    a, b, s = map(production.hub.party, (A, B, S))
+    with opened_map(production, operator) as whole, opened_map(production, guest) as own:
+        assert (sorted(next_data(whole)), next_data(own)) == (sorted([A, B, S]), [B])
+        with opened_map(production, operator) as closed:  # closing one map once froze another
+            next_data(closed)
+        a.send(a.message(s))
+        assert next_data(whole) == [[A, S, "delivered", 1]]
+        a.send(a.message(b) | {"distributionKind": "none"})
+        assert next_data(whole) == [[A, "", "refused", 1]]
+        s.send(s.message(b))
+        assert next_data(own) == [[S, B, "delivered", 1]]
+    for party in (b, s):
+        party.take("message")
+
+
+def first_screen_shows(tab: Page, selector: str, *texts: str) -> None:
+    """Wait for the texts, and check that no scrolling is needed for them, wide or narrow."""
+    for text in texts:
+        expect(tab.locator(selector)).to_contain_text(text)
+    for pixels in SIZES.values():
+        tab.set_viewport_size(pixels)  # type: ignore[arg-type]
+        expect(tab.locator(selector)).to_be_in_viewport(ratio=1)
+
+
+def test_the_first_screen_names_a_client_that_has_stopped(production: Site, browser: Browser) -> None:
+    hub, operator = production.hub, Guest(production.invite(operator=True))
+    s = hub.party(S)
+    hub.party(A).close()
+    began = time.time()
+    for case in ("one", "two"):
+        message = json.dumps(s.message(A))
+        s.send(json.loads(re.sub(r'("caseId": "[^"]*)"', rf'\1{case}"', message)))
+    s.send(s.message("fr.health.nobody"))
+
+    def search(**asked: object) -> list[str]:
+        found = json.loads(operator.ask(f"/api/operations?{urlencode(asked)}"))["messages"]
+        return [message["outcome"] for message in found if message["recipient"] != B]
+
+    wait_until("both are overdue", lambda: search(state="overdue", to="SAMU 50") == ["delivered"] * 2)
+    assert search(**{"from": "SDIS 50"}) == ["refused", "delivered", "delivered"]
+    assert search(id="sdis 50", state="refused") == ["refused"]
+    assert search(**{"from": "SDIS 5"}) == search(**{"from": "SDIS 50"}, until=began - 600) == []
+    with window(browser, bypass_csp=True) as context:
         tab = context.new_page()
         tab.goto(production.invite(operator=True))
         tab.get_by_role("button", name="Entrer").click()
-
-        def shows(selector: str, text: str) -> None:
-            expect(tab.locator(selector)).to_contain_text(text)
-
-        shows("#health", "EN SERVICE")
-        shows("#rate-forwarded", "0 au total")
+        first_screen_shows(tab, "#health", "Les messages passent, sauf vers")
+        row = "SAMU 50 n'est pas connecté", "au moins depuis", "2 dossiers en attente", PHONE
+        first_screen_shows(tab, "#calls li >> nth=0", *row)
         expect(tab.locator("header")).not_to_contain_text("données fictives")
-        for _ in range(MESSAGES):
-            s.send(s.message(a))
-        s.send(s.message("fr.health.nobody"))
-        shows("#rate-forwarded", f"{MESSAGES} au total")
-        shows("#failures", "refusé 501")
-        shows("#queues", a.inbox("message"))
-        shows("#queues", "aucun lecteur")
-        shows("#clients", S)
-        shows("#states", "2 workers sur 2 en service")
-        points = "document.querySelector('polyline.forwarded').getAttribute('points').split(' ')"
-        wait_until("a line with a peak", lambda: len({each.partition(",")[2] for each in tab.evaluate(points)}) > 1)
-        reasons = tab.evaluate("async (all) => all.map((await import('/pages/health.js')).reason)", list(REASONS))
-        assert reasons == list(REASONS.values())
-        tab.screenshot(path=ARTEFACTS / "overview-fr.png")
+        expect(tab.locator("#chart-hour rect.forwarded").first).to_be_visible()  # from before the page was opened
+        expect(tab.locator("#clients tr", has_text="SDIS")).to_contain_text("1 × sans route (501)")
+        look(tab, "overview-client-stopped", "light")
+        tab.locator("#count-refused").click()
+        expect(tab.locator("#search td.delivered")).to_have_count(0)
+        expect(tab.locator("#search td.refused").first).to_be_visible()
+        script = "async ([name, all]) => all.map((await import('/pages/health.js'))[name])"
+        assert tab.evaluate(script, ["reason", list(REASONS)]) == list(REASONS.values())
+        assert tab.evaluate(script, ["sentence", ["new"]]) == ["Un composant du hub est en défaut (new)."]
         tab.get_by_role("button", name="English").click()
-        shows("#queues", "no reader")
-        hub.stop()
-        production.stop("watch")
-        shows("#health", "DOWN")
-        shows("#flows", "Messages are not counted: `hubex watch` does not answer")
+        expect(tab.locator("#calls")).to_contain_text("2 cases wait")
+
+
+@pytest.mark.covers("ihm", "router/status")
+def test_the_first_screen_names_a_broker_that_is_down_in_one_row(production: Site, browser: Browser) -> None:
+    hub, invitation = production.hub, production.invite(S, operator=True)
+    hub.disconnect()
+    with window(browser, "503", bypass_csp=True) as context:
+        context.request.post(f"{production.url}/api/enter", data=invitation.partition("#")[2])
+        tab = context.new_page()
+        hub.cluster.down()
+        try:
+            for is_restarted in (False, True):
+                if is_restarted:
+                    tab.goto("about:blank")
+                    production.stop("ihm")
+                    production.start("ihm")
+                tab.goto(f"{production.url}/exploitation")
+                first_screen_shows(tab, "#verdict", "Aucun message ne passe", "Le broker (RabbitMQ) est arrêté")
+                expect(tab.locator("#causes li")).to_have_count(1)
+                expect(tab.locator("#clients")).to_contain_text(PHONE)
+                expect(tab.locator("header select")).to_contain_text("SDIS")
+            look(tab, "overview-broker-down", "light")
+            tab.goto(f"{production.url}/c/{S}/")
+            expect(tab.locator("main")).to_contain_text("Le broker ne répond pas")
+            tab.goto(f"{production.url}/exploitation")
+        finally:
+            hub.cluster.up()
+        expect(tab.locator("#health")).to_contain_text("Les messages passent")
+        expect(tab.locator("#causes")).to_have_count(0)

@@ -122,9 +122,7 @@ def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
             for name in ("Write and read messages", "the overview")
         )
         assert invitation is not None and overview is not None, said
-        assert (
-            "<html" in page(int(invitation[2]), "/")[1] and "<html" in page(int(overview[2]), "/exploitation/apercu")[1]
-        )
+        assert "<html" in page(int(invitation[2]), "/")[1] and "<html" in page(int(overview[2]), "/exploitation")[1]
         invited = json.loads(Guest(invitation[1]).ask("/api/me"))
         assert {client["id"] for client in invited["clients"] if client["playable"]} == {SDIS, SAMU}
         assert invited["is_operator"]

@@ -2,14 +2,17 @@
 
 from typing import Any
 
-from ihm.overview import ConnectedClient, Overview, WaitingQueue, waiting
+from ihm.overview import Overview, WaitingQueue, waiting
 from router.broker.management import Management, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
+from router.core.clients import Client
+from router.core.version import Content
+from router.core.vhosts import HEALTH, Vhost
 from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
-from router.status.health import Health
 
 VHOST = "v"
+CONTENT = Content((Client("fr.health.a", vhosts=(VHOST,)),), vhosts=(Vhost(VHOST, "v3", HEALTH),))
 
 
 class Api(Management):
@@ -33,19 +36,17 @@ def gathering(api: Management | None) -> Overview:
     return Overview(Config(http=HttpConfig(port=1), watch=WatchConfig(port=1)), api and Monitor(api))
 
 
-def test_clients_are_the_users_that_are_not_the_hubs_own() -> None:
-    mine, other = {"user": "fr.health.a", "vhost": VHOST}, {"user": "fr.health.a", "vhost": "another"}
-    router = {"user": Config().broker.user, "vhost": VHOST}
-    watch = {"user": Config().watch.user, "vhost": VHOST}
-    found = gathering(Api([mine, mine, other, router, watch, {"vhost": VHOST}], [])).figures([VHOST])
-    assert found.clients == (ConnectedClient("fr.health.a", VHOST, 2),) and found.broker == ""
+def test_a_client_is_connected_only_on_a_vhost_of_the_hub() -> None:
+    for vhost in (VHOST, "another"):
+        (client,) = gathering(Api([{"user": "fr.health.a", "vhost": vhost}, {}], [])).figures(CONTENT).clients
+        assert client.is_connected is (vhost == VHOST)
 
 
 def test_the_longest_queues_first_and_none_that_is_empty() -> None:
     queues = [queue("a.in.message", 0), queue("b.in.message", 5, consumers=1), queue("hub.parked", 7), queue("x", None)]
     queues.append(queue("hub.probe", 2))  # expired, and told for a minute more: seen on 3.10.8
     queues.append(queue("hub.directory", 9))  # a stream: its versions wait for nobody
-    assert gathering(Api([], queues)).figures([VHOST]).queues == (
+    assert gathering(Api([], queues)).figures(CONTENT).queues == (
         WaitingQueue("hub.parked", VHOST, 7, 0),
         WaitingQueue("b.in.message", VHOST, 5, 1),
     )
@@ -55,12 +56,14 @@ def test_the_longest_queues_first_and_none_that_is_empty() -> None:
 def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
     api = Api([], [])
     several = gathering(api)
-    assert several.figures([VHOST]) is several.figures([VHOST]) and api.asked == 2
-    assert gathering(Api([], [], away=True)).figures([VHOST]).broker == "nobody there"
-    assert gathering(None).figures([VHOST]).broker == "monitor.password is not set"
+    assert several.figures(CONTENT) is several.figures(CONTENT) and api.asked == 2
+    found = gathering(Api([], [], away=True)).figures(CONTENT)
+    assert found.causes[-1].details == ("nobody there",)
+    assert (found.calls, found.parked, found.clients[0].is_connected) == (None, None, None)
+    assert gathering(None).figures(CONTENT).causes[-1].details == ("monitor.password is not set",)
 
 
-def test_a_router_and_a_watch_that_do_not_answer_are_said() -> None:
-    found = gathering(None).figures([VHOST])
-    assert found.health.health is Health.DOWN and found.health.parts[0].why.startswith("no answer at http://")
-    assert found.totals is None and found.watch.startswith("`hubex watch` does not answer")
+def test_without_a_router_and_a_watch_nothing_is_claimed() -> None:
+    found = gathering(Api([], [])).figures(CONTENT)
+    assert found.passing == "none" and found.causes[0].details[0].startswith("no answer at http://")
+    assert (found.totals, found.overdue, found.minutes) == (None, None, None)

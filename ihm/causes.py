@@ -1,0 +1,206 @@
+"""Says whether messages pass, what is wrong with the hub, and whom to call. Pure.
+
+One cause is one row. A part of the health report that is bad only because another one is gets no row of its own.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from enum import StrEnum
+from typing import Final
+
+from msgspec import Struct
+
+from admin.watch.api import Inbox
+from router.broker.monitor import QueueDepth
+from router.core.clients import Client
+from router.core.overdue import Reason
+from router.core.version import Content
+from router.names import MESSAGE, SHARD_QUEUE_PREFIX
+from router.status.health import Health, HealthReport, Part, PartKind
+from router.status.nodes import BLOCKED
+
+NOT_KNOWN: Final = "not known: "
+ASK_THE_BROKER: Final = frozenset(
+    {PartKind.REPLICA, PartKind.NODE, PartKind.QUEUES, PartKind.POLICIES, PartKind.LINK, PartKind.WATCH}
+)
+"""These parts are "not known" while the management API fails."""
+NEED_THE_BROKER: Final = ASK_THE_BROKER | {PartKind.HUB, PartKind.DIRECTORY, PartKind.MEMBERS, PartKind.BALANCER}
+BROKER, ALARM, MANAGEMENT = "broker", "alarm", "management"
+"""The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be asked."""
+IS_BLOCKED, NOT_ACKNOWLEDGING = "blocked", "not_acknowledging"
+"""The reasons for a call that are no reason of an overdue notice."""
+
+
+class Passing(StrEnum):
+    ALL = "all"
+    SOME = "some"
+    NONE = "none"
+
+
+class BrokerView(Struct, frozen=True):
+    """What the management API says. `connected` has (vhost, user). If it cannot be asked, `error` says why."""
+
+    connected: frozenset[tuple[str, str]] = frozenset()
+    queues: tuple[QueueDepth, ...] = ()
+    error: str = ""
+    is_unreachable: bool = False
+
+
+class Cause(Struct, frozen=True):
+    """One row. `kind` is that of its parts, `names` are theirs, and `details` their reasons in English."""
+
+    kind: str
+    health: Health
+    names: tuple[str, ...] = ()
+    details: tuple[str, ...] = ()
+
+
+class Call(Struct, frozen=True):
+    """A client that is cut off, or does not acknowledge. `since` is epoch seconds. `vhosts` are given unless it is so
+    on all of its own. `messages` lie in its inboxes. None: not known."""
+
+    client: str
+    phone: str
+    is_test: bool
+    reason: str
+    vhosts: tuple[str, ...]
+    since: float | None
+    messages: int
+    cases: int | None
+    overdue: int | None
+
+
+def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> tuple[Passing, list[Cause]]:
+    """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the watch is up to date."""
+    bad = [part for part in report.parts if part.health is not Health.UP]
+    unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)]
+    bad = [part for part in bad if part not in unknown]
+    if _is_broker_down(report, broker):
+        first = _cause(BROKER, Health.DOWN, _of(bad, PartKind.BALANCER) or _of(bad, PartKind.NODE))
+        return Passing.NONE, [first, *_by_kind(part for part in bad if part.kind not in NEED_THE_BROKER)]
+    causes, explained = [], set[PartKind]()
+    if alarms := [part for part in _of(bad, PartKind.NODE) if BLOCKED in part.why]:  # one node's blocks all nodes
+        causes.append(_cause(ALARM, Health.DOWN, alarms))
+        bad = [part for part in bad if part not in alarms]
+        explained |= {PartKind.QUEUES, PartKind.WATCH}
+    is_stopped = _is_down(bad, PartKind.HUB) and not _is_dispatched(broker)
+    if _is_down(bad, PartKind.HUB):
+        reasons = _of(bad, PartKind.REPLICA) or _of(bad, PartKind.HUB)
+        health = Health.DOWN if is_stopped else Health.DEGRADED
+        causes.append(Cause(PartKind.HUB, health, (), _cause("", health, reasons).details))
+        explained |= {PartKind.REPLICA, PartKind.QUEUES} if is_stopped else {PartKind.REPLICA}
+    if watch_error and not (alarms or is_stopped):
+        causes.append(Cause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))
+        explained.add(PartKind.WATCH)
+    if broker.error or unknown:
+        causes.append(Cause(MANAGEMENT, Health.DEGRADED, (), (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),)))
+    # The hub's own part only counts its workers, and a broken link is among the calls.
+    explained |= {PartKind.HUB} if broker.error else {PartKind.HUB, PartKind.LINK}
+    causes += _by_kind(part for part in bad if part.kind not in explained)
+    if alarms or is_stopped:
+        return Passing.NONE, causes
+    is_held_up = any(cause.kind in (PartKind.QUEUES, PartKind.BALANCER) for cause in causes)
+    return Passing.SOME if is_held_up else Passing.ALL, causes
+
+
+def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
+    """Return whether all nodes are down, or two witnesses say so: the broker's port, the workers, its API."""
+    nodes, workers = _of(report.parts, PartKind.NODE), _of(report.parts, PartKind.REPLICA)
+    if nodes and all(node.health is Health.DOWN for node in nodes):
+        return True
+    has_no_worker = bool(workers) and _is_down(report.parts, PartKind.HUB)
+    return _is_down(report.parts, PartKind.BALANCER) + has_no_worker + broker.is_unreachable >= 2
+
+
+def _is_dispatched(broker: BrokerView) -> bool:
+    """Return whether every dispatch queue has a consumer, as it has while a router runs on any machine."""
+    consumers = [queue.consumers for queue in broker.queues if queue.name.startswith(SHARD_QUEUE_PREFIX)]
+    return bool(consumers) and all(consumers)
+
+
+def _of(parts: Iterable[Part], kind: PartKind) -> list[Part]:
+    return [part for part in parts if part.kind is kind]
+
+
+def _is_down(parts: Iterable[Part], kind: PartKind) -> bool:
+    return any(part.health is Health.DOWN for part in _of(parts, kind))
+
+
+def _by_kind(parts: Iterable[Part]) -> list[Cause]:
+    bad = list(parts)
+    return [_cause(kind, Health.DEGRADED, _of(bad, kind)) for kind in dict.fromkeys(part.kind for part in bad)]
+
+
+def _cause(kind: str, health: Health, parts: Sequence[Part]) -> Cause:
+    names, details = dict.fromkeys(part.name for part in parts), dict.fromkeys(part.why for part in parts)
+    return Cause(kind, health, tuple(names), tuple(details))
+
+
+def find_calls(content: Content, broker: BrokerView, inboxes: Iterable[Inbox] | None) -> list[Call]:
+    """Return one call for each client that needs one: real clients first, then by what waits, then the latest first.
+
+    `inboxes` are those of the watch; None if it does not know."""
+    queues = {(queue.vhost, queue.name): queue for queue in broker.queues}
+    known = None if inboxes is None else {(inbox.vhost, inbox.client): inbox for inbox in inboxes}
+    linked = {(link.vhost, link.client) for link in content.links}
+    calls = []
+    for client in content.clients:
+        places = {
+            vhost: _Place(
+                queue,
+                (known or {}).get((vhost, client.id)) or Inbox(vhost, client.id),
+                (vhost, client.id) in broker.connected,
+                (vhost, client.id) in linked,
+            )
+            for vhost in client.vhosts
+            # After a move, messages may still wait where it no longer receives.
+            if (queue := queues.get((vhost, client.inbox(MESSAGE)))) and (client.receives_on(vhost) or queue.messages)
+        }
+        if (call := _call(client, places, is_watched=known is not None)) is not None:
+            calls.append(call)
+    return sorted(calls, key=lambda call: (call.is_test, -(call.cases or 0), -call.messages, -(call.since or 0)))
+
+
+class _Place(Struct, frozen=True):
+    """A client's inbox for messages in one vhost."""
+
+    queue: QueueDepth
+    inbox: Inbox
+    is_connected: bool
+    is_linked: bool
+
+    def judge(self, client: Client) -> tuple[str, float | None]:
+        """Return the reason for a call, or "", and since when it holds."""
+        inbox = self.inbox
+        if client.blocked:
+            return IS_BLOCKED, inbox.absent_since
+        if not self.is_connected:
+            return Reason.LINK_DOWN if self.is_linked else Reason.NOT_CONNECTED, inbox.absent_since
+        # The queue's count of consumers is seconds old: it takes a second sign that the client has not just come.
+        if not self.queue.consumers and (inbox.unread_since or self.queue.messages):
+            return Reason.NOT_READING, inbox.unread_since
+        if 0 < inbox.held <= self.queue.messages:
+            return Reason.NOT_READING, inbox.overdue_delivered_at
+        return NOT_ACKNOWLEDGING if inbox.overdue and client.acknowledges else "", inbox.overdue_delivered_at
+
+
+def _call(client: Client, places: Mapping[str, _Place], *, is_watched: bool) -> Call | None:
+    judged = {vhost: found for vhost, place in places.items() if (found := place.judge(client))[0]}
+    if not judged:
+        return None
+    worst = min(judged, key=lambda vhost: (judged[vhost][0] == NOT_ACKNOWLEDGING, -places[vhost].queue.messages))
+    reason, since = judged[worst]
+    vhosts = tuple(vhost for vhost in judged if judged[vhost][0] == reason)
+    bad = [places[vhost] for vhost in judged]
+    # Cases that it took before it was cut off, and never acknowledged, do not wait for it.
+    cases = sum(min(each.inbox.cases, each.queue.messages) for each in bad)
+    return Call(
+        client.id,
+        client.phone,
+        client.test,
+        reason,
+        vhosts if len(vhosts) < len(places) else (),
+        since,
+        sum(each.queue.messages for each in bad),
+        cases if is_watched else None,
+        sum(each.inbox.overdue for each in bad) if is_watched else None,
+    )
