@@ -99,8 +99,10 @@ class Daily:
         return [
             ClientDay(
                 client,
-                *(counts[client, name].get("", 0) / 1000 for name in (_CONNECTED, _OBSERVED)),
-                *(counts[client, name].get("", 0) for name in (_SENT, _RECEIVED)),
+                connected_seconds=counts[client, _CONNECTED].get("", 0) / 1000,
+                observed_seconds=counts[client, _OBSERVED].get("", 0) / 1000,
+                sent=counts[client, _SENT].get("", 0),
+                received=counts[client, _RECEIVED].get("", 0),
                 refused=counts[client, _REFUSED],
                 acknowledged=sum(counts[client, _WAITED].values()),
                 median_seconds=_percentile_seconds(counts[client, _WAITED], 50),
