@@ -31,7 +31,8 @@ def register(app: typer.Typer) -> None:
 def run(context: typer.Context, config: ConfigFile = None) -> None:
     """Serve the web pages: the operators' overview and search, and the test interface.
 
-    Without a further command it serves the pages until Ctrl-C. Nobody enters without an invitation."""
+    Without a further command it serves the pages until Ctrl-C. Guests enter by invitation; operators too, unless
+    `login.issuer` names their identity provider."""
     context.obj = config
     if context.invoked_subcommand is not None:
         return
@@ -58,6 +59,8 @@ def invite(
     if not clients and not operator:
         fail("name at least one client, or say --operator")
     with _access(context, config) as (settings, access):
+        if operator and settings.login.issuer:
+            fail(f"operators log in by the identity provider, not by invitation: {settings.ihm.address}/login")
         _note(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator)
         say(f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator)}")
 
@@ -65,7 +68,7 @@ def invite(
 def revoke(
     context: typer.Context, guest: Annotated[str, typer.Argument(metavar="NAME")], config: ConfigFile = None
 ) -> None:
-    """End all invitations for a name, at once, in every browser.
+    """End all invitations and logins of a name, at once, in every browser.
 
     Also lists the keys that this guest downloaded, even after the invitation has expired: they work until revoked."""
     from ihm.downloads import downloaded_keys
@@ -75,7 +78,7 @@ def revoke(
         _note(settings, "ihm revoke", guest=guest)
         ended = access.revoke(guest)
         if ended:
-            say(f"{ended} invitation{'s' if ended > 1 else ''} ended")
+            say(f"{ended} invitations or logins ended" if ended > 1 else "1 invitation or login ended")
         keys = downloaded_keys(Audit.of(settings), guest)
     if keys:
         with failing(PkiError):
@@ -83,7 +86,7 @@ def revoke(
     elif ended:
         say("The audit log shows no key that this guest downloaded.")
     else:
-        fail(f"nobody is invited by this name: {printable(guest)}")
+        fail(f"nobody is invited or logged in by this name: {printable(guest)}")
 
 
 def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
@@ -118,7 +121,7 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
 
 
 def guests(context: typer.Context, config: ConfigFile = None) -> None:
-    """List the current guests and when their invitations end."""
+    """List the current guests and logins, and when they end."""
     with _access(context, config) as (_, access):
         invited = access.guests()
     for guest in invited:

@@ -1,4 +1,4 @@
-"""Who may enter: invitations, and the browsers that accepted one.
+"""Who may enter: invitations, the browsers that accepted one, and those that logged in (`ihm.login`).
 
 An invitation is a link with a token behind `#`, which no server log and no proxy sees. The page asks for one click
 before it enters, so that a mail scanner that opens links uses nothing up. Tokens and cookies are kept as digests only.
@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from msgspec import Struct, json
+from msgspec.structs import replace
 
 from admin.watch.database import open_database
 from router.observe.person import Person, Source
@@ -29,12 +30,14 @@ CREATE TABLE IF NOT EXISTS invitation (
 CREATE TABLE IF NOT EXISTS session (
     cookie TEXT PRIMARY KEY, token TEXT NOT NULL REFERENCES invitation (token) ON DELETE CASCADE
 ) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS login (cookie TEXT PRIMARY KEY, name TEXT NOT NULL, ends_at REAL NOT NULL) WITHOUT ROWID;
 """
 _GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
+_LOGIN: Final = "SELECT name, ends_at FROM login WHERE ends_at > ?"
 
 
 class Guest(Struct, frozen=True):
-    """An invited person, who may act as or look at `clients`. `ends_at` is epoch seconds.
+    """A person who may act as or look at `clients`. `ends_at` is epoch seconds.
 
     An operator sees the state of every message, but no body.
     """
@@ -43,11 +46,12 @@ class Guest(Struct, frozen=True):
     clients: tuple[str, ...]
     is_operator: bool
     ends_at: float
+    source: Source = Source.INVITATION
 
     @property
     def person(self) -> Person:
         """Who this is, for the audit log."""
-        return Person(self.name, Source.INVITATION)
+        return Person(self.name, self.source)
 
 
 class Access:
@@ -70,13 +74,22 @@ class Access:
         return token
 
     def revoke(self, name: str) -> int:
-        """End the invitations of this name and their sessions. Return how many there were."""
-        return self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
+        """End the invitations of this name with their sessions, and its logins. Return how many there were."""
+        logins = self._database.execute("DELETE FROM login WHERE name = ?", (name,)).rowcount
+        return logins + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
 
     def guests(self) -> list[Guest]:
-        """Return the current guests, newest first, after deleting expired invitations."""
+        """Return who is logged in, then the current guests, newest first, after deleting expired invitations."""
         self._database.execute("DELETE FROM invitation WHERE ends_at < ?", (time.time(),))
-        return [_guest(row) for row in self._database.execute(f"{_GUEST} ORDER BY ends_at DESC")]
+        logins = self._database.execute(f"{_LOGIN} ORDER BY ends_at DESC", (time.time(),)).fetchall()
+        return [*map(_operator, logins), *map(_guest, self._database.execute(f"{_GUEST} ORDER BY ends_at DESC"))]
+
+    def log_in(self, name: str, seconds: float) -> str:
+        """Begin the session of an operator whom the identity provider knows, and return its cookie."""
+        cookie, now = secrets.token_urlsafe(TOKEN_BYTES), time.time()
+        self._database.execute("DELETE FROM login WHERE ends_at <= ?", (now,))
+        self._database.execute("INSERT INTO login VALUES (?, ?, ?)", (_digest(cookie), name, now + seconds))
+        return cookie
 
     def enter(self, token: str) -> str | None:
         """Exchange an invitation's token for a session cookie; return None if it is unknown, revoked or expired."""
@@ -88,7 +101,9 @@ class Access:
         return cookie if added.rowcount else None
 
     def guest(self, cookie: str) -> Guest | None:
-        """Return the guest that a cookie belongs to, or None if the invitation has ended."""
+        """Return the guest that a cookie belongs to, or None if the invitation or the login has ended."""
+        if login := self._database.execute(f"{_LOGIN} AND cookie = ?", (time.time(), _digest(cookie))).fetchone():
+            return _operator(login)
         row = self._database.execute(
             f"{_GUEST} JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
             (_digest(cookie), time.time()),
@@ -105,6 +120,19 @@ class Access:
     def leave(self, cookie: str) -> None:
         """End a session. The invitation's link still works."""
         self._database.execute("DELETE FROM session WHERE cookie = ?", (_digest(cookie),))
+        self._database.execute("DELETE FROM login WHERE cookie = ?", (_digest(cookie),))
+
+
+def in_force(guest: Guest | None, has_provider: bool) -> Guest | None:
+    """Return a guest with the rights that count now: operators come from the provider if there is one, else from
+    invitations. Return None if no right is left."""
+    if guest is None or not guest.is_operator or (guest.source is Source.PROVIDER) == has_provider:
+        return guest
+    return replace(guest, is_operator=False) if guest.clients else None
+
+
+def _operator(row: tuple[str, float]) -> Guest:
+    return Guest(row[0], (), True, row[1], Source.PROVIDER)
 
 
 def _guest(row: tuple[str, str, int, float]) -> Guest:

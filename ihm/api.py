@@ -4,7 +4,7 @@ import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any, Final
 from uuid import uuid4
 
@@ -30,7 +30,7 @@ from ihm.operations import flows, operations, overview
 from ihm.parties import Party
 from ihm.players import Player
 from ihm.preview import preview
-from ihm.requests import COOKIE, ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
+from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import connection_steps, facts, message_steps
 from router.core.clients import Format as ClientFormat
 from router.observe.audit import Audit
@@ -46,27 +46,6 @@ SEND_SECONDS: Final = 30.0
 
 
 # ---- who am I ------------------------------------------------------------------------------------
-
-
-async def enter(request: Request) -> Response:
-    """Accept an invitation: exchange its token for a cookie."""
-    hub = hub_of(request)
-    cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
-    if cookie is None or (guest := hub.access.guest(cookie)) is None:
-        raise ApiError(401, "Cette invitation n'est plus valable.", "This invitation is no longer valid.")
-    Audit.of(hub.parties.config, guest.person).note("ihm enter", guest=guest.name, clients=guest.clients)
-    entered = answer({"clients": guest.clients})
-    is_secure = request.url.scheme == "https" or hub.parties.config.ihm.url.startswith("https:")
-    seconds = int(guest.ends_at - datetime.now(UTC).timestamp())
-    entered.set_cookie(COOKIE, cookie, max_age=seconds, httponly=True, samesite="strict", secure=is_secure)
-    return entered
-
-
-async def leave(request: Request) -> Response:
-    hub_of(request).access.leave(request.cookies.get(COOKIE, ""))
-    left = answer({})
-    left.delete_cookie(COOKIE)
-    return left
 
 
 async def me(request: Request) -> Response:
@@ -301,8 +280,6 @@ async def alive(_: Request) -> Response:
 
 ROUTES: Final = [
     Route("/livez", alive),
-    Route("/api/enter", enter, methods=["POST"]),
-    Route("/api/leave", leave, methods=["POST"]),
     Route("/api/me", me),
     Route("/api/c/{client}/messages", messages),
     Route("/api/c/{client}/messages", publish, methods=["POST"]),

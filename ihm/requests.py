@@ -3,7 +3,7 @@
 Whoever is not invited for a client gets the same 404 as for one that does not exist.
 """
 
-from typing import Any, Final, TypeVar
+from typing import Any, Final, Literal, TypeVar
 
 import msgspec
 import orjson
@@ -11,7 +11,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
 
-from ihm.access import Guest
+from ihm.access import Guest, in_force
 from ihm.hub import Hub
 from ihm.parties import Party
 
@@ -39,14 +39,38 @@ def hub_of(request: Request) -> Hub:
 def find_guest(request: Request) -> Guest | None:
     """Return who asks, or None without a valid invitation. Each call reads the file, so it sees a revocation."""
     access, (scheme, _, token) = hub_of(request).access, request.headers.get("authorization", "").partition(" ")
-    return access.bearer(token.strip()) if scheme.lower() == "bearer" else access.guest(request.cookies.get(COOKIE, ""))
+    found = (
+        access.bearer(token.strip()) if scheme.lower() == "bearer" else access.guest(request.cookies.get(COOKIE, ""))
+    )
+    return in_force(found, has_provider(request))
+
+
+def has_provider(request: Request) -> bool:
+    return bool(hub_of(request).parties.config.login.issuer)
+
+
+def set_cookie(
+    request: Request,
+    response: Response,
+    name: str,
+    value: str,
+    seconds: int,
+    samesite: Literal["strict", "lax"] = "strict",
+) -> None:
+    """Set a cookie that no script reads, and that needs TLS if the pages have it."""
+    is_secure = request.url.scheme == "https" or hub_of(request).parties.config.ihm.url.startswith("https:")
+    response.set_cookie(name, value, max_age=seconds, httponly=True, samesite=samesite, secure=is_secure)
 
 
 def guest_of(request: Request) -> Guest:
     """Return the guest who makes the request. Raises ApiError (401)."""
     guest = find_guest(request)
     if guest is None:
-        raise ApiError(401, "Ouvrez le lien de votre invitation.", "Open the link of your invitation.")
+        raise ApiError(
+            401,
+            "Ouvrez le lien de votre invitation, ou connectez-vous.",
+            "Open the link of your invitation, or log in.",
+        )
     return guest
 
 

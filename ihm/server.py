@@ -28,6 +28,7 @@ from ihm.body_limit import BodyLimit
 from ihm.following import Following
 from ihm.history import History
 from ihm.hub import Hub
+from ihm.login import CALLBACK, Login
 from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
@@ -75,6 +76,8 @@ class SecurityMiddleware:
 
 def _is_foreign(request: Request) -> bool:
     """Return whether the request's Origin is another site. Browsers omit that header only for reads."""
+    if request.scope["path"] == CALLBACK:  # it comes from the identity provider's site; its state protects it
+        return False
     origin = request.headers.get("origin")
     return origin is not None and urlsplit(origin).netloc != request.headers.get("host")
 
@@ -121,6 +124,7 @@ def application(config: Config) -> Starlette:
         routes=[
             *api.ROUTES,
             *robot_api.ROUTES,
+            *Login(config).routes(),
             *serving.ROUTES,
             Mount("/pages", StaticFiles(directory=PAGES)),
             Mount("/vendor", StaticFiles(directory=VENDOR)),

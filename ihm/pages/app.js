@@ -2,6 +2,7 @@
 
 import { html, nothing, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
+import { askLogin, loginButton, logoutButton } from "./login.js";
 import { short } from "./names.js";
 import { showPlayer } from "./player.js";
 import { language, otherLanguage, text } from "./texts.js";
@@ -43,6 +44,7 @@ function head(guest, client) {
           ${guest.clients.map((each) => html`<option value=${each.name} ?selected=${each.name === client}>${short(each.id)} · ${each.vhost}</option>`)}
         </select>`
       : ""}
+    ${logoutButton()}
     <button class="plain" lang=${language() === "fr" ? "en" : "fr"} @click=${() => { otherLanguage(); location.reload(); }}>${text("other")}</button>`;
 }
 
@@ -71,6 +73,7 @@ function welcome(main, guest) {
       <p>${text("enterWhat")}</p>
       ${guest ? guest.clients.map((each) => html`<p><a href=${of(each.name)}>${short(each.id)} · ${each.vhost}</a></p>`) : html`<p>${text("invitation")}</p>`}
       ${guest?.is_operator ? html`<p><a href="/exploitation">${text("overview")}</a></p>` : ""}
+      ${loginButton()}
       <p><a href="/verifier">${text("checkFree")}</a></p>
     </div>`, main);
 }
@@ -83,7 +86,7 @@ async function start() {
   const token = location.pathname === "/" ? location.hash.slice(1) : "";
   let guest;
   try {
-    guest = await get("/api/me", {}); // null for whoever was not invited
+    [guest] = await Promise.all([get("/api/me", {}), askLogin()]); // null for whoever was not invited
   } catch {
     render(html`<p class="bad" role="alert">${text("silent")}</p>`, main);
     setTimeout(() => location.reload(), 3000);

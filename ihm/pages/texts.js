@@ -27,6 +27,7 @@ const TEXTS = {
   enterTitle: ["Vous êtes invité", "You are invited"], enter: ["Entrer", "Enter"],
   enterWhat: ["Les pages du hub entre services d'urgence : messages d'essai, vérification, exploitation.", "The pages of the hub between emergency services: test messages, checks, operations."],
   invitation: ["Ouvrez le lien de votre invitation pour entrer.", "Open the link of your invitation to enter."],
+  logIn: ["Se connecter comme exploitant", "Log in as an operator"], logOut: ["Se déconnecter", "Log out"],
   checkFree: ["Vérifier un message se fait sans invitation.", "Checking a message needs no invitation."],
   steps: ["Raccorder ce client", "Connect this client"], connected: ["connecté au broker", "connected to the broker"],
   reads: ["lit ses trois boîtes", "reads its three inboxes"], firstAccepted: ["premier message accepté", "first message accepted"],

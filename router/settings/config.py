@@ -149,6 +149,7 @@ def _contradictions(config: Config) -> Iterable[SettingsFault]:
     if config.elasticsearch.api_key and config.elasticsearch.api_key_file:
         yield SettingsFault("elasticsearch.api_key", "is set beside api_key_file", "one of the two")
     yield from _tls_contradictions(config.broker, config.management)
+    yield from _login_contradictions(config)
     if config.broker.user == config.management.user:
         yield SettingsFault("management.user", "is also broker.user", "an administrator apart from the router's user")
     if config.monitor.user in (config.broker.user, config.management.user):
@@ -185,6 +186,28 @@ def _tls_contradictions(broker: BrokerConfig, management: ManagementConfig) -> I
     if address.scheme == "http" and not management.plain_http and not _is_loopback(address.hostname or ""):
         allowed = "https://, or http:// on loopback; management.plain_http where nobody else can listen"
         yield SettingsFault("management.url", "would send passwords in the clear", allowed)
+
+
+def _login_contradictions(config: Config) -> Iterable[SettingsFault]:
+    login = config.login
+    if login.client_secret and login.client_secret_file:
+        yield SettingsFault("login.client_secret", "is set beside client_secret_file", "one of the two")
+    if login.issuer and not is_private_way(login.issuer):
+        yield SettingsFault("login.issuer", "would get secrets in the clear", "https://, or http:// on loopback")
+    if login.issuer and not login.operator_groups:
+        yield SettingsFault("login.operator_groups", "is empty, so nobody could log in", "the names of groups")
+    if login.issuer and not is_private_way(config.ihm.address):
+        allowed = "the https:// address at which people reach the pages, or http:// on loopback"
+        yield SettingsFault("ihm.url", "is no address that the provider can send a login to", allowed)
+
+
+def is_private_way(url: str) -> bool:
+    """Return whether nobody else can read what is sent to a URL: it has TLS, or stays on this machine."""
+    try:
+        address = urlsplit(url)
+    except ValueError:
+        return False
+    return address.scheme == "https" or (address.scheme == "http" and _is_loopback(address.hostname or ""))
 
 
 def _is_host(host: str) -> bool:

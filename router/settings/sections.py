@@ -363,6 +363,44 @@ class IhmConfig(_Section, frozen=True):
         return self.url or f"http://{f'[{self.host}]' if ':' in self.host else self.host}:{self.port}"
 
 
+class LoginConfig(_Section, frozen=True):
+    # Off: operators enter by invitation. docs/login.md
+    issuer: Annotated[
+        str,
+        Meta(
+            pattern=r"^(https?://[^/\s@]+(/[^\s?#]*)?)?$",
+            description="The OpenID Connect provider by which operators log in, as it names itself.",
+        ),
+    ] = ""
+    client_id: Annotated[str, Meta(min_length=1, description="The hub's name at the provider.")] = "hubex"
+    # Without one the hub is a public client, which PKCE alone protects.
+    client_secret: Annotated[str, Meta(description="Its secret; or give `client_secret_file`.", extra=_IS_SECRET)] = ""
+    client_secret_file: Annotated[str, Meta(description="A file that holds the secret.", extra=_IS_FILE)] = ""
+    # There is no default: a provider knows many more people than the operators.
+    operator_groups: Annotated[
+        tuple[Annotated[str, Meta(min_length=1)], ...], Meta(description="Whoever is in one of these is an operator.")
+    ] = ()
+    groups_claim: Annotated[
+        str, Meta(min_length=1, description="The claim that has a person's groups; dots lead into a claim.")
+    ] = "groups"
+    name_claim: Annotated[
+        str, Meta(min_length=1, description="The claim that names a person in the audit log; without it, `sub`.")
+    ] = "preferred_username"
+    # `groups` is no standard scope, and some providers refuse a scope that they do not know.
+    scopes: Annotated[tuple[str, ...], Meta(description="Scopes to ask for, beside `openid`.")] = ("profile",)
+    # A shift.
+    session_seconds: Annotated[int, Meta(ge=1, le=DAY_SECONDS, description="How long a login lasts.")] = 8 * 3600
+    ca_file: Annotated[
+        str, Meta(description="TLS: the authorities of the provider, PEM; without, the system's.", extra=_IS_FILE)
+    ] = ""
+    # Direct, because requests have the client's secret.
+    proxy: Annotated[str, _PROXY] = ""
+
+    def secret(self) -> str:
+        """Return the client's secret, from the setting or its file, or "". Raises ConfigError."""
+        return read_secret("login.client_secret_file", self.client_secret, self.client_secret_file)
+
+
 class ElasticsearchConfig(_Section, frozen=True):
     # Off: nothing checks whether the log is shipped.
     url: Annotated[
@@ -413,6 +451,7 @@ class Config(_Section, frozen=True):
     log: LogConfig = LogConfig()
     watch: WatchConfig = WatchConfig()
     ihm: IhmConfig = IhmConfig()
+    login: LoginConfig = LoginConfig()
     elasticsearch: ElasticsearchConfig = ElasticsearchConfig()
     otlp: OtlpConfig = OtlpConfig()
 

@@ -1,5 +1,7 @@
 """What `hubex ihm revoke` says about the keys that a guest downloaded."""
 
+import pytest
+
 from deploy.pki.authority import Authority
 from ihm.downloads import note_download
 from router.observe.audit import Audit
@@ -38,6 +40,15 @@ def test_revoke_says_when_no_key_was_downloaded(shell: Shell) -> None:
     shell("ihm", "invite", A, "--for", "marie")
     assert shell("ihm", "revoke", "marie")[:2] == (
         0,
-        ["1 invitation ended", "The audit log shows no key that this guest downloaded."],
+        ["1 invitation or login ended", "The audit log shows no key that this guest downloaded."],
     )
     assert shell("ihm", "revoke", "marie")[0] == 2
+
+
+def test_beside_an_identity_provider_nobody_is_invited_as_operator(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HUBEX_LOGIN", '{"issuer": "https://id.example.org", "operator_groups": ["operators"]}')
+    code, _, error = shell("ihm", "invite", "--operator", "--for", "marie")
+    assert code == 2 and "identity provider" in error
+    assert shell("ihm", "invite", A, "--for", "marie")[0] == 0

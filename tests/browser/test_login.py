@@ -1,0 +1,265 @@
+"""Operators log in by a real identity provider, in a browser. No broker is needed.
+
+An honest provider makes no bad token. So a test may change its answer on the way to the hub, and sign it anew.
+"""
+
+import json
+import re
+import sqlite3
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import pytest
+import uvicorn
+from joserfc import jws, jwt
+from joserfc.jwk import OctKey, RSAKey
+from joserfc.util import urlsafe_b64encode
+from msgspec.structs import replace
+from playwright.sync_api import Browser, Page, expect
+
+from ihm import login
+from ihm.access import Access
+from ihm.provider import Provider
+from ihm.server import application
+from router.settings.config import Config, config_of
+from tests.support.browser import look, window
+from tests.support.listening import free_port
+from tests.support.provider import CLIENT_SECRET, running_provider
+from tests.support.waiting import wait_until
+
+KEY: Final = RSAKey.generate_key(2048, {"kid": "one"})
+HEADER: Final = {"alg": "RS256", "kid": "one"}
+Forgery = Callable[[dict[str, Any]], str]
+
+
+class Site(NamedTuple):
+    config: Config
+
+    @property
+    def url(self) -> str:
+        return self.config.ihm.address
+
+    @property
+    def audit(self) -> Path:
+        return self.config.directory.file.with_name("audit.log")
+
+    def audited(self) -> list[dict[str, Any]]:
+        return [json.loads(line) for line in self.audit.read_text().splitlines()]
+
+
+def configured(folder: Path, issuer: str) -> Config:
+    groups = {"operator_groups": ["hub-operators"], "scopes": ["profile", "groups"]}
+    table: dict[str, Any] = {section: {"port": 1} for section in ("broker", "http", "watch")}
+    table["login"] = {"issuer": issuer, "client_id": "hubex", "client_secret": CLIENT_SECRET, **groups}
+    return config_of(table | {"ihm": {"port": free_port()}}, folder, {})
+
+
+@contextmanager
+def served(config: Config) -> Iterator[Site]:
+    """`hubex ihm` in this process, where a test can reach what it hears from the provider."""
+    options: dict[str, Any] = {"factory": True, "log_config": None, "ws": "none", "timeout_graceful_shutdown": 3}
+    server = uvicorn.Server(uvicorn.Config(lambda: application(config), port=config.ihm.port, **options))
+    thread = threading.Thread(target=server.run)
+    thread.start()
+    try:
+        wait_until("the pages answer", lambda: server.started, 60.0)
+        yield Site(config)
+    finally:
+        server.should_exit = True
+        thread.join()
+
+
+@pytest.fixture(scope="module")
+def pages(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    folder, port = tmp_path_factory.mktemp("login"), free_port()
+    config = configured(folder, f"http://localhost:{port}")
+    with running_provider(folder, port, config.ihm.address + login.CALLBACK, KEY), served(config) as site:
+        yield site
+
+
+@pytest.fixture
+def page(browser: Browser, pages: Site) -> Iterator[Page]:
+    pages.audit.write_text("")
+    with window(browser, "status of 40", "status of 50") as context:
+        yield context.new_page()
+
+
+def log_in(page: Page, site: Site, name: str = "marie") -> None:
+    page.goto(f"{site.url}/login")
+    tell_name(page, name)
+
+
+def tell_name(page: Page, name: str) -> None:
+    page.locator("input[name=name]").fill(name)
+    page.keyboard.press("Enter")
+
+
+def status_of_search(page: Page, site: Site) -> int:
+    """502 for an operator, since no watch runs."""
+    return page.request.get(f"{site.url}/api/operations").status
+
+
+def expect_refusal(page: Page, site: Site, french: str, english: str) -> None:
+    expect(page.get_by_role("alert")).to_contain_text(french)
+    expect(page.locator("[lang=en]")).to_contain_text(english)
+    assert status_of_search(page, site) == 401
+
+
+def forge(monkeypatch: pytest.MonkeyPatch, forgery: Forgery) -> None:
+    redeem = Provider._redeem
+
+    def changed(*arguments: Any) -> Any:
+        tokens = redeem(*arguments)
+        return replace(tokens, id_token=forgery(json.loads(jws.extract_compact(tokens.id_token.encode()).payload)))
+
+    monkeypatch.setattr(Provider, "_redeem", changed)
+
+
+def signed_with(**changes: Any) -> Forgery:
+    return lambda claims: jwt.encode(HEADER, claims | changes, KEY)
+
+
+def test_an_operator_logs_in_and_out(page: Page, pages: Site) -> None:
+    page.goto(f"{pages.url}/exploitation")
+    page.get_by_role("button", name="Se connecter").click()
+    page.wait_for_url(re.compile("//localhost:"))
+    tell_name(page, "marie")
+    leave = page.get_by_role("button", name="Se déconnecter (marie)")
+    expect(leave).to_be_visible()
+    assert page.url == f"{pages.url}/exploitation" and status_of_search(page, pages) == 502
+    (cookie,) = page.context.cookies(pages.url)
+    assert (cookie["name"], cookie["httpOnly"], cookie["sameSite"]) == ("hubex", True, "Strict")
+    leave.click()
+    expect(page.get_by_role("button", name="Se connecter")).to_be_visible()
+    page.context.add_cookies([cookie])  # type: ignore[list-item]
+    assert status_of_search(page, pages) == 401, "the server has ended it too"
+    entered, left = pages.audited()
+    assert (entered["action"], entered["subject"], left["action"]) == ("ihm login", "id-marie", "ihm leave")
+    assert {(line["user"], line["user_source"]) for line in (entered, left)} == {("marie", "identity provider")}
+
+
+def test_a_session_ends_in_time_and_by_a_command(page: Page, pages: Site) -> None:
+    log_in(page, pages)
+    expect(page.get_by_role("button", name="Se déconnecter")).to_be_visible()
+    with closing(Access(pages.config.ihm.file)) as access:
+        assert 8 * 3600 - 600 < access.guests()[0].ends_at - time.time() <= 8 * 3600
+        assert access.revoke("marie") and status_of_search(page, pages) == 401
+    expect(page.get_by_role("button", name="Se connecter")).to_be_visible()  # the open page notices it
+    page.goto(f"{pages.url}/login")  # the provider still knows her
+    expect(page.get_by_role("button", name="Se déconnecter")).to_be_visible()
+    with closing(sqlite3.connect(pages.config.ihm.file, isolation_level=None)) as database:
+        database.execute("UPDATE login SET ends_at = ?", (time.time(),))
+    assert status_of_search(page, pages) == 401
+
+
+def test_a_wrong_group_and_none_are_refused_and_another_account_may_be_tried(page: Page, pages: Site) -> None:
+    log_in(page, pages, "paul")
+    expect_refusal(page, pages, "pas dans un groupe d'exploitants", "no group of the hub's operators")
+    page.get_by_role("link", name="Se connecter à nouveau").click()
+    expect(page.locator("input[name=name]")).to_be_visible()
+    page.context.clear_cookies()
+    log_in(page, pages, "lea")
+    expect_refusal(page, pages, "pas dans un groupe d'exploitants", "no group of the hub's operators")
+    told = [(line["action"], line["user"], line["reason"]) for line in pages.audited()]
+    assert told == [("ihm login refused", name, "group") for name in ("paul", "lea")]
+
+
+def unsigned(claims: dict[str, Any]) -> str:
+    parts = ({"alg": "none", "kid": "one"}, claims)
+    return "".join(f"{urlsafe_b64encode(json.dumps(part).encode()).decode()}." for part in parts)
+
+
+FORGERIES: Final[list[tuple[Forgery, str, str, str]]] = [
+    (signed_with(aud="another"), "audience", "une autre application", "another application"),
+    (signed_with(aud=["hubex", "another"], azp="another"), "audience", "une autre application", "another application"),
+    (signed_with(exp=int(time.time()) - 60), "expired", "a expiré", "has expired"),
+    (signed_with(iss="http://localhost:1"), "issuer", "un autre fournisseur", "another identity provider"),
+    (signed_with(nonce="another"), "nonce", "une autre connexion", "another login"),
+    (signed_with(sub="id-marie"), "claims", "qui vous êtes", "who you are"),
+    (lambda claims: jwt.encode(HEADER, claims, RSAKey.generate_key(2048)), "signature", "signature", "signature"),
+    (
+        lambda claims: jwt.encode(HEADER | {"alg": "HS256"}, claims, OctKey.import_key(CLIENT_SECRET)),
+        "signature",
+        "signature",
+        "signature",
+    ),
+    (unsigned, "signature", "signature", "signature"),
+]
+
+
+def test_a_bad_token_is_refused_and_audited(page: Page, pages: Site) -> None:
+    log_in(page, pages, "paul")  # from now on the provider asks nothing
+    expect(page.get_by_role("alert")).to_be_visible()
+    for forgery, reason, french, english in FORGERIES:
+        with pytest.MonkeyPatch.context() as patch:
+            forge(patch, forgery)
+            page.goto(f"{pages.url}/login")
+            expect_refusal(page, pages, french, english)
+        assert [pages.audited()[-1][key] for key in ("action", "user", "reason")] == [
+            "ihm login refused",
+            "unknown",
+            reason,
+        ]
+
+
+def test_groups_in_the_token_count_too(page: Page, pages: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    """This also shows that a token is not refused for having been signed anew."""
+    forge(monkeypatch, signed_with(groups=["hub-operators"]))
+    log_in(page, pages, "paul")
+    expect(page.get_by_role("button", name="Se déconnecter (id-paul)")).to_be_visible()
+
+
+def test_a_wrong_state_a_late_answer_and_a_replayed_code_are_refused(page: Page, pages: Site) -> None:
+    page.goto(f"{pages.url}/login")
+    (seed,) = page.context.cookies(pages.url)
+    with page.expect_request(re.compile(login.CALLBACK)) as sent:
+        tell_name(page, "marie")
+    expect(page.get_by_role("button", name="Se déconnecter")).to_be_visible()
+    answer, state = sent.value.url, ("pas commencé dans ce navigateur", "did not begin in this browser")
+    page.goto("about:blank")  # the overview would leave by itself without its cookie
+    page.context.clear_cookies()
+    page.goto(answer)
+    expect_refusal(page, pages, *state)
+    page.context.add_cookies([seed])  # type: ignore[list-item]
+    for wrong in ("state=x", "state=%C3%A9", "other=x"):
+        page.goto(re.sub(r"state=\w+", wrong, answer))
+        expect_refusal(page, pages, *state)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(login, "ATTEMPT_SECONDS", -1)
+        page.goto(answer)
+        expect_refusal(page, pages, *state)
+    page.goto(answer)
+    expect_refusal(page, pages, "a déjà servi", "was used already")
+    assert [line["action"] for line in pages.audited()] == ["ihm login"], "a stranger cannot write to the audit log"
+
+
+def test_whom_the_provider_or_the_audit_log_refuses_stays_out(page: Page, pages: Site) -> None:
+    log_in(page, pages, "nobody")
+    expect_refusal(page, pages, "a refusé la connexion", "refused the login")
+    pages.audit.unlink()
+    pages.audit.mkdir()
+    try:
+        log_in(page, pages)
+        expect_refusal(page, pages, "ne peut pas enregistrer", "cannot record")
+    finally:
+        pages.audit.rmdir()
+
+
+def test_an_invitation_makes_no_operator_but_still_a_guest(page: Page, pages: Site) -> None:
+    with closing(Access(pages.config.ihm.file)) as access:
+        operator, both = (access.invite("old", clients, is_operator=True) for clients in ((), ("fr.health.a",)))
+    assert page.request.post(f"{pages.url}/api/enter", data=operator).status == 401
+    assert page.request.post(f"{pages.url}/api/enter", data=both).ok
+    assert status_of_search(page, pages) == 404
+
+
+def test_a_provider_that_is_down_is_told(browser: Browser, tmp_path: Path) -> None:
+    with served(configured(tmp_path, "http://127.0.0.1:1")) as site, window(browser, "502", bypass_csp=True) as context:
+        page = context.new_page()
+        page.goto(f"{site.url}/login")
+        expect_refusal(page, site, "ne répond pas", "does not answer")
+        look(page, "login-refused", "light")
