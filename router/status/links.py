@@ -10,7 +10,9 @@ from router.broker.monitor import Monitor
 from router.core.vhosts import PartnerLink
 
 SHOVELS: Final = len(names.KINDS) * len(names.LINK_WAYS)
-RUNNING: Final = "running"
+MOVING: Final = ("running", "flow")
+"""A shovel in `flow` is only slowed down."""
+BLOCKED: Final = "blocked"
 
 
 class LinkState(Struct, frozen=True):
@@ -36,7 +38,9 @@ def _why(states: list[str]) -> str:
     """Explain why a link is broken, or return "". RabbitMQ gives the cause only in the connecting node's log."""
     if not states:
         return "it has no shovels: `hubex topology apply`, or the client is blocked"
-    running = states.count(RUNNING)
+    if BLOCKED in states:
+        return "blocked by a disk or memory alarm: of the partner's broker, unless this one has an alarm"
+    running = sum(state in MOVING for state in states)
     if running == SHOVELS:
         return ""
     told = "the broker's log says why (address, certificates, or the partner's rights)"

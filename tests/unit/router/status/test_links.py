@@ -50,6 +50,8 @@ def test_a_link_is_up_when_all_its_shovels_run() -> None:
     for states, health, why in (
         (running | {"another": "starting"}, Health.UP, "mq.fire.example:5671"),
         (running | {NAMES[0]: "starting"}, Health.DEGRADED, "5 of 6 shovels run"),
+        (running | {NAMES[0]: "flow"}, Health.UP, "mq.fire.example:5671"),
+        (running | {NAMES[0]: "blocked"}, Health.DEGRADED, "disk or memory alarm"),
         (dict.fromkeys(NAMES, "starting"), Health.DEGRADED, "certificates"),
         ({}, Health.DEGRADED, "topology apply"),
     ):
