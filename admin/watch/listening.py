@@ -28,7 +28,12 @@ class Batch(Struct, frozen=True):
     events: list[MessageEvent]
     body: bytes
     complete_until: float = 0.0
-    """With it the worker's events are complete up to this time, in seconds since 1970; 0: more are on their way."""
+    """With it the worker's events are complete up to this time, in seconds since 1970; 0: not known; or `ENDED`."""
+
+    @property
+    def worker(self) -> str:
+        """The worker's id, which the process that replaces it has too."""
+        return self.stream.rpartition(".")[0]
 
 
 class Listener:
@@ -92,7 +97,7 @@ class Listener:
 
     def _decode(self, message: DeliveredMessage) -> Batch | None:
         try:
-            stream, number, complete_until_ms = (message.routing_key or "").split(":")
+            stream, number, complete_until_ms = (message.routing_key or "").rsplit(":", 2)
             return Batch(stream, int(number), decode_events(message.body), message.body, int(complete_until_ms) / 1000)
         except ValueError:  # msgspec's errors too
             self.unreadable += 1

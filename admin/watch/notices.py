@@ -1,29 +1,33 @@
 """Finds overdue messages, and asks the workers to tell their senders (docs/delivery.md#overdue).
 
-A message is judged at the time up to which all events are stored, never by the clock. So a watch that is behind, after
-a restart or a failure, sends no notice about a message whose acknowledgement it has not read yet.
+A message is judged at the time up to which all events are stored, never by the clock. After a restart or a failure
+nothing is judged until the watch has read up to the present.
 """
 
 import asyncio
 import sqlite3
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from math import inf
 from typing import Final
 
 import msgspec
+from aiormq.abc import AbstractChannel
 from msgspec import Struct
 from msgspec.structs import replace
 from pamqp.commands import Basic
 
 from admin.watch.database import Transaction
+from admin.watch.listening import Listener
 from admin.watch.owed import Owed, OwedMessages
-from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, Login, connected, refusals
+from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, connected, refusals
 from router import names
 from router.broker.directory_reader import DirectoryLink
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.core.clients import Client
-from router.core.overdue import Overdue, Reason, Situation, deadline_seconds, due_at, has_deadlines, judge
+from router.core.overdue import Overdue, Reason, Situation, deadline_seconds, has_deadlines, judge
 from router.core.version import Content, Version
 from router.settings.tls import next_context
 from router.status.links import link_states
@@ -35,6 +39,10 @@ READERS_STALE_SECONDS: Final = 8.0
 """An older reading tells nothing: a recipient may have come back since."""
 COUNTED_SECONDS: Final = 6.0
 """The broker counts the messages of a queue every 5 s."""
+FIGURES_SECONDS: Final = 1.0
+"""The broker is asked about an inbox so often at most."""
+AWAY_SECONDS: Final = 5.0
+"""A watch that has heard nothing or stood still for so long may be behind."""
 ROUND_MAX_MESSAGES: Final = 2000
 
 Inbox = tuple[str, str]
@@ -42,24 +50,30 @@ Inbox = tuple[str, str]
 
 
 class _Figures(Struct):
-    """What the broker says of the inboxes of one round. `connected` has (vhost, user); None: it did not answer."""
+    """What the broker has said since `asked_at`. `connected` has (vhost, user); None: it has not said so."""
 
-    depths: dict[Inbox, int]
-    connected: set[tuple[str, str]] | None
+    asked_at: float
+    depths: dict[Inbox, int | None] = {}
+    connected: set[tuple[str, str]] | None = None
 
 
 class Notices:
     """Belongs to the event loop's thread. Without `monitor`, notices come at the deadline and name no reason."""
 
     def __init__(
-        self, database: sqlite3.Connection, login: Login, monitor: Monitor | None, say: Callable[[str], None]
+        self, database: sqlite3.Connection, listener: Listener, monitor: Monitor | None, say: Callable[[str], None]
     ) -> None:
         self._database, self._owed = database, OwedMessages(database)
-        self._login, self._monitor, self._say = login, monitor, say
+        self._listener, self._login, self._monitor, self._say = listener, listener.login, monitor, say
         self._content: Content | None = None
         self._readers: dict[Inbox, Client] = {}
         self._clients: dict[str, Client] = {}
-        self._readers_at = float("-inf")
+        self._readers_at = -inf
+        self._broker_back_at = -inf
+        """When the broker answered again after a failure. From then on clients have their time to reconnect."""
+        self._figures = _Figures(-inf)
+        self._present = inf
+        """The time up to which the watch must have read before it judges."""
         self._trouble: dict[str, str] = {}
         self.sent = dict.fromkeys(Reason, 0)
 
@@ -100,11 +114,12 @@ class Notices:
             content, monitor = self._content, self._monitor
             if content is not None and monitor is not None and has_deadlines(content.deadlines):
                 try:
-                    began, inboxes = time.monotonic(), dict(self._readers)
-                    unread = await asyncio.to_thread(_find_unread, monitor, content, inboxes)
+                    unread = await asyncio.to_thread(_find_unread, monitor, content, self._readers)
                     with Transaction(self._database):
                         self._owed.set_unread(unread, time.time())
-                    self._readers_at = began
+                    self._readers_at = time.monotonic()
+                    if self._trouble.get("readers"):
+                        self._broker_back_at = time.time()
                     self._tell("readers", "")
                 except (ManagementError, sqlite3.Error) as error:
                     self._tell("readers", str(error))
@@ -113,115 +128,133 @@ class Notices:
     # ---- judging ---------------------------------------------------------------------------------
 
     async def _judge_often(self) -> None:
+        began = -inf
         while True:
+            before, began, listener = began, time.monotonic(), self._listener
+            if listener.why or max(listener.silent_seconds, began - before) > AWAY_SECONDS:
+                self._present = time.time()
             try:
-                await self.judge_due()
+                await self._judge_due()
+                self._tell("notices", "")
             except (BrokerRefusal, sqlite3.Error) as error:
                 self._tell("notices", str(error))
                 await asyncio.sleep(READERS_SECONDS)
             await asyncio.sleep(ROUND_SECONDS)
 
-    async def judge_due(self) -> None:
+    async def _judge_due(self) -> None:
         """Judge the messages whose time has come, and publish their notices. Raises BrokerRefusal, sqlite3.Error."""
-        if (content := self._content) is None:
+        content, now = self._content, self._owed.known_until()
+        if content is None or now < self._present:
             return
-        now = self._owed.known_until()
         is_fresh = time.monotonic() - self._readers_at < READERS_STALE_SECONDS
         is_asked = self._monitor is not None and has_deadlines(content.deadlines)
         if is_asked and not is_fresh and not self._trouble.get("readers"):
             return  # the reading that tells the reason is on its way
-        monitor = self._monitor if is_fresh else None
-        unread, due = self._owed.unread() if is_fresh else {}, list[tuple[Owed, float]]()
+        if due := self._find_due(content, now):
+            if time.time() - self._figures.asked_at > FIGURES_SECONDS:
+                self._figures = _Figures(time.time())
+            if is_fresh and self._monitor is not None:
+                inboxes = {_inbox(message): case.unread_since is not None for message, case in due}
+                await asyncio.to_thread(_complete_figures, self._figures, self._monitor, inboxes)
+            await self._publish(self._find_reasons(due, now))
+
+    def _find_due(self, content: Content, now: float) -> list[tuple[Owed, Situation]]:
+        """Return the messages that may need a notice now, and set when the others are looked at."""
+        unread, due = self._owed.unread(), []
+        linked = {(link.vhost, link.client) for link in content.links}
         with Transaction(self._database):
             for message in self._owed.due(now, ROUND_MAX_MESSAGES):
-                deadline_at = self._deadline_at(message, content)
-                if deadline_at is None:
-                    self._owed.look_again(message, None)
-                elif (at := due_at(message.delivered_at, deadline_at, unread.get(_inbox(message)))) > now:
-                    self._owed.look_again(message, min(at, now + READERS_SECONDS))
-                else:
-                    due.append((message, deadline_at))
-        if due:
-            await self._publish(await self._find_reasons(monitor, due, unread, content, now))
-
-    def _deadline_at(self, message: Owed, content: Content) -> float | None:
-        """Return by when a message must be acknowledged; None if its sender gets no notice about it."""
-        seconds, publisher = deadline_seconds(content.deadlines, message.use_case), self._clients.get(message.client)
-        if not seconds or publisher is None or not publisher.notices:
-            return None
-        return min(message.delivered_at + seconds, message.expires_at or float("inf"))
-
-    async def _find_reasons(
-        self,
-        monitor: Monitor | None,
-        due: list[tuple[Owed, float]],
-        unread: dict[Inbox, float],
-        content: Content,
-        now: float,
-    ) -> list[tuple[Owed, Overdue]]:
-        counted_at, inboxes = time.time() - COUNTED_SECONDS, {_inbox(message) for message, _ in due}
-        figures = await asyncio.to_thread(_read_figures, monitor, inboxes, bool(inboxes & unread.keys()))
-        oldest = {
-            inbox: self._owed.oldest_held_at(*inbox, depth, counted_at) for inbox, depth in figures.depths.items()
-        }
-        linked, notices = {(link.vhost, link.client) for link in content.links}, []
-        with Transaction(self._database):
-            for message, deadline_at in due:
-                inbox = _inbox(message)
-                reader = self._readers.get(inbox) or Client(message.recipient)
-                is_counted = inbox in oldest and message.delivered_at <= counted_at
+                seconds = deadline_seconds(content.deadlines, message.use_case)
+                publisher, reader = self._clients.get(message.client), self._reader(message)
+                since = unread.get(_inbox(message))
                 case = Situation(
                     message.delivered_at,
-                    deadline_at,
-                    in_inbox=message.delivered_at >= oldest[inbox] if is_counted else None,
-                    unread_since=None if figures.connected is None else unread.get(inbox),
-                    is_linked=(message.inbox_vhost, reader.id) in linked,
-                    is_connected=(message.inbox_vhost, reader.id) in (figures.connected or ()),
+                    message.delivered_at + seconds,
+                    unread_since=since and max(since, self._broker_back_at),
+                    is_linked=reader.id != message.recipient or (message.inbox_vhost, reader.id) in linked,
                     acknowledges=reader.acknowledges,
+                    expires_at=message.expires_at or inf,
                 )
-                if (reason := judge(case, now)) is not None:
-                    since = int(case.unread_since or 0)
-                    notices.append((message, Overdue(message.id, message.sender, message.recipient, reason, since)))
-                elif case.in_inbox is False:  # it was taken: only its acknowledgement can be overdue
-                    self._owed.look_again(message, deadline_at if now < deadline_at else None)
+                if not seconds or publisher is None or not publisher.notices:
+                    self._owed.look_again(message, None)
+                elif now < case.due_at:
+                    self._owed.look_again(message, case.due_at)
+                elif self._owed.is_answered_by(message, reader.id):
+                    self._owed.look_again(message, None)
                 else:
-                    self._owed.look_again(message, now + READERS_SECONDS if self._monitor else None)
+                    due.append((message, case))
+        return due
+
+    def _reader(self, message: Owed) -> Client:
+        return self._readers.get(_inbox(message)) or Client(message.recipient)
+
+    def _find_reasons(self, due: list[tuple[Owed, Situation]], now: float) -> list[tuple[Owed, Overdue]]:
+        """Return the notices that the broker's figures call for, and set when the other messages are looked at."""
+        figures, counted_at, notices = self._figures, self._figures.asked_at - COUNTED_SECONDS, []
+        oldest = {
+            inbox: self._owed.oldest_held_at(*inbox, depth, counted_at)
+            for inbox in {_inbox(message) for message, _ in due}
+            if (depth := figures.depths.get(inbox)) is not None
+        }
+        with Transaction(self._database):
+            for message, known in due:
+                inbox = _inbox(message)
+                is_counted = inbox in oldest and message.delivered_at <= counted_at
+                case = replace(
+                    known,
+                    in_inbox=message.delivered_at >= oldest[inbox] if is_counted else None,
+                    unread_since=None if figures.connected is None else known.unread_since,
+                    is_connected=(message.inbox_vhost, self._reader(message).id) in (figures.connected or ()),
+                )
+                reason = judge(case, now)
+                if reason is Reason.UNKNOWN and inbox in oldest:  # the broker's next figures have the reason
+                    self._owed.look_again(message, message.delivered_at + COUNTED_SECONDS)
+                elif reason is not None:
+                    since, has_expired = int(case.unread_since or case.delivered_at), now >= case.expires_at
+                    overdue = Overdue(message.id, message.sender, message.recipient, reason, since, has_expired)
+                    notices.append((message, overdue))
+                elif now < case.due_at:  # the next figures may tell otherwise
+                    self._owed.look_again(message, min(case.due_at, now + READERS_SECONDS))
+                else:  # its recipient never acknowledges, and owes nothing once it is known to have taken it
+                    is_open = case.in_inbox is None and self._monitor is not None
+                    self._owed.look_again(message, now + READERS_SECONDS if is_open else None)
         return notices
 
     async def _publish(self, notices: list[tuple[Owed, Overdue]]) -> None:
         """Publish each request in the vhost of its message. A crash before the confirm repeats it, with the same id."""
-        refused: BrokerRefusal | None = None
-        for vhost in {message.vhost for message, _ in notices}:
-            try:
-                await self._publish_in(vhost, [each for each in notices if each[0].vhost == vhost])
-            except BrokerRefusal as error:  # a vhost that fails must not hold up the others
-                refused = error
-        if refused is not None:
-            raise refused
-        if notices:
-            self._tell("notices", "")
+        vhosts = {message.vhost for message, _ in notices}
+        await _finish_all(self._publish_in(vhost, notices) for vhost in vhosts)
 
     async def _publish_in(self, vhost: str, notices: list[tuple[Owed, Overdue]]) -> None:
         login = replace(self._login, vhost=vhost)
         async with connected(login) as connection, refusals(login):
             channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS, on_return_raises=True)
-            for message, overdue in notices:
-                if not self._owed.is_waiting(message):  # acknowledged while the broker was asked
-                    continue
-                properties = Basic.Properties(
-                    content_type="application/json",
-                    delivery_mode=2,
-                    headers={names.HEADER_CLIENT: message.client, names.HEADER_UNREPORTED: names.REASON_OVERDUE},
-                )
-                await channel.basic_publish(
-                    msgspec.json.encode(overdue),
-                    exchange=names.OVERDUE,
-                    mandatory=True,
-                    properties=properties,
-                    timeout=RPC_TIMEOUT_SECONDS,
-                )
-                self._owed.look_again(message, None, overdue.reason)
-                self.sent[overdue.reason] += 1
+            await _finish_all(self._ask(channel, *each) for each in notices if each[0].vhost == vhost)
+
+    async def _ask(self, channel: AbstractChannel, message: Owed, overdue: Overdue) -> None:
+        if not self._owed.is_waiting(message):  # acknowledged while the broker was asked
+            return
+        properties = Basic.Properties(
+            content_type="application/json",
+            delivery_mode=2,
+            headers={names.HEADER_CLIENT: message.client, names.HEADER_UNREPORTED: names.REASON_OVERDUE},
+        )
+        await channel.basic_publish(
+            msgspec.json.encode(overdue),
+            exchange=names.OVERDUE,
+            mandatory=True,
+            properties=properties,
+            timeout=RPC_TIMEOUT_SECONDS,
+        )
+        self._owed.look_again(message, None, overdue.reason)
+        self.sent[overdue.reason] += 1
+
+
+async def _finish_all(work: Iterable[Awaitable[None]]) -> None:
+    """Run all at once and to their end, so that one that fails holds up no other. Then raise the first error."""
+    for result in await asyncio.gather(*work, return_exceptions=True):
+        if result is not None:
+            raise result
 
 
 def _inbox(message: Owed) -> Inbox:
@@ -235,16 +268,10 @@ def _find_unread(monitor: Monitor, content: Content, readers: dict[Inbox, Client
     return [inbox for inbox, reader in readers.items() if not is_up.get((inbox[0], reader.id), inbox in read)]
 
 
-def _read_figures(monitor: Monitor | None, inboxes: Iterable[Inbox], with_connections: bool) -> _Figures:
-    """Ask the broker. What it does not answer is left out."""
-    figures = _Figures({}, None)
-    if monitor is None:
-        return figures
-    try:
-        figures.connected = {(each.vhost, each.user) for each in (monitor.connections() if with_connections else ())}
-        for inbox in inboxes:
-            if (depth := monitor.depth(*inbox)) is not None:
-                figures.depths[inbox] = depth
-    except ManagementError:
-        pass
-    return figures
+def _complete_figures(figures: _Figures, monitor: Monitor, is_unread: dict[Inbox, bool]) -> None:
+    """Ask the broker what the figures lack about these inboxes. What it does not answer is left out."""
+    with suppress(ManagementError):
+        if figures.connected is None and any(is_unread.values()):
+            figures.connected = {(each.vhost, each.user) for each in monitor.connections()}
+        for inbox in is_unread.keys() - figures.depths.keys():
+            figures.depths[inbox] = monitor.depth(*inbox)

@@ -3,18 +3,20 @@ when each inbox is unread, and up to when each worker was heard. Times are secon
 
 import sqlite3
 from collections.abc import Iterable
+from math import inf
 from typing import Final
 
 from msgspec import Struct
 
+from admin.watch.recent import read_events
 from admin.watch.state import State, Status
+from router.conversions.context import own_id
 from router.core.overdue import DEADLINE_MAX_SECONDS
-from router.observe.events import Action
+from router.observe.events import Action, MessageEvent
+from router.observe.stream import ENDED, STALL_SECONDS
 
 SILENT_SECONDS: Final = 20.0
-"""A worker that is so far behind the others has ended, or is cut off: the watch no longer waits for its events."""
-FLUSH_SECONDS: Final = 0.3
-"""An event reaches a worker's stream within this time."""
+"""A worker that stands still while the others go on for so long is dead or cut off: the watch waits no longer."""
 NOTICED_SECONDS: Final = 86_400.0
 
 SCHEMA: Final = """
@@ -26,17 +28,35 @@ CREATE TABLE IF NOT EXISTS owed (
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS owed_due ON owed (look_at) WHERE look_at IS NOT NULL;
 CREATE INDEX IF NOT EXISTS owed_inbox ON owed (inbox_vhost, inbox, delivered_at);
+CREATE INDEX IF NOT EXISTS owed_age ON owed (noticed IS NULL, delivered_at);
 CREATE TABLE IF NOT EXISTS unread (
     vhost TEXT NOT NULL, inbox TEXT NOT NULL, since REAL NOT NULL, PRIMARY KEY (vhost, inbox)
 ) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS heard (stream TEXT PRIMARY KEY, at REAL NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS progress (
+    worker TEXT PRIMARY KEY, at REAL NOT NULL, missed_seconds REAL NOT NULL
+) WITHOUT ROWID;
 """
 """`look_at` is NULL once a message needs no notice any more; `noticed` is the reason of the one that it got. The others
 stay for a while, because the place of a message in its inbox follows from those that came after it."""
 _DROP_SETTLED: Final = """
-DELETE FROM owed WHERE look_at IS NULL AND noticed IS NULL AND delivered_at < coalesce(
+DELETE FROM owed WHERE (noticed IS NULL) = 1 AND look_at IS NULL AND delivered_at < coalesce(
     (SELECT min(delivered_at) FROM owed INDEXED BY owed_due WHERE look_at IS NOT NULL), :now - 60)
 """
+_DROP_NOTICED: Final = "DELETE FROM owed WHERE (noticed IS NULL) = 0 AND delivered_at < ?"
+_WAITS: Final = """
+INSERT INTO owed VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, NULL) ON CONFLICT DO UPDATE
+SET look_at = CASE WHEN excluded.look_at IS NOT NULL AND noticed IS NULL THEN coalesce(look_at, excluded.look_at) END
+"""
+"""A message waits again if a copy of it was retried, and is then delivered."""
+_HEARD: Final = """
+INSERT INTO progress VALUES (?, ?, 0)
+ON CONFLICT DO UPDATE SET at = excluded.at, missed_seconds = 0 WHERE excluded.at > at
+"""
+
+
+def is_accepted_answer(event: MessageEvent) -> bool:
+    """Return whether an event says that the hub has an answer, even if that has not reached its inbox yet."""
+    return bool(event.references) and event.action in (Action.FORWARDED, Action.RETRIED, Action.PARKED)
 
 
 class Owed(Struct, frozen=True):
@@ -71,12 +91,8 @@ class OwedMessages:
             "DELETE FROM owed WHERE id = ? AND client = ? AND recipient = ? AND delivered_at != ? AND noticed IS NULL",
             (*key, at),
         )
-        self._database.execute(
-            "INSERT OR IGNORE INTO owed VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, NULL)",
-            (*key, sent.sender, sent.use_case, *places, at, expires_at, at + 1.0),
-        )
-        if status.state is not State.DELIVERED:
-            self._database.execute("UPDATE owed SET look_at = NULL WHERE id = ? AND client = ? AND recipient = ?", key)
+        look_at = at + 1.0 if status.state is State.DELIVERED else None
+        self._database.execute(_WAITS, (*key, sent.sender, sent.use_case, *places, at, expires_at, look_at))
 
     def due(self, now: float, most: int) -> list[Owed]:
         """Return the messages that are to be looked at, those that have waited longest first."""
@@ -87,6 +103,20 @@ class OwedMessages:
     def is_waiting(self, message: Owed) -> bool:
         query = "SELECT look_at IS NOT NULL FROM owed WHERE id = ? AND client = ? AND recipient = ?"
         return bool(self._database.execute(query, _key(message)).fetchone() == (1,))
+
+    def is_answered_by(self, message: Owed, reader: str) -> bool:
+        """Return whether the client that reads the message's inbox has answered, although its state does not say so.
+
+        The answer may wait for room in the sender's inbox, or be the report of the partner hub about its own client.
+        """
+        return any(
+            is_accepted_answer(event)
+            and event.client == reader
+            and event.sender in (message.recipient, reader)
+            and event.recipient in (message.sender, message.client)
+            and event.at.timestamp() >= message.delivered_at
+            for event in read_events(self._database, own_id(message.id))
+        )
 
     def look_again(self, message: Owed, at: float | None, noticed: str | None = None) -> None:
         """Set when a message is looked at again; None: never. One that was answered meanwhile stays so."""
@@ -117,10 +147,9 @@ class OwedMessages:
     def trim(self, now: float) -> None:
         self._database.execute("UPDATE owed SET look_at = NULL WHERE look_at < ?", (now - NOTICED_SECONDS,))
         self._database.execute(_DROP_SETTLED, {"now": now})
-        self._database.execute(
-            "DELETE FROM owed WHERE delivered_at < ?", (now - NOTICED_SECONDS - DEADLINE_MAX_SECONDS,)
-        )
-        self._database.execute("DELETE FROM heard WHERE at < (SELECT max(at) FROM heard) - ?", (SILENT_SECONDS,))
+        self._database.execute(_DROP_NOTICED, (now - NOTICED_SECONDS - DEADLINE_MAX_SECONDS,))
+        # A time far ahead comes from a wrong clock, and would make the other workers seem to stand still.
+        self._database.execute("DELETE FROM progress WHERE at NOT BETWEEN ? AND ?", (now - NOTICED_SECONDS, now + 60))
 
     # ---- inboxes that nobody reads ---------------------------------------------------------------
 
@@ -129,22 +158,35 @@ class OwedMessages:
         return {(vhost, inbox): since for vhost, inbox, since in self._database.execute("SELECT * FROM unread")}
 
     def set_unread(self, inboxes: Iterable[tuple[str, str]], now: float) -> None:
-        """Record which inboxes are unread now."""
+        """Record which inboxes are unread now. The messages of those that are newly so may be due earlier."""
         before, after = self.unread().keys(), set(inboxes)
         self._database.executemany("DELETE FROM unread WHERE vhost = ? AND inbox = ?", before - after)
         self._database.executemany("INSERT INTO unread VALUES (?, ?, ?)", ((*each, now) for each in after - before))
+        self._database.executemany(
+            "UPDATE owed SET look_at = ?3 WHERE inbox_vhost = ?1 AND inbox = ?2 AND look_at > ?3",
+            ((*each, now) for each in after - before),
+        )
 
     # ---- how far the events are known ------------------------------------------------------------
 
-    def hear(self, stream: str, complete_until: float) -> None:
-        """Record that all events of a worker up to this time are stored."""
-        self._database.execute("INSERT OR REPLACE INTO heard VALUES (?, ?)", (stream, complete_until))
+    def hear(self, worker: str, complete_until: float) -> None:
+        """Record that all events of a worker up to this time are stored, or that it has `ENDED`."""
+        database = self._database
+        if complete_until == ENDED:
+            database.execute("UPDATE progress SET missed_seconds = ? WHERE worker = ?", (inf, worker))
+            return
+        (newest,) = database.execute("SELECT coalesce(max(at), 0) FROM progress").fetchone()
+        if complete_until > newest:
+            # A time in which no worker was heard counts against none: the first one back must not leave out the others.
+            passed_seconds = min(complete_until - newest, STALL_SECONDS)
+            query = "UPDATE progress SET missed_seconds = missed_seconds + ? WHERE missed_seconds <= ?"
+            database.execute(query, (passed_seconds, SILENT_SECONDS))
+        database.execute(_HEARD, (worker, complete_until))
 
     def known_until(self) -> float:
         """Return the time up to which the events of all workers are stored. Nothing later may be judged."""
-        query = "SELECT min(at) FROM heard WHERE at >= (SELECT max(at) FROM heard) - ?"
-        (at,) = self._database.execute(query, (SILENT_SECONDS,)).fetchone()
-        return float(at or 0.0) - FLUSH_SECONDS
+        query = "SELECT coalesce(min(at) FILTER (WHERE missed_seconds <= ?), max(at), 0) FROM progress"
+        return float(self._database.execute(query, (SILENT_SECONDS,)).fetchone()[0])
 
 
 def _key(message: Owed) -> tuple[str, str, str]:

@@ -41,6 +41,10 @@ def add_events(database: sqlite3.Connection, events: Iterable[tuple[str, Message
 
 def read_statuses(database: sqlite3.Connection, identifier: str) -> list[Status]:
     """Return the status of each message with this id, oldest first."""
-    rows = database.execute("SELECT line FROM recent WHERE id = ?", (identifier,))
-    found = statuses(decode_event(line) for (line,) in rows)
+    found = statuses(read_events(database, identifier))
     return [status for status in found if status.subject.distribution_id == identifier]
+
+
+def read_events(database: sqlite3.Connection, identifier: str) -> list[MessageEvent]:
+    """Return the events of the messages with this id, and those of their answers."""
+    return [decode_event(line) for (line,) in database.execute("SELECT line FROM recent WHERE id = ?", (identifier,))]

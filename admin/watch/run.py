@@ -50,7 +50,7 @@ class Watch:
         login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
         open_store = partial(Store, config.watch.file)
         self._listener = Listener(login, self.take, _say)
-        self._notices = Notices(store.database, login, monitor_of(config), _say)
+        self._notices = Notices(store.database, self._listener, monitor_of(config), _say)
         self._presence = Presence(store, monitor_of(config), self._notices.directory)
         self.metrics = WatchMetrics(self._listener, self._notices, open_store)
         self._pages = WatchPages(self._listener, self.metrics, open_store)
@@ -92,7 +92,7 @@ class Watch:
                     self._store.daily.count_events(batch.events)
                     events += batch.events
                 if batch.complete_until:
-                    self._store.owed.hear(batch.stream, batch.complete_until)
+                    self._store.owed.hear(batch.worker, batch.complete_until)
         self._pages.last_number = self._index.last
         self.metrics.events += len(events)
         self.metrics.forgotten += forgotten

@@ -14,7 +14,7 @@ from msgspec import Struct
 from admin.watch import daily, owed, recent, unanswered
 from admin.watch.api import ClientDay
 from admin.watch.database import Transaction, open_database
-from admin.watch.state import State, Status, is_answer
+from admin.watch.state import State, Status
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 
@@ -189,7 +189,7 @@ class Store:
 def _by_message(events: Iterable[MessageEvent]) -> Iterator[tuple[str, MessageEvent]]:
     """Yield each outcome with the id of the message that it is about. Answers wait for no answer themselves."""
     for event in events:
-        if is_answer(event):
+        if owed.is_accepted_answer(event):
             yield event.references, event
         elif event.action != Action.RECEIVED and event.distribution_id and event.kind not in ABOUT_ANOTHER:
             yield event.distribution_id, event

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from enum import StrEnum
 from fnmatch import fnmatchcase
+from math import inf
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
@@ -16,6 +17,11 @@ from router.cause import Cause
 UNREAD_SECONDS: Final = 10.0
 """The time for a message whose inbox nobody reads, or whose link is down."""
 DEADLINE_MAX_SECONDS: Final = 3600
+PARTNER_SECONDS: Final = 5.0
+"""A partner hub that has taken a message knows better why it is late. Its own notice gets so long to come first."""
+EXPIRY_SECONDS: Final = 0.5
+"""A message that expires at the head of its inbox is reported for good within this time, and needs no notice."""
+ANSWERS: Final = ("RC-REF", "RS-ERROR")
 
 
 class Deadline(Struct, frozen=True, forbid_unknown_fields=True):
@@ -30,6 +36,8 @@ DEFAULT_DEADLINES: Final = tuple(Deadline(use_case, 60) for use_case in ("RC-EDA
 
 def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
     """Return a use case's time, 0 if it has none. A site's own deadline with the longest name wins over the others."""
+    if use_case in ANSWERS:
+        return 0
     ordered = (*sorted(own, key=lambda each: -len(each.use_case)), *DEFAULT_DEADLINES)
     return next((each.seconds for each in ordered if fnmatchcase(use_case, each.use_case)), 0)
 
@@ -51,6 +59,7 @@ class Situation(Struct, frozen=True):
     """What is known of an unacknowledged message. Times are seconds since 1970.
 
     `in_inbox` is None when it is not known. `unread_since` is None while its inbox has a consumer and its link is up.
+    `is_linked`: a partner hub reads the inbox.
     """
 
     delivered_at: float
@@ -60,25 +69,32 @@ class Situation(Struct, frozen=True):
     is_linked: bool = False
     is_connected: bool = True
     acknowledges: bool = True
+    expires_at: float = inf
 
-
-def due_at(delivered_at: float, deadline_at: float, unread_since: float | None) -> float:
-    """Return the earliest time for a notice. A client that reconnects within `UNREAD_SECONDS` causes none."""
-    return deadline_at if unread_since is None else min(deadline_at, max(delivered_at, unread_since) + UNREAD_SECONDS)
+    @property
+    def due_at(self) -> float:
+        """The earliest time for a notice. A client that reconnects within `UNREAD_SECONDS` causes none."""
+        at = self.deadline_at
+        if self.in_inbox is False:
+            at += PARTNER_SECONDS * self.is_linked
+        elif self.unread_since is not None:
+            at = min(at, max(self.delivered_at, self.unread_since) + UNREAD_SECONDS)
+        return min(at, self.expires_at + EXPIRY_SECONDS)
 
 
 def judge(case: Situation, now: float) -> Reason | None:
     """Return why the sender must be told now; None if it need not."""
-    if case.unread_since is not None and case.in_inbox is not False:
-        if now < due_at(case.delivered_at, case.deadline_at, case.unread_since):
-            return None
-        return Reason.LINK_DOWN if case.is_linked else Reason.NOT_READING if case.is_connected else Reason.NOT_CONNECTED
-    if now < case.deadline_at:
+    if now < case.due_at:
         return None
-    if case.in_inbox:
-        return Reason.NOT_READING
+    is_unread = case.unread_since is not None
+    if case.in_inbox or (is_unread and case.in_inbox is None):
+        if case.is_linked:
+            return Reason.LINK_DOWN
+        return Reason.NOT_CONNECTED if is_unread and not case.is_connected else Reason.NOT_READING
     if not case.acknowledges:
         return None
+    if is_unread and case.is_linked:  # the acknowledgement cannot come back
+        return Reason.LINK_DOWN
     return Reason.UNKNOWN if case.in_inbox is None else Reason.TAKEN
 
 
@@ -91,6 +107,7 @@ class Overdue(Struct, frozen=True):
     recipient: str
     reason: Reason
     since: int = 0
+    has_expired: bool = False
 
 
 _WHY: Final = {
@@ -113,11 +130,16 @@ _WHY: Final = {
     Reason.UNKNOWN: ("{recipient} n'a pas acquitté le message.", "{recipient} has not acknowledged the message."),
 }
 _MAY_ARRIVE: Final = ("Le message peut encore arriver.", "The message may still arrive.")
+_EXPIRED: Final = (
+    "Le message peut encore arriver, mais seulement s'il a déjà été pris : il a expiré.",
+    "The message may still arrive, but only if it was taken already: it has expired.",
+)
 _CALL: Final = ("Téléphone : {phone}.", "Telephone: {phone}.")
 
 
 def overdue_cause(overdue: Overdue, phone: str) -> Cause:
     """Return the notice's `errorCause`. `phone` is the recipient's telephone number, or ""."""
-    french, english = map(" ".join, zip(_WHY[overdue.reason], _MAY_ARRIVE, *[_CALL] * bool(phone), strict=True))
+    outlook = _EXPIRED if overdue.has_expired else _MAY_ARRIVE
+    french, english = map(" ".join, zip(_WHY[overdue.reason], outlook, *[_CALL] * bool(phone), strict=True))
     since = f"{datetime.fromtimestamp(overdue.since, UTC):%Y-%m-%d %H:%M:%S} UTC"
     return Cause.of_sentences((french, english), {"recipient": overdue.recipient, "since": since, "phone": phone})

@@ -1,8 +1,9 @@
 """Publishes a worker's events to `hub.events` in the hub's own vhost, on a connection of its own.
 
 The broker slows a publisher down by not reading its socket. With a separate connection that stops only the events,
-never a message. The routing key of a batch is `<stream>:<number>:<ms>`. The stream's name is new for each worker
-process. With this batch its events are complete up to `<ms>` since 1970; 0 means that more of them wait.
+never a message. The routing key of a batch is `<stream>:<number>:<ms>`. The stream's name is the worker's id, a dot,
+and a part that is new for each process. With this batch its events are complete up to `<ms>` since 1970; 0 means that
+this is not known, and a negative number that the worker has stopped.
 """
 
 import asyncio
@@ -34,15 +35,20 @@ class EventLink(PersistentLink):
     tick_seconds = 0.25
     pause_max_seconds = 2.0
 
-    def __init__(self, url: URL, stream: EventStream, tls: Callable[[], ssl.SSLContext | None]) -> None:
+    def __init__(self, url: URL, stream: EventStream, worker: str, tls: Callable[[], ssl.SSLContext | None]) -> None:
         super().__init__(url, tls)
         self._stream = stream
-        self._name = secrets.token_hex(8)
+        self._name = f"{worker}.{secrets.token_hex(8)}"
         self._was_returned = False
 
     async def drain(self) -> None:
-        """Wait until the broker has confirmed the events so far, but at most `DRAIN_SECONDS`."""
+        """Wait until the broker has confirmed the events so far and the stream's end, but at most `DRAIN_SECONDS`."""
         deadline = time.monotonic() + DRAIN_SECONDS
+        await self._wait_for_confirms(deadline)
+        self._stream.end()
+        await self._wait_for_confirms(deadline)
+
+    async def _wait_for_confirms(self, deadline: float) -> None:
         while self._stream.is_sending and time.monotonic() < deadline:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 
@@ -51,8 +57,7 @@ class EventLink(PersistentLink):
 
         def write(number: int, body: bytes) -> None:
             self._was_returned = False
-            complete_until_ms = 0 if self._stream.is_behind else int(time.time() * 1000)
-            key = f"{self._name}:{number}:{complete_until_ms}"
+            key = f"{self._name}:{number}:{int(self._stream.complete_until * 1000)}"
             pieces = [writer.publish_method(channel.number, EVENTS, key, mandatory=True)]
             writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)
             link.write(b"".join(pieces))

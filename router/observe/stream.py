@@ -6,7 +6,7 @@ wait, the oldest events are dropped and counted, and a number is skipped.
 """
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -21,6 +21,13 @@ HEARTBEAT_SECONDS: Final = 10.0
 
 JUDGED_HEARTBEAT_SECONDS: Final = 0.7
 """The same while the watch sends overdue notices: it judges only up to the time of each worker's last batch."""
+STALL_SECONDS: Final = 2.0
+CATCH_UP_SECONDS: Final = 5.0
+"""For the acknowledgements that queued up while a worker was away or stalled."""
+HELD_MAX_SECONDS: Final = 40.0
+"""Longer than a session's pause between two attempts. A vhost that stays away then holds up the others no longer."""
+ENDED: Final = -1.0
+"""In place of the time up to which a worker's events are complete: it has stopped, and no more will come."""
 
 Write = Callable[[int, bytes], None]
 """Publishes a batch, given its number and its body."""
@@ -32,6 +39,29 @@ class _Batch(Struct, gc=False):
     events: int
 
 
+class Progress:
+    """Up to when a worker's events are complete (docs/delivery.md#overdue). Times are seconds since 1970.
+
+    The time stands still while acknowledgements may wait unread in the worker's queues. Otherwise the watch would tell
+    senders that recipients are late, when the hub is.
+    """
+
+    def __init__(self) -> None:
+        self.complete_until = 0.0
+        self._now = self._disturbed_at = self._held_seconds = 0.0
+
+    def advance(self, now: float, are_ready: Collection[bool]) -> None:
+        """Note that all events so far are offered to the stream next. `are_ready` has a value for each session."""
+        passed_seconds, self._now = now - self._now, now
+        if passed_seconds > STALL_SECONDS or not all(are_ready) or not are_ready:
+            self._disturbed_at = now
+        is_calm = now - self._disturbed_at >= CATCH_UP_SECONDS
+        is_waiting = any(are_ready) and not is_calm
+        self._held_seconds = self._held_seconds + min(passed_seconds, STALL_SECONDS) if is_waiting else 0.0
+        if is_calm or self._held_seconds > HELD_MAX_SECONDS:
+            self.complete_until = now
+
+
 class EventStream:
     """Call `opened` and `closed` for its channel, `answered` for each confirm, and `tick` about once a second."""
 
@@ -40,6 +70,7 @@ class EventStream:
         """The count of events that the broker has confirmed."""
         self.dropped = 0
         self.heartbeat_seconds = HEARTBEAT_SECONDS
+        self.progress = Progress()
         self._write: Write | None = None
         self._lines: deque[bytes] = deque()
         self._buffered_bytes = 0
@@ -56,9 +87,9 @@ class EventStream:
         return self._is_in_flight
 
     @property
-    def is_behind(self) -> bool:
-        """Whether events wait behind the batch that is being sent."""
-        return bool(self._lines)
+    def complete_until(self) -> float:
+        """The time up to which the batch that is being sent completes the events; 0 if more wait behind it."""
+        return 0.0 if self._lines else self.progress.complete_until
 
     def opened(self, write: Write) -> None:
         """Go on with a new channel in confirm mode."""
@@ -95,6 +126,11 @@ class EventStream:
         self._now = now
         if now - self._sent_at >= (self.heartbeat_seconds if self._batch is None else RETRY_SECONDS):
             self._send()
+
+    def end(self) -> None:
+        """Send a last batch, so that the watch does not wait for this worker. Call it when none is in flight."""
+        self.progress.complete_until = ENDED
+        self._send()
 
     def _send(self) -> None:
         if self._write is None or self._is_in_flight:

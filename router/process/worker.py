@@ -11,6 +11,7 @@ import gc
 import os
 import signal
 import sys
+import time
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from pathlib import Path
@@ -96,7 +97,9 @@ class Worker:
         following = loop.create_task(follower.run())
         following.add_done_callback(self._session_ended)
         others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often())]
-        events = EventLink(self._url(self._config.hub.vhost, "events"), self._events, lambda: next_context(self._tls))
+        events = EventLink(
+            self._url(own, "events"), self._events, self._id(self._index), lambda: next_context(self._tls)
+        )
         publishing = loop.create_task(events.run())
         await self._stop.wait()
         tasks = self._running
@@ -269,6 +272,8 @@ class Worker:
             self._link.count(self._counts.changes())
         except Exception as error:
             self._callback_failed(type(error).__name__, traceback_of(error))
+        are_ready = [not why for vhost, why in self._why.items() if vhost not in self._joining]
+        self._events.progress.advance(time.time(), are_ready)
         self._log.flush()
 
     def _count(self) -> None:

@@ -50,7 +50,7 @@ def pages_of(folder: Path) -> WatchPages:
     listener, file = Listener(Login("127.0.0.1", 1, "v", "u", "p"), print, print), folder / "watch.sqlite"
     return WatchPages(
         listener,
-        WatchMetrics(listener, Notices(sqlite3.connect(":memory:"), listener.login, None, print), lambda: Store(file)),
+        WatchMetrics(listener, Notices(sqlite3.connect(":memory:"), listener, None, print), lambda: Store(file)),
         lambda: Store(file),
     )
 

@@ -7,10 +7,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
-from admin.watch.owed import FLUSH_SECONDS, SILENT_SECONDS
+from admin.watch.owed import SILENT_SECONDS
 from admin.watch.store import Store
 from router.observe.events import Action, MessageEvent, message_event
+from router.observe.stream import ENDED
 
 A, B, INBOX = "fr.health.a", "fr.health.b", "fr.health.b.in.message"
 
@@ -35,12 +37,61 @@ def forwarded(at: float, identifier: str, sender: str = A, recipient: str = B, *
     )
 
 
-def test_the_slowest_worker_sets_the_time_until_it_is_far_behind(store: Store) -> None:
-    store.owed.hear("fast", 110.0)
-    store.owed.hear("slow", 100.0)
-    assert store.owed.known_until() == 100.0 - FLUSH_SECONDS
-    store.owed.hear("fast", 101.0 + SILENT_SECONDS)
-    assert store.owed.known_until() == 101.0 + SILENT_SECONDS - FLUSH_SECONDS
+def test_the_slowest_worker_sets_the_time_until_the_others_have_long_gone_on(store: Store) -> None:
+    store.owed.hear("slow", 100)
+    for at in range(100, 101 + int(SILENT_SECONDS)):
+        store.owed.hear("fast", at)
+        store.owed.hear("slow", 100)
+        assert store.owed.known_until() == 100
+    store.owed.hear("fast", 101 + SILENT_SECONDS)
+    assert store.owed.known_until() == 101 + SILENT_SECONDS
+    store.owed.hear("slow", 110)
+    assert store.owed.known_until() == 110
+
+
+def test_after_an_outage_the_first_worker_that_is_back_does_not_set_the_time(store: Store) -> None:
+    for worker, at in (("first", 100), ("second", 100), ("first", 400), ("first", 401)):
+        store.owed.hear(worker, at)
+    assert store.owed.known_until() == 100
+    for worker in ("second", "first"):
+        store.owed.hear(worker, ENDED)
+        assert store.owed.known_until() == 401
+
+
+@pytest.mark.parametrize(
+    ("action", "sender", "client", "is_answered"),
+    [
+        (Action.RETRIED, B, B, True),
+        (Action.REFUSED, B, B, False),
+        (Action.RETRIED, B, "fr.health.forger", False),
+        (Action.FORWARDED, "fr.health.third", "fr.health.third", False),
+    ],
+)
+def test_an_answer_counts_once_the_hub_has_accepted_it(
+    store: Store, action: str, sender: str, client: str, is_answered: bool
+) -> None:
+    answer = forwarded(101, "ack", sender, A, kind="Ack", references="1", client=client)
+    store.take([replace(answer, action=action), forwarded(100, "1")])
+    assert store.owed.is_answered_by(store.owed.due(200, 10)[0], B) is is_answered
+
+
+def test_the_report_of_the_partner_hub_is_an_answer(store: Store) -> None:
+    report = forwarded(101, "report", "fr.fire.hub", A, kind="Error", references="1")
+    store.take([forwarded(100, "1", recipient="fr.fire.behind"), report])
+    assert store.owed.is_answered_by(store.owed.due(200, 10)[0], "fr.fire.hub")
+
+
+def test_a_message_still_waits_after_a_copy_was_retried(store: Store) -> None:
+    for event in (forwarded(100, "1"), replace(forwarded(101, "1"), action=Action.RETRIED), forwarded(102, "1")):
+        store.take([event])
+    assert [each.delivered_at for each in store.owed.due(200, 10)] == [100]
+
+
+def test_a_message_is_looked_at_when_its_inbox_loses_its_reader(store: Store) -> None:
+    store.take([forwarded(100, "1")])
+    store.owed.look_again(store.owed.due(200, 10)[0], 160)
+    store.owed.set_unread([("v", INBOX)], 120)
+    assert len(store.owed.due(120, 10)) == 1
 
 
 @pytest.mark.parametrize("order", (1, -1))

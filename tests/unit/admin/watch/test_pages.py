@@ -40,9 +40,7 @@ def port(listener: Listener, tmp_path: Path) -> Iterator[int]:
     store.take(
         [message_event("forwarded", at=old, vhost="v", distribution_id="a_1", sender="a", recipient="b", kind="Report")]
     )
-    metrics = WatchMetrics(
-        listener, Notices(sqlite3.connect(":memory:"), listener.login, None, print), lambda: Store(file)
-    )
+    metrics = WatchMetrics(listener, Notices(sqlite3.connect(":memory:"), listener, None, print), lambda: Store(file))
     metrics.count_acknowledgement("v", 2.0)
     metrics.count_acknowledgement("v", 9999.0)
     (tmp_path / "token").write_text(f"{WATCH_TOKEN}\n")

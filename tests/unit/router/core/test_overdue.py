@@ -12,7 +12,16 @@ from router.core.clients import Client, Format
 from router.core.decide import decide
 from router.core.decisions import Discard
 from router.core.delivery import Role
-from router.core.overdue import Deadline, Overdue, Reason, Situation, deadline_seconds, has_deadlines, judge
+from router.core.overdue import (
+    Deadline,
+    Overdue,
+    Reason,
+    Situation,
+    deadline_seconds,
+    has_deadlines,
+    judge,
+    overdue_cause,
+)
 from tests.support.party import error_of
 from tests.unit.router.conversions.making import pack
 from tests.unit.router.core.making import NOW, decoded, delivery, rules
@@ -28,6 +37,10 @@ SENDER, RECIPIENT = "fr.fire.sdis", "fr.health.samu"
         ({"in_inbox": True, "unread_since": 55, "is_connected": False}, 60, Reason.NOT_CONNECTED),
         ({"in_inbox": True, "unread_since": -500}, 10, Reason.NOT_READING),
         ({"in_inbox": True, "unread_since": -500, "is_linked": True}, 10, Reason.LINK_DOWN),
+        ({"in_inbox": True, "is_linked": True}, 60, Reason.LINK_DOWN),
+        ({"in_inbox": False, "is_linked": True}, 65, Reason.TAKEN),
+        ({"in_inbox": False, "is_linked": True, "unread_since": 1}, 65, Reason.LINK_DOWN),
+        ({"in_inbox": True, "expires_at": 7}, 7.5, Reason.NOT_READING),
         ({"in_inbox": True}, 60, Reason.NOT_READING),
         ({"in_inbox": False}, 60, Reason.TAKEN),
         ({"in_inbox": False, "unread_since": 1, "is_connected": False}, 60, Reason.TAKEN),
@@ -49,6 +62,7 @@ def test_a_site_changes_the_default_deadlines() -> None:
     own = (Deadline("*", 0), Deadline("RS-*", 30), Deadline("RS-EDA", 5))
     assert [deadline_seconds(own, each) for each in ("RC-EDA", "RS-RI", "RS-EDA")] == [0, 30, 5]
     assert [deadline_seconds((), each) for each in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI", "RS-RI")] == [60] * 4 + [0]
+    assert [deadline_seconds((Deadline("*", 9),), each) for each in ("RC-REF", "RS-ERROR", "RS-RI")] == [0, 0, 9]
     assert has_deadlines(()) and has_deadlines(own) and not has_deadlines(own[:1])
 
 
@@ -85,6 +99,11 @@ def test_a_repeated_notice_has_the_same_id_and_goes_to_the_sender_behind_a_partn
     )
     assert first["distributionID"] == again["distributionID"]
     assert first["descriptor"]["explicitAddress"]["explicitAddressValue"] == "fr.fire.behind"
+
+
+def test_a_notice_about_an_expired_message_says_so() -> None:
+    overdue = Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_READING, has_expired=True)
+    assert "only if it was taken already: it has expired" in overdue_cause(overdue, "")
 
 
 def test_a_client_cannot_ask_for_a_notice() -> None:

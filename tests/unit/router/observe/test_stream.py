@@ -3,7 +3,15 @@
 import pytest
 
 from router.observe import stream as stream_module
-from router.observe.stream import HEARTBEAT_SECONDS, RETRY_SECONDS, EventStream
+from router.observe.stream import (
+    CATCH_UP_SECONDS,
+    ENDED,
+    HEARTBEAT_SECONDS,
+    HELD_MAX_SECONDS,
+    RETRY_SECONDS,
+    EventStream,
+    Progress,
+)
 
 Written = list[tuple[int, bytes]]
 
@@ -62,3 +70,33 @@ def test_an_idle_worker_sends_a_heartbeat() -> None:
     assert written == [(1, b"")]
     stream.tick(HEARTBEAT_SECONDS)
     assert written == [(1, b""), (2, b"")]
+
+
+def test_a_worker_that_stops_says_so_in_a_last_batch() -> None:
+    stream = EventStream()
+    written = opened(stream)
+    stream.answered(True)
+    stream.end()
+    assert written == [(1, b""), (2, b"")] and stream.complete_until == ENDED
+
+
+def advanced(progress: Progress, first: float, last: float, *are_ready: bool) -> float:
+    for now in range(int(first), int(last) + 1):
+        progress.advance(now, are_ready)
+    return progress.complete_until
+
+
+@pytest.mark.parametrize("is_stalled", (False, True))
+def test_the_time_stands_still_until_a_worker_has_caught_up(is_stalled: bool) -> None:
+    progress = Progress()
+    assert advanced(progress, 90, 100, True) == 100
+    assert is_stalled or advanced(progress, 101, 300, False) == 100
+    assert advanced(progress, 300, 299 + CATCH_UP_SECONDS, True) == 100
+    assert advanced(progress, 300 + CATCH_UP_SECONDS, 310, True) == 310
+
+
+def test_a_vhost_that_stays_away_holds_up_the_others_for_a_while_only() -> None:
+    progress = Progress()
+    advanced(progress, 90, 100, True, True)
+    assert advanced(progress, 101, 100 + HELD_MAX_SECONDS, True, False) == 100
+    assert advanced(progress, 101 + HELD_MAX_SECONDS, 200, True, False) == 200
