@@ -38,10 +38,12 @@ def make_world(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixt
 
 
 def test_the_story_of_a_fixed_seed_with_every_rule_keeps_the_invariants(make_world: MakeWorld) -> None:
-    explore(make_world(), FIXED_SEED, tour=True)
+    world = make_world()
+    explore(world, FIXED_SEED, tour=True)
+    assert any(sent.needs_notice for sent in world.ledger.sent.values())
 
 
-@pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "tests/support/model")
+@pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "admin/watch", "tests/support/model")
 def test_stories_of_new_seeds_keep_the_invariants(
     make_world: MakeWorld, pytestconfig: pytest.Config, capsys: pytest.CaptureFixture[str], nightly: bool
 ) -> None:

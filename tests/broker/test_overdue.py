@@ -1,6 +1,7 @@
 """A sender gets one notice with the true reason, and its message still arrives (docs/delivery.md#overdue)."""
 
 import json
+import time
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -17,6 +18,7 @@ HERE, THERE = "overdue", "overdue-15-18"
 SENDER, DECLINES = "fr.health.sends", "fr.health.declines"
 ABSENT, HUNG, BEHIND, TAKES, ANSWERS, NEVER = (f"fr.health.r{number}" for number in range(6))
 ELSEWHERE, PARTNER = "fr.fire.elsewhere", "fr.fire.partner"
+DEADLINE_SECONDS = 25
 PHONE = "02 33 00 00 15"
 CLIENTS = (
     *(Client(each, vhosts=(HERE,)) for each in (SENDER, HUNG, BEHIND, TAKES, ANSWERS, FENCE)),
@@ -39,7 +41,7 @@ CUT_LINK = {
 @pytest.fixture
 def hub(make_hub: Callable[..., Hub]) -> Hub:
     others = [{"name": THERE, "pack": "v3"}]
-    deadlines = [Deadline("RC-EDA", 25)]
+    deadlines = [Deadline("RC-EDA", DEADLINE_SECONDS)]
     made = make_hub(CLIENTS, vhost=HERE, other_vhosts=others, links=[CUT_LINK], deadlines=deadlines, shards=2)
     made.start()
     return made
@@ -107,3 +109,30 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
     for to in (ABSENT, HUNG, ELSEWHERE):
         assert json.loads(hub.party(to).take("message").body)["distributionID"] == bodies[to]["distributionID"]
     assert hub.events("notice", level="error") == []
+
+
+@pytest.mark.covers("admin/watch", "router/observe")
+@pytest.mark.parametrize("away", ("router", "watch"))
+def test_no_notice_is_sent_about_an_acknowledgement_that_waits_unread(hub: Hub, watch: Watch, away: str) -> None:
+    """The deadline passes while the router is away with the acknowledgement in its queue, or while the watch is away
+    and the acknowledgement comes late."""
+    watch.start()
+    sender, answers = hub.party(SENDER), hub.party(ANSWERS)
+    answers.amqp.consume(answers.inbox("message"), 100)
+    bodies = [sender.message(answers) for _ in range(51)]
+    for body in bodies:
+        sender.send(body)
+        assert (arrived := answers.amqp.next()) is not None
+        answers.amqp.ack(arrived)
+    hub.stop() if away == "router" else watch.kill()
+    time.sleep(DEADLINE_SECONDS + 5)
+    for body in bodies[:-1]:
+        answers.send(answers.message(sender, "Ack", about=body["distributionID"]))
+    if away == "router":
+        hub.start()
+    sender.take_many("ack", len(bodies) - 1)
+    if away == "watch":
+        watch.spawn()
+    error = error_of(json.loads(sender.take("info", 120).body))
+    assert error["referencedDistributionID"] == bodies[-1]["distributionID"]
+    assert "who has not acknowledged it" in error["errorCause"]

@@ -5,8 +5,10 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from bench.hub import NO_DEADLINES
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.core.clients import Client, Format, Ordering
+from router.core.overdue import Deadline
 from tests.support.hub import FENCE, Hub
 
 SDIS, SAMU = "fr.fire.nexsis.sdis-50", "fr.health.hub.samu050"
@@ -33,6 +35,7 @@ def linked_hubs(
     health_clients: Sequence[Client] = (Client(SAMU), Client(FENCE)),
     ordering: Ordering = Ordering.RELAXED,
     port: int = 0,
+    deadlines: Sequence[Deadline] = NO_DEADLINES,
     **sections: dict[str, Any],
 ) -> Iterator[Mesh]:
     """Both brokers with their topology; no router runs yet. `port`: where the link connects, if not to the fire hub's
@@ -53,7 +56,9 @@ def linked_hubs(
             )
             place = folder / name
             place.mkdir()
-            made = Hub(broker(f"mesh-{name}"), place, (*clients, there), vhost=VHOST, **sections, **more)
+            made = Hub(
+                broker(f"mesh-{name}"), place, (*clients, there), vhost=VHOST, deadlines=deadlines, **sections, **more
+            )
             made.apply()
             return stack.enter_context(made)
 

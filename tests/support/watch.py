@@ -21,6 +21,12 @@ class Watch:
         self.port, self.token = settings.port, settings.pages_secret()
         self.process: subprocess.Popen[bytes] | None = None
 
+    def __enter__(self) -> "Watch":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.kill()
+
     def spawn(self) -> None:
         with self._hub.output.open("ab") as output:
             self.process = subprocess.Popen(

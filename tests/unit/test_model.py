@@ -70,3 +70,21 @@ def test_a_full_inbox_holds_up_its_own_messages_and_their_followers_in_strict_or
     assert sent[0] in ledger.open()
     with pytest.raises(Violation, match="delayed by a third"):
         ledger.reported(sent[1], INFO_OF_A, 500, "it is parked")
+
+
+def test_a_case_is_owed_one_notice_which_does_not_settle_it() -> None:
+    ledger = Ledger(FIRST)
+    case, untimed, declined = send(ledger), send(ledger, use_case="RS-RI"), send(ledger, SDIS, B, "RC-EDA")
+    assert ledger.unnoticed() == [case]
+    for sent, inbox, is_final, invariant in (
+        (untimed, INFO_OF_A, False, "deadline"),
+        (declined, Inbox(SDIS, "fire", "info"), False, "wants it"),
+        (case, Inbox(A, "v3", "info"), False, "where its sender reads"),
+        (case, INFO_OF_A, True, "not final"),
+    ):
+        with pytest.raises(Violation, match=invariant):
+            ledger.noticed(sent, inbox, "first", B, is_final=is_final)
+    ledger.noticed(case, INFO_OF_A, "first", B, is_final=False)
+    assert ledger.unnoticed() == [] and case in ledger.open()
+    with pytest.raises(Violation, match="same id"):
+        ledger.noticed(case, INFO_OF_A, "second", B, is_final=False)

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from tests.support.model.oracle import ABOUT_VEHICLES, Directory, Inbox, Message, is_health
+from tests.support.model.oracle import ABOUT_VEHICLES, WITH_DEADLINE, Directory, Inbox, Message, is_health
 
 CANARY = "Canari-du-patient"
 """Health clients write it where the models have a patient's data."""
@@ -46,11 +46,20 @@ class Sent:
     parts: dict[tuple[Inbox, int], str] = field(default_factory=dict)
     unmarked: Counter[int] = field(default_factory=Counter)
     unmarked_allowed: int = 1
+    may_be_noticed: bool = False
+    may_lack_notice: bool = False
+    """Its sender has declined notices or was removed, or a killed worker may have lost its events."""
+    notice_id: str = ""
 
     @property
     def places(self) -> set[Inbox]:
         """The inboxes where it may end."""
         return {*self.inboxes, *(self.report_inboxes if self.codes else ())}
+
+    @property
+    def needs_notice(self) -> bool:
+        """Whether it can only have reached its inbox, and nothing excuses the watch."""
+        return self.may_be_noticed and not (self.may_lack_notice or self.codes or self.is_excused or self.is_held_up)
 
     @property
     def fleet(self) -> tuple[object, ...] | None:
@@ -109,6 +118,10 @@ class Ledger:
         for sent in self.sent.values():
             sent.is_excused = True
 
+    def worker_killed(self) -> None:
+        for sent in self.sent.values():
+            sent.may_lack_notice = True
+
     def _judge(self, sent: Sent) -> None:
         """Add what the directory in force and the full inboxes may do to a message."""
         message = sent.message
@@ -122,6 +135,11 @@ class Ledger:
         if report_inbox is not None:
             sent.report_inboxes.add(report_inbox)
         sent.is_excused |= bool(sent.codes) and (report_inbox is None or message.kind == "Error")
+        member = self.directory.members.get(message.client)
+        wants_notices = member is not None and member.notices
+        is_timed = message.use_case in WITH_DEADLINE and message.kind not in ("Ack", "Error")
+        sent.may_be_noticed |= wants_notices and is_timed and bool(sent.inboxes)
+        sent.may_lack_notice |= not wants_notices
         sent.is_held_up |= bool(sent.places & self.full) or any(self._waits_for(sent, x) for x in self.sent.values())
 
     def _waits_for(self, sent: Sent, other: Sent) -> bool:
@@ -199,11 +217,28 @@ class Ledger:
         else:
             raise Violation("a report is true", detail, sent)
 
+    def noticed(self, sent: Sent, inbox: Inbox, identifier: str, cause: str, *, is_final: bool) -> None:
+        """Judge an overdue notice. It settles nothing: its message must still arrive. Raises Violation."""
+        detail = f"{identifier} came to {' '.join(inbox)}: {cause}"
+        if not sent.may_be_noticed:
+            raise Violation("only a message with a deadline gets a notice, if its sender wants it", detail, sent)
+        if inbox not in sent.report_inboxes:
+            raise Violation("a report goes where its sender reads", detail, sent)
+        if is_final or sent.message.to not in cause:
+            raise Violation("a notice names the recipient, and is not final", detail, sent)
+        if sent.notice_id not in ("", identifier):
+            raise Violation("a repeated notice has the same id", detail, sent)
+        sent.notice_id = identifier
+
     # ---- what is missing -------------------------------------------------------------------------
 
     def open(self) -> list[Sent]:
         """Return the messages that are neither delivered nor reported for good."""
         return [sent for sent in self.sent.values() if not (sent.is_done or sent.is_excused)]
+
+    def unnoticed(self) -> list[Sent]:
+        """Return the messages whose senders still lack their overdue notice."""
+        return [sent for sent in self.sent.values() if sent.needs_notice and not sent.notice_id]
 
     def due(self, read: Collection[Inbox]) -> list[Sent]:
         """Return the open messages that nothing may delay, while these inboxes are read."""

@@ -4,6 +4,7 @@ A new feature adds its step to `World`, a rule that chooses it here, and its eff
 look only at the model, never at what the hub has done so far, so that a seed always gives the same steps.
 """
 
+import itertools
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -86,6 +87,11 @@ class Story(RuleBasedStateMachine):
         self._do("begin")
 
     def teardown(self) -> None:
+        if not self._has_failed and len(self._steps) > 1:
+            # No fault follows that could excuse a missing notice about these.
+            for (client, vhost), to in itertools.product(self._ways, self._clients):
+                if client != to:
+                    self._do("send", Message(client, vhost, to, "RS-DR"))
         if not self._has_failed:
             self._do("end")
 
@@ -216,8 +222,10 @@ class Story(RuleBasedStateMachine):
     @_at_most(1, "stop_router")
     @rule(data=st.data())
     def router_restarts(self, data: Any) -> None:
+        """The watch does too, as on their common machine."""
         self._do("stop_router")
         self._talk(data, self._pick(data, PARTIES))
+        self._do("kill_watch")
         self._do("start_router")
         self._maybe_wait(data)
 

@@ -26,6 +26,8 @@ BETWEEN_VERSIONS = (
 """The use cases with rules between v2 and v3. Another one passes if it is valid in the other version."""
 ABOUT_VEHICLES = ("RS-RI", "RS-SR", "RC-RI")
 INBOX_OF_KIND = {"Report": "message", "Update": "message", "Cancel": "message", "Ack": "ack", "Error": "info"}
+WITH_DEADLINE = ("RS-EDA", "RC-EDA", "RS-DR")
+"""The use cases that must be acknowledged within a second. No client of the model does, so they are all overdue."""
 CODE_OF_FLAW = {"transient": 100, "content_type": 101, "invalid": 300, "expired": 400}
 NOT_CONVERTED = frozenset((501, 600))
 """A client of v2 reads 501 for 600."""
@@ -112,6 +114,7 @@ class Member:
     speaks_for: str = ""
     in_group: bool = False
     blocked: bool = False
+    notices: bool = True
 
     def route(self, perimeter: str) -> str | None:
         """Return the vhost where it receives what is sent in this perimeter."""
@@ -246,7 +249,7 @@ FIRST = Directory(
         A: Member(("v2",), ("v2",)),
         B: Member(("v3", "gps"), ("v3", "gps"), xml=True, flat=True, in_group=True),
         C: Member(("v2", "v3", "fire"), ("v3", "fire"), strict=True),
-        SDIS: Member(("fire", "gps"), ("fire", "gps")),
+        SDIS: Member(("fire", "gps"), ("fire", "gps"), notices=False),
         PARTNER: Member(("fire",), ("fire",), xml=True, speaks_for="fr.fire.model"),
     },
 )

@@ -31,9 +31,21 @@ from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
 from tests.support.hub import MIB, Hub
 from tests.support.model import bodies
 from tests.support.model.ledger import Ledger, Sent, Violation
-from tests.support.model.oracle import FIRST, GROUP, INBOX_OF_KIND, PARTIES, POLICIES, VHOSTS, Directory, Inbox, Message
+from tests.support.model.oracle import (
+    FIRST,
+    GROUP,
+    INBOX_OF_KIND,
+    PARTIES,
+    POLICIES,
+    VHOSTS,
+    WITH_DEADLINE,
+    Directory,
+    Inbox,
+    Message,
+)
 from tests.support.party import KINDS, is_marked
 from tests.support.shell import Shell
+from tests.support.watch import Watch
 
 WORKERS = 2
 SHARDS = 2
@@ -71,6 +83,7 @@ class World:
         self.outcomes: Counter[str] = Counter()
         """What clients have read in all stories: it shows what a run has tried."""
         self._file = hub.folder / "clients.toml"
+        self._watch = Watch(hub)
         self._stories = itertools.count(1)
         self._story = ""
         self._links: dict[tuple[str, str], Link] = {}
@@ -109,6 +122,8 @@ class World:
             self._disconnect()
             self._file.write_text(tomlkit.dumps(self._first_file()))
             self._command("topology", "apply", "--replace", "--force")
+        if is_new:
+            self._watch.spawn()
         self.start_router()
         self._follow(FIRST)
         self._is_broken = False
@@ -130,6 +145,12 @@ class World:
             return True
 
         self._wait("each message is delivered or reported", is_accounted_for, self.ledger.open, 2 * DUE_SECONDS)
+
+        def is_noticed() -> bool:
+            self._hasten_retries()  # of notices that found a full inbox
+            return not self.ledger.unnoticed()
+
+        self._wait("the sender of an overdue message is told", is_noticed, self.ledger.unnoticed)
 
     def close(self) -> None:
         """End the router, and delete all that the hub has on the broker."""
@@ -293,6 +314,12 @@ class World:
             pid = sorted(each.pid for each in tree(self.hub.running_pid)[1:])[index]
             os.kill(pid, signal.SIGKILL)
             self._wait("the supervisor notices a death", lambda: not psutil.pid_exists(pid))
+            self.ledger.worker_killed()
+
+    def kill_watch(self) -> None:
+        """Kill the watch, and start it again with its file."""
+        self._watch.kill()
+        self._watch.spawn()
 
     def stop_router(self) -> None:
         if self.hub.process is not None:
@@ -314,6 +341,7 @@ class World:
         self._ballast.clear()
         self._old_files.clear()
         self._command("topology", "apply")
+        self._watch.spawn()
         self._follow(self.directory)
         self._wait_until_calm()
         self._wait_until_up()
@@ -379,10 +407,13 @@ class World:
                 "ordering": "strict" if member.strict else "relaxed",
                 "groups": [GROUP] if member.in_group else [],
                 "speaks_for": [member.speaks_for] if member.speaks_for else [],
+                "notices": member.notices,
             }
             for client, member in FIRST.members.items()
         ]
-        return {"shards": SHARDS, "vhost": [*map(self._vhost_table, FIRST.vhosts)], "client": clients}
+        deadlines = [{"use_case": "*", "seconds": 0}, *({"use_case": each, "seconds": 1} for each in WITH_DEADLINE)]
+        vhosts = [*map(self._vhost_table, FIRST.vhosts)]
+        return {"shards": SHARDS, "vhost": vhosts, "deadline": deadlines, "client": clients}
 
     def _vhost_table(self, vhost: str) -> dict[str, str]:
         return {"name": self._name(vhost), **VHOSTS[vhost]._asdict()}
@@ -477,6 +508,11 @@ class World:
             return True  # a late copy from an earlier story
         if xml is not None and xml is not read.is_xml:
             raise Violation("a client can read what it gets", f"{' '.join(inbox)} got the other format", sent)
+        if is_report and "may still arrive" in read.body["errorCause"]:
+            self.outcomes[f"notice in {VHOSTS[inbox.vhost].pack} {'XML' if read.is_xml else 'JSON'}"] += 1
+            is_final = arrived.headers.get("x-hub-not-final") is not True
+            self.ledger.noticed(sent, inbox, read.id, read.body["errorCause"], is_final=is_final)
+            return True
         if is_report:
             code = read.body["errorCode"]["statusCode"]
             self.outcomes[f"{code} parked" if "is parked" in read.body["errorCause"] else str(code)] += 1
@@ -514,6 +550,11 @@ class World:
         return found
 
     def _wipe_broker(self) -> None:
+        """Delete the hub's vhosts and clients. The watch goes with them, and so does its file."""
+        self._watch.kill()
+        file = self.hub.bench.config.watch.file
+        for part in file.parent.glob(f"{file.name}*"):
+            part.unlink()
         self._disconnect()
         api = self.hub.management
         ours = {self.hub.bench.config.hub.vhost, *map(self._name, VHOSTS)}
