@@ -74,8 +74,9 @@ def test_the_licence_is_apache_2() -> None:
     assert PROJECT["license"] == "Apache-2.0"
 
 
-def test_the_changelog_has_a_place_for_what_is_new() -> None:
-    assert re.search(r"^## \[Unreleased\]$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+def test_the_changelog_has_a_place_for_what_is_new_and_then_this_version() -> None:
+    headings = re.findall(r"^## \[(.+?)\]", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+    assert headings[:2] == ["Unreleased", PROJECT["version"]]
 
 
 def test_the_image_copies_what_there_is_and_runs_as_nobody_special() -> None:
