@@ -1,9 +1,10 @@
-"""`hubex pki`: certificates of a private authority, and checks of any certificate."""
+"""`hubex pki`: certificates of a private authority, checks of any certificate, and revocation lists."""
 
 import stat
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
@@ -18,6 +19,8 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from deploy.pki.books import Issued
 from deploy.pki.check import Checked, check
+from deploy.pki.fetching import FAILED, fetch_lists, read_sources
+from deploy.pki.list_stores import update_config_map, update_folder
 from deploy.pki.making import Use
 from router.broker.management import ManagementError, management_of
 from router.core.version import NotPossible
@@ -38,13 +41,14 @@ def register(app: typer.Typer) -> None:
     add_group(
         app,
         "pki",
-        "Certificates: a private authority for tests and pilots, and checks.",
+        "Certificates: a private authority for tests and pilots, checks, revocation lists.",
         init,
         issue,
         renew,
         revoke,
         list_,
         check_,
+        fetch,
     )
 
 
@@ -71,19 +75,23 @@ def issue(
 
 
 def renew(
-    client: Annotated[str, typer.Argument(metavar="[CLIENT]", help="Whose certificate; nobody's with --ca.")] = "",
+    client: Annotated[str, typer.Argument(metavar="[CLIENT]", help="Whose certificate; nobody's with an option.")] = "",
     folder: Folder = None,
     ca: Annotated[bool, typer.Option("--ca", help="A new authority, beside the one before it.")] = False,
+    lists: Annotated[bool, typer.Option("--lists", help="The authority's revocation lists.")] = False,
     config: ConfigFile = None,
 ) -> None:
     """Replace a certificate and its key; the one before stays valid to its end. The hub shows the new one from its next
     connection on, the broker within five seconds."""
-    if ca == bool(client):
-        fail("give either a client or --ca")
+    if ca + lists + bool(client) != 1:
+        fail("give either a client or --ca or --lists")
     with _failing():
         authority = authority_of(folder, settings_of(config))
         if ca:
             say(f"{authority.renew_authority()} signs from now on; give everybody {authority.bundle}")
+        elif lists:
+            authority.renew_lists()
+            say(f"{authority.crl_folder} is new")
         else:
             say(str(authority.renew(client)))
 
@@ -180,6 +188,39 @@ def check_(
             say(f"{file}: {fault}")
         wrong = wrong or bool(faults)
     raise typer.Exit(1 if wrong else 0)
+
+
+def fetch(
+    sources: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="[SOURCE…]",
+            help="A client's certificate (PEM) that names a distribution point, a URL, or a folder of such files.",
+            show_default="broker.certificate_file",
+        ),
+    ] = None,
+    ca: Annotated[Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")] = None,
+    into: Annotated[Path | None, typer.Option(help="The lists' folder.", show_default="crl, beside --ca")] = None,
+    config_map: Annotated[str, typer.Option(help="In a pod: the ConfigMap that has the lists.")] = "",
+    proxy: Annotated[str, typer.Option(metavar="URL", help="An HTTP proxy for the downloads.")] = "",
+    config: ConfigFile = None,
+) -> None:
+    """Fetch the broker's revocation lists from their distribution points, verify them, and replace the old ones.
+
+    A list must be signed by a trusted authority, valid now, and no older than the present one. Otherwise the present
+    one stays, and the exit code is 2.
+    """
+    with _failing():
+        loaded = settings_of(config)
+        ca_file = _trusted(ca, loaded)
+        found = read_sources(sources or filter(None, [loaded.broker.certificate_file]), ca_file)
+        update = partial(fetch_lists, found, proxy=proxy, say=say)
+        if config_map:
+            changes = update_config_map(config_map, update)
+        else:
+            changes = update_folder(into or ca_file.parent / "crl", update)
+    if why := changes.get(FAILED):
+        fail(f"the present list stays: {why.decode()}")
 
 
 def _trusted(option: Path | None, config: Config) -> Path:

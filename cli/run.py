@@ -90,6 +90,7 @@ def serve(settings: Config, path: Path | None) -> int:
             certificates.expiries,
             stuck.messages,
             lambda: probe.parts(),
+            lambda: broker.revocations,
         )
         registry = registry_of(metrics, supervisor.metrics)
         probe: Probe = Probe(settings, path, broker.parts, registry, lambda: supervisor.status)

@@ -1,8 +1,9 @@
 # `. commands.sh systemd`, `compose` or `kubernetes`, in bash or zsh: from then on the commands of docs/alerts.md and
 # docs/operation.md work in this shell. docs/alerts.md#commands says what each does.
 #
-# A PART is router, watch, broker, prometheus or alertmanager. Kubernetes: the namespace is that of kubectl's context, and
-# the broker is broker-0, or the pod that BROKER names. Compose: set COMPOSE_FILE as for `docker compose`.
+# A PART is router, watch, broker, prometheus, alertmanager or lists. Kubernetes: the namespace is that of kubectl's
+# context, and the broker is broker-0, or the pod that BROKER names.
+# Compose: set COMPOSE_FILE as for `docker compose`.
 
 case ${1-} in
 systemd)
@@ -13,6 +14,7 @@ systemd)
         watch) echo hubex-watch ;;
         broker) echo rabbitmq-server ;;
         alertmanager) echo prometheus-alertmanager ;;
+        lists) echo hubex-revocation-lists ;;
         *) echo "$1" ;;
         esac
     }
@@ -31,10 +33,11 @@ systemd)
     }
     ;;
 compose)
-    _service() { case $1 in watch) echo administration ;; *) echo "$1" ;; esac; }
+    _service() { case $1 in watch | lists) echo administration ;; *) echo "$1" ;; esac; }
     on() { docker compose exec -T "$(_service "$1")" "${@:2}"; }
     state() { docker compose ps --all "$(_service "$1")"; }
-    start() { docker compose start "$(_service "$1")"; }
+    # Compose has an authority of its own, and no list to fetch.
+    start() { if [ "$1" = lists ]; then hubex pki renew --lists; else docker compose start "$(_service "$1")"; fi; }
     stop() { docker compose stop "$(_service "$1")"; }
     restart() { docker compose restart "$(_service "$1")"; }
     logs() { docker compose logs --no-log-prefix --tail 100000 "$(_service "$1")"; }
@@ -52,8 +55,13 @@ kubernetes)
     _container() { case $1 in router) echo hubex ;; broker) echo rabbitmq ;; *) echo "$1" ;; esac; }
     on() { kubectl exec -i "$(_pod "$1")" -c "$(_container "$1")" -- "${@:2}"; }
     state() { kubectl get pods -o wide && kubectl get events --field-selector type=Warning | tail; }
-    # Kubernetes starts every other part by itself.
-    start() { if [ "$1" = router ]; then kubectl scale deployment/router --replicas=2; else state "$1"; fi; }
+    start() {
+        case $1 in
+        router) kubectl scale deployment/router --replicas=2 ;;
+        lists) kubectl create job "revocation-lists-$(date +%s)" --from cronjob/revocation-lists ;;
+        *) state "$1" ;; # Kubernetes starts it by itself
+        esac
+    }
     stop() { [ "$1" = router ] && kubectl scale deployment/router --replicas=0; }
     restart() {
         if [ "$1" = router ]; then kubectl rollout restart deployment/router; else kubectl delete pod "$(_pod "$1")"; fi
@@ -61,6 +69,7 @@ kubernetes)
     logs() {
         case $1 in
         router) kubectl logs --selector app.kubernetes.io/name=router --tail 100000 ;;
+        lists) kubectl logs --selector app.kubernetes.io/name=revocation-lists --timestamps --tail 20 | sort ;;
         *) kubectl logs "$(_pod "$1")" -c "$(_container "$1")" --tail 100000 ;;
         esac
     }

@@ -98,7 +98,7 @@ def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> t
     causes += _by_kind(part for part in bad if part.kind not in explained)
     if alarms or is_stopped:
         return Passing.NONE, causes
-    is_held_up = any(cause.kind in (PartKind.QUEUES, PartKind.BALANCER) for cause in causes)
+    is_held_up = any(cause.kind in (PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST) for cause in causes)
     return Passing.SOME if is_held_up else Passing.ALL, causes
 
 

@@ -96,6 +96,12 @@ inhibit_rules:
   # Health names the queue that stands still, and who holds it.
   - source_matchers: [alertname = HubUnhealthy, kind = queues]
     target_matchers: ['alertname =~ "HubShardStalled|HubShardWithoutConsumer"']
+  # A revocation list that has ended keeps out everybody who connects anew.
+  - source_matchers: [alertname = HubUnhealthy, kind = "revocation list"]
+    target_matchers: ['alertname =~ "HubInboxWithoutConsumer|HubClientGone|HubWatchBlind"']
+  - source_matchers: [alertname = HubUnhealthy, kind = "revocation list"]
+    target_matchers: [alertname = HubRevocationListDay]
+    equal: [name]
   # The graver word on the same thing.
   - source_matchers: [alertname = HubInboxWithoutConsumer]
     target_matchers: ['alertname =~ "HubClientGone|HubInboxHeadOld"']

@@ -109,6 +109,13 @@ class Authority:
             self._publish(books)
             return books.authorities[-1]
 
+    def renew_lists(self) -> None:
+        """Write the revocation lists anew, from the books."""
+        with self._locked():
+            books = read_books(self._books)
+            self._note("pki renew", lists=books.authorities)
+            self._publish(books)
+
     def retire_authorities(self) -> list[str]:
         """Stop trusting all authorities but the newest; return their names.
 
@@ -124,6 +131,8 @@ class Authority:
             gone = list(books.authorities[:-1])
             self._note("pki revoke", authorities=gone)
             self._publish(structs.replace(books, authorities=(newest,)))
+            for name in gone:  # or it would raise an alert when it ends
+                self._list_file(self._signer(name)).unlink(missing_ok=True)
             return gone
 
     def revoke(self, name: str) -> int:
@@ -183,8 +192,7 @@ class Authority:
             ]
             revocations = making.new_revocation_list(signer, revoked, _now())
             self.crl_folder.mkdir(mode=0o755, exist_ok=True)
-            file = self.crl_folder / f"{making.issuer_hash(name)}.r0"
-            write_atomically(file, revocations.public_bytes(serialization.Encoding.PEM), PUBLIC)
+            write_atomically(self._list_file(signer), revocations.public_bytes(serialization.Encoding.PEM), PUBLIC)
         write_atomically(self.bundle, making.pem(*(signer.certificate for signer in signers)), PUBLIC)
         write_books(self._books, books)
 
@@ -193,6 +201,9 @@ class Authority:
         key = serialization.load_pem_private_key(content, None)
         assert isinstance(key, ec.EllipticCurvePrivateKey)
         return Signer(x509.load_pem_x509_certificate(content), key)
+
+    def _list_file(self, signer: Signer) -> Path:
+        return self.crl_folder / f"{making.issuer_hash(signer.certificate.subject)}.r0"
 
     def _signer_file(self, name: str) -> Path:
         return self.folder / "ca" / f"{name}.pem"

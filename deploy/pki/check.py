@@ -68,6 +68,16 @@ def check(
     return Checked(", ".join(names), use, issuer, leaf.not_valid_after_utc, days, tuple(faults))
 
 
+def trusted_authorities(
+    certificates: Sequence[x509.Certificate], trusted: Sequence[x509.Certificate], now: datetime
+) -> Iterable[x509.Certificate]:
+    """Yield the authorities among `certificates` that are valid, and are `trusted` or lead to one that is."""
+    for each in certificates:
+        is_trusted = each in trusted or not any(_chain(_path(each, certificates, trusted), trusted, now))
+        if is_trusted and _may_sign(each) and not any(_validity(each, now)):
+            yield each
+
+
 def _validity(certificate: x509.Certificate, now: datetime) -> Iterable[str]:
     if now >= certificate.not_valid_after_utc:
         yield f"expired on {certificate.not_valid_after_utc:%Y-%m-%d}"

@@ -20,8 +20,7 @@ Key = ec.EllipticCurvePrivateKey
 CLOCKS_APART: Final = timedelta(minutes=5)
 """Certificates are valid from a little before now, because other clocks may be late."""
 
-_CN_OID_DER: Final = bytes.fromhex("0603550403")
-_SET, _SEQUENCE, _UTF8_STRING = 0x31, 0x30, 0x0C
+_SET, _SEQUENCE, _OID, _UTF8_STRING = 0x31, 0x30, 0x06, 0x0C
 
 
 class Use(StrEnum):
@@ -96,15 +95,13 @@ def new_revocation_list(
     return builder.sign(signer.key, hashes.SHA256())
 
 
-def issuer_hash(name: str) -> str:
-    """Return the hash under which OpenSSL and Erlang look up the revocation list of the issuer CN=`name`.
+def issuer_hash(name: x509.Name) -> str:
+    """Return the hash under which OpenSSL and Erlang look up the revocation list of an issuer.
 
-    It is eight hexadecimal digits of the SHA-1 of the canonical name (lower case, single spaces, UTF-8).
+    It is eight hexadecimal digits of the SHA-1 of the canonical name (ASCII in lower case, single spaces, UTF-8).
     """
-    value = " ".join(name.lower().split()).encode()
-    attribute = _der(_SEQUENCE, _CN_OID_DER + _der(_UTF8_STRING, value))
-    digest = hashlib.sha1(_der(_SET, attribute), usedforsecurity=False).digest()
-    return digest[3::-1].hex()
+    canonical = b"".join(_der(_SET, b"".join(sorted(map(_canonical, part)))) for part in name.rdns)
+    return hashlib.sha1(canonical, usedforsecurity=False).digest()[3::-1].hex()
 
 
 def pem(*certificates: x509.Certificate) -> bytes:
@@ -162,6 +159,18 @@ def _host(host: str) -> x509.GeneralName:
         return x509.DNSName(host)
 
 
+def _canonical(attribute: "x509.NameAttribute[str | bytes]") -> bytes:
+    value = attribute.value.encode() if isinstance(attribute.value, str) else attribute.value
+    first, second, *others = map(int, attribute.oid.dotted_string.split("."))
+    oid = b"".join(map(_base_128, (40 * first + second, *others)))
+    return _der(_SEQUENCE, _der(_OID, oid) + _der(_UTF8_STRING, b" ".join(value.lower().split())))
+
+
+def _base_128(number: int) -> bytes:
+    shifts = range((max(number.bit_length(), 1) - 1) // 7 * 7, -1, -7)
+    return bytes(number >> shift & 0x7F | (0x80 if shift else 0) for shift in shifts)
+
+
 def _der(tag: int, content: bytes) -> bytes:
-    assert len(content) < 0x80, "a name of at most 64 characters, in ASCII, fits the short form"
-    return bytes((tag, len(content))) + content
+    length = len(content).to_bytes((len(content).bit_length() + 7) // 8 or 1, "big")
+    return bytes((tag,) if len(content) < 0x80 else (tag, 0x80 | len(length))) + length + content

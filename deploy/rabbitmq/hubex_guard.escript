@@ -93,13 +93,64 @@ Enforce = fun Collect(Kind, Held) ->
     end
 end.
 
+%% Return the authority of a revocation list, and when the list ends: seconds since 1970, or 0 if it cannot be read.
+ReadList = fun(Path) ->
+    try
+        {ok, Content} = file:read_file(Path),
+        [Der] = case Content of
+            <<"-----BEGIN", _/binary>> -> [Each || {'CertificateList', Each, _} <- public_key:pem_decode(Content)];
+            _ -> [Content]
+        end,
+        List = public_key:der_decode('CertificateList', Der),
+        {rdnSequence, Issuer} = public_key:pkix_crl_issuer(List),
+        Names = [Name || [{_, {2, 5, 4, 3}, {Type, Name}}] <- Issuer, Type =:= utf8String orelse Type =:= printableString],
+        NextUpdate = element(6, element(2, List)),
+        #{authority => unicode:characters_to_binary(Names),
+          ends => pubkey_cert:time_str_2_gregorian_sec(NextUpdate) - calendar:datetime_to_gregorian_seconds({{1970, 1, 1}, {0, 0, 0}})}
+    catch
+        _:_ -> #{authority => <<>>, ends => 0}
+    end
+end.
+
+%% Keep what the guard shows of the lists that the TLS listeners use, and why `hubex pki fetch` last failed. A list may
+%% be large, so this has a process of its own, and reads a file only when it has changed. `Known`: file and stamp => facts.
+WatchLists = fun Look(Known) ->
+    Options = [Option || [_ | _] <- [application:get_env(rabbit, ssl_listeners, [])],
+                         Option <- application:get_env(rabbit, ssl_options, [])],
+    Read = case proplists:get_value(crl_cache, Options) of
+        {ssl_crl_hash_dir, {_, [{dir, Folder}]}} ->
+            % Of a file's record: size, mtime, ctime and inode.
+            Stamps = [{File, [element(At, Info) || At <- [2, 6, 7, 12]]} || File <- filelib:wildcard("????????.r[0-9]*", Folder),
+                      {ok, Info} <- [file:read_file_info(filename:join(Folder, File))]],
+            Lists = [{Stamp, case Known of #{Stamp := Same} -> Same; _ -> ReadList(filename:join(Folder, File)) end}
+                     || {File, _} = Stamp <- Stamps],
+            Failed = [[Byte || <<Byte>> <= Why, Byte >= 32, Byte < 127]
+                      || {ok, Why} <- [file:read_file(filename:join(Folder, "fetch-failed"))]],
+            Shown = #{lists => [Each#{file => unicode:characters_to_binary(File)} || {{File, _}, Each} <- Lists],
+                      failed => list_to_binary(lists:sublist(lists:append(Failed), 400))},
+            persistent_term:put(hubex_revocations, Shown),
+            maps:from_list(Lists);
+        _ ->
+            #{}
+    end,
+    timer:sleep(2000),
+    Look(Read)
+end.
+
+spawn(fun Watch() ->
+    try WatchLists(#{}) catch _:Error -> logger:error("hubex guard failed to read the revocation lists: ~tp", [Error]) end,
+    timer:sleep(10000),
+    Watch()
+end).
+
 %% What `hubex health` needs to know of this node. `Closed`: user => when it was last closed, seconds since 1970.
 Facts = fun(Closed) ->
     % 3.x has no such setting, and no AMQP 1.0 without a plugin.
     AcceptsAmqp10 = application:get_env(rabbit, session_max_per_connection, 0) =/= 0,
     Recent = maps:filter(fun(_, At) -> os:system_time(second) - At < 300 end, Closed),
     #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes()),
-      has_check => erlang:module_loaded(hubex_check), lacks => persistent_term:get(hubex_members, null)}
+      has_check => erlang:module_loaded(hubex_check), lacks => persistent_term:get(hubex_members, null),
+      revocations => persistent_term:get(hubex_revocations, null)}
 end.
 
 %% Publish the facts as the description of an empty application. A monitoring user reads that for each node in

@@ -28,6 +28,21 @@ class Lack(Struct, frozen=True):
     first: str
 
 
+class RevocationList(Struct, frozen=True):
+    """A list on a node's disk. `ends` is in seconds since 1970. One that cannot be read has 0, and no `authority`."""
+
+    file: str
+    authority: str
+    ends: int
+
+
+class Revocations(Struct, frozen=True):
+    """A node's revocation lists. `failed` is why the last `hubex pki fetch` could not renew one, or ""."""
+
+    lists: tuple[RevocationList, ...]
+    failed: str
+
+
 class Guard(Struct, frozen=True):
     """What a node's guard reports. `peers` are the nodes that it is connected to, `closed` the users that it has
     disconnected in the last five minutes, and when (seconds since 1970)."""
@@ -39,6 +54,8 @@ class Guard(Struct, frozen=True):
     """Whether the node has started the balancer's check."""
     lacks: dict[str, Lack] | None = None
     """By vhost. None from a single node, and from one that has not looked (deploy/rabbitmq/hubex_members.erl)."""
+    revocations: Revocations | None = None
+    """None from a node that checks no certificate against a folder of lists."""
 
 
 class Application(Struct, frozen=True):

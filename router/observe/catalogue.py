@@ -168,6 +168,14 @@ METRICS: Final = (
         _SUPERVISOR,
     ),
     Metric(
+        "hubex_revocation_list_ends_seconds", _G, ("name",),
+        "When a revocation list of the broker ends, on the node where it does first, seconds since 1970", _SUPERVISOR,
+    ),
+    Metric(
+        "hubex_revocation_fetch_failed", _G, ("node",),
+        "1 when the last `hubex pki fetch` could not renew one of a node's lists, else 0", _SUPERVISOR,
+    ),
+    Metric(
         "hubex_stuck_dead_letters", _G, ("vhost",),
         "Dead letters that the broker cannot bring to the hub (`messages_dlx`)",
         _SUPERVISOR,

@@ -15,11 +15,13 @@ from prometheus_client import CollectorRegistry, Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
+from router.broker.monitor import Revocations
 from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, METRICS, Home, MetricType
 from router.observe.catalogue import Metric as Described
 from router.observe.metrics import Change, Series, Values
 from router.process.machine import cpu_seconds, resident_bytes
 from router.status.health import Cause, Health, HubStatus, Part
+from router.status.revocation import list_ends
 
 Sample = tuple[tuple[str, ...], float]
 _BOUNDS: Final = (*map(str, LATENCY_BOUNDS_SECONDS), "+Inf")
@@ -117,11 +119,12 @@ class SupervisorMetrics(Collector):
         expiries: Callable[[], Mapping[tuple[str, str], float]] = dict,
         stuck: Callable[[], Mapping[str, int]] = dict,
         parts: Callable[[], Iterable[Part]] = list,
+        revocations: Callable[[], dict[str, Revocations]] = dict,
     ) -> None:
         self._status = status
         self._lost_lines = lost_lines
         self._version = version
-        self._expiries, self._stuck, self._parts = expiries, stuck, parts
+        self._expiries, self._stuck, self._parts, self._revocations = expiries, stuck, parts, revocations
 
     def collect(self) -> Iterator[Metric]:
         """Yield the supervisor's metrics, in the order of the catalogue."""
@@ -137,7 +140,7 @@ class SupervisorMetrics(Collector):
         workers = status.workers
         pids = [("supervisor", os.getpid())]
         pids += [(f"worker{w.index}", w.pid) for w in workers if w.pid is not None]
-        now = time.monotonic()
+        now, revocations = time.monotonic(), self._revocations()
         return _health_samples(self._parts()) | {
             "hubex_workers_wanted": [((), len(workers))],
             "hubex_workers_live": [((), sum(w.live for w in workers))],
@@ -153,6 +156,8 @@ class SupervisorMetrics(Collector):
             "hubex_cpu_seconds_total": _of_processes(pids, cpu_seconds),
             "hubex_clock_seconds": [((), time.time())],
             "hubex_certificate_expires_seconds": list(self._expiries().items()),
+            "hubex_revocation_list_ends_seconds": [((name,), ends) for name, ends in list_ends(revocations).items()],
+            "hubex_revocation_fetch_failed": [((node,), bool(each.failed)) for node, each in revocations.items()],
             "hubex_stuck_dead_letters": [((vhost,), messages) for vhost, messages in self._stuck().items()],
             "hubex_supervisor_log_lines_lost_total": [((), self._lost_lines())],
             "hubex_build_info": [((self._version,), 1)],

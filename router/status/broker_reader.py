@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.management import ManagementError
-from router.broker.monitor import Monitor
+from router.broker.monitor import Monitor, Revocations
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
@@ -28,6 +28,7 @@ from router.status.members import member_parts
 from router.status.movement import Movement, holder
 from router.status.nodes import Nodes
 from router.status.replicas import Replicas
+from router.status.revocation import revocation_parts, revocations_of
 
 PERIOD_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 15.0
@@ -63,6 +64,8 @@ class BrokerReader:
         self._config, self._monitor, self._replica, self._layout, self._clock = config, monitor, replica, layout, clock
         self._nodes, self._replicas = Nodes(), Replicas()
         self._inboxes: dict[str, tuple[float, set[str]]] = {}
+        self.revocations: dict[str, Revocations] = {}
+        """By node, as of the last reading: an alert on them goes on while the broker does not answer."""
         self._lock = threading.Lock()
         self._kept: dict[tuple[PartKind, str], _Source] = {}
 
@@ -120,7 +123,9 @@ class BrokerReader:
     def _read_nodes(self, monitor: Monitor) -> list[Part]:
         nodes = monitor.nodes()
         vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
-        return [*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts)]
+        self.revocations = revocations_of(nodes)
+        lists = revocation_parts(self.revocations, time.time())
+        return [*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts), *lists]
 
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:
         queues = monitor.hub_queues(vhost)

@@ -31,11 +31,17 @@ GONE: Final = (*HUNG_UP, ConnectionError)
 
 
 def dependency_parts(
-    config: Config, config_file: Path | None, layout: Layout, tls: TlsFiles | None, lost_lines: int, written_at: float
+    config: Config,
+    config_file: Path | None,
+    layout: Layout,
+    tls: TlsFiles | None,
+    lost_lines: int,
+    written_at: float,
+    lists_refuse: bool,
 ) -> Iterable[Part]:
     """Yield all of them. `config_file` is where `config` was read, None when all of it came from the environment; `tls`
     are the router's certificate files."""
-    yield balancer_part(config.broker.host, config.broker.port, tls)
+    yield balancer_part(config.broker.host, config.broker.port, tls, lists_refuse)
     yield log_part(config, lost_lines, written_at, socket.gethostname())
     yield from file_parts(config, config_file, layout)
 
@@ -43,10 +49,23 @@ def dependency_parts(
 # ---- the balancer ----------------------------------------------------------------------------------
 
 
-def balancer_part(host: str, port: int, tls: TlsFiles | None) -> Part:
-    """Check that the broker's address answers in AMQP, over TLS if the router uses it. Try no login."""
+class _Refused(Exception):
+    """The other side does not take the router's certificate, or hangs up as if it did not."""
+
+
+def balancer_part(host: str, port: int, tls: TlsFiles | None, lists_refuse: bool = False) -> Part:
+    """Check that the broker's address answers in AMQP, over TLS if the router uses it. Try no login.
+
+    `lists_refuse`: a revocation list makes the broker refuse certificates, which is not the balancer's fault.
+    """
     name = host_and_port(host, port)
-    if why := _silence(host, port, tls):
+    try:
+        why = _silence(host, port, tls)
+    except _Refused as refusal:
+        if lists_refuse:
+            return Part(PartKind.BALANCER, name, Health.UP, "it answers; see the revocation list")
+        why = str(refusal)
+    if why:
         return Part(PartKind.BALANCER, name, Health.DOWN, why)
     if tls is not None and tls.why:
         return Part(PartKind.BALANCER, name, Health.DEGRADED, tls.why)
@@ -54,15 +73,17 @@ def balancer_part(host: str, port: int, tls: TlsFiles | None) -> Part:
 
 
 def _silence(host: str, port: int, tls: TlsFiles | None) -> str:
-    """Return why no broker answers, or "" if one does."""
+    """Return why no broker answers, or "" if one does. Raises _Refused."""
     try:
         with socket.create_connection((host, port), PATIENCE_SECONDS) as connection:
             if tls is None:
                 return _no_amqp(connection, by_tls=False)
             with tls.context().wrap_socket(connection, server_hostname=host) as encrypted:
                 return _no_amqp(encrypted, by_tls=True)
-    except ssl.SSLError as error:
+    except ssl.SSLCertVerificationError as error:
         return f"no TLS: {handshake_failure(error)}"
+    except ssl.SSLError as error:
+        raise _Refused(f"no TLS: {handshake_failure(error)}") from None
     except OSError as error:
         return f"no connection ({error.strerror or 'no answer in time'})"
 
@@ -78,9 +99,11 @@ def _no_amqp(connection: socket.socket, *, by_tls: bool) -> str:
         return ""
     if answer == TLS_ALERT and not by_tls:
         return "it speaks TLS, and the router does not: broker.ca_file is not set"
-    if not answer:
+    if not answer and by_tls:
         # With TLS 1.3 a broker refuses the certificate after the handshake, and may close without giving a reason.
-        return "it hung up: " + ("it may refuse the router's certificate" if by_tls else "no broker is behind it")
+        raise _Refused("it hung up: it may refuse the router's certificate")
+    if not answer:
+        return "it hung up: no broker is behind it"
     return "what answers there is no AMQP broker"
 
 

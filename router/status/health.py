@@ -97,6 +97,7 @@ class PartKind(StrEnum):
     DIRECTORY = "directory"
     NODE = "broker node"
     MEMBERS = "members"
+    REVOCATION_LIST = "revocation list"
     QUEUES = "queues"
     POLICIES = "policies"
     LINK = "link"

@@ -12,7 +12,7 @@ from prometheus_client import CollectorRegistry
 
 from router.settings.config import Config
 from router.settings.tls import broker_tls
-from router.status.health import HealthReport, HubStatus, Part, hub_parts, report
+from router.status.health import Health, HealthReport, HubStatus, Part, PartKind, hub_parts, report
 
 KEPT_SECONDS: Final = 3.0
 BACKGROUND_SECONDS: Final = 15.0
@@ -63,7 +63,8 @@ class Probe:
                 lost = self._lost_lately(now, sum(figures.get(name, 0.0) for name in _LOST))
                 written_at = figures.get(_WRITTEN_AT, 0.0)
                 layout = self._status().layout
-                parts = dependency_parts(self._config, self._config_file, layout, self._tls, lost, written_at)
+                refuse = (PartKind.REVOCATION_LIST, Health.DOWN) in {(p.kind, p.health) for p in self._broker()}
+                parts = dependency_parts(self._config, self._config_file, layout, self._tls, lost, written_at, refuse)
                 self._dependencies = tuple(parts)
                 self._asked_at = time.monotonic()
 

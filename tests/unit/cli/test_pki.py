@@ -125,7 +125,8 @@ def test_renewing_and_exchanging_authorities(run: Run) -> None:
     assert run("revoke", "--ca")[1] == ["trusted no more: hubex CA 1; give everybody pki/ca.pem"]
     assert run("revoke", "--ca")[1] == ["trusted no more: none was left; give everybody pki/ca.pem"]
     for verb in ("renew", "revoke"):
-        assert run(verb)[2] == run(verb, A, "--ca")[2] == "hubex: give either a client or --ca\n"
+        assert run(verb)[2] == run(verb, A, "--ca")[2]
+        assert run(verb)[2].startswith("hubex: give either a client or --ca")
 
 
 def audited(folder: Path) -> list[dict[str, object]]:

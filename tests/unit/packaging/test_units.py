@@ -12,7 +12,7 @@ from cli.app import groups
 from router.settings.config import Config
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
-RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
+COMMANDS = (DEPLOY / "commands.sh").read_text(encoding="utf-8")
 UNITS = {file.stem: file.read_text(encoding="utf-8") for file in (DEPLOY / "systemd").glob("*.service")}
 EXPOSURE_MAX = 20
 """Of 100, systemd's own measure; a service without any of it has 96."""
@@ -26,13 +26,13 @@ def analyze(*arguments: str | Path) -> None:
 
 
 def test_the_runbooks_call_for_no_other_unit_of_the_hub() -> None:
-    called = re.findall(r"(?:systemctl \w+|journalctl -u) (hubex[\w-]*)", RUNBOOKS)
+    called = re.findall(r"echo (hubex[\w-]*) ;;$", COMMANDS, re.MULTILINE)
     assert set(called) == set(UNITS)
 
 
 @pytest.mark.parametrize("name", UNITS)
 def test_a_unit_runs_a_command_of_the_hub(name: str) -> None:
-    (command,) = re.findall(r"^ExecStart=/opt/hubex/bin/hubex (\w+) --config ", UNITS[name], re.MULTILINE)
+    (command,) = re.findall(r"^ExecStart=/opt/hubex/bin/hubex (\w+) ", UNITS[name], re.MULTILINE)
     assert command in groups()
 
 
@@ -47,6 +47,7 @@ def test_a_stop_leaves_time_to_drain_and_tells_the_supervisor_alone() -> None:
 def test_systemd_takes_a_unit_and_finds_it_closed(name: str, tmp_path: Path) -> None:
     unit = tmp_path / f"{name}.service"
     # Its program is not installed here, nor is its user.
-    unit.write_text(UNITS[name].replace("/opt/hubex/bin/hubex", sys.executable).replace("User=hubex", "User=daemon"))
-    analyze("verify", "--man=no", unit)
+    unit.write_text(re.sub(r"User=\w+", "User=daemon", UNITS[name]).replace("/opt/hubex/bin/hubex", sys.executable))
+    timers = [shutil.copy(timer, tmp_path) for timer in (DEPLOY / "systemd").glob(f"{name}.timer")]
+    analyze("verify", "--man=no", unit, *timers)
     analyze("security", "--offline=yes", f"--threshold={EXPOSURE_MAX}", unit)

@@ -206,20 +206,24 @@ BROKER: Final = (
 
 DAY_SECONDS: Final = 86_400
 OWN: Final = f'hubex_certificate_expires_seconds{{{HUB},use="client",name="hubex-router"}}'
+LIST: Final = f'hubex_revocation_list_ends_seconds{{{HUB},name="CA 1"}}'
 NODES: Final = f'hubex_certificate_expires_seconds{{{HUB},use="server",name="mq1"}}'
 
 
-def ending(alert: str, days: int) -> Case:
-    """The story begins in 1970: a certificate that comes within so many days of its end at the tenth minute, and is
-    renewed half an hour later. Beside it one of a year."""
+def ending(alert: str, days: int, series: str = OWN) -> Case:
+    """The story begins in 1970: a certificate or list that comes within so many days of its end at the tenth minute,
+    and is renewed half an hour later. Beside it one of a year."""
     soon, renewed = days * DAY_SECONDS + 600, 365 * DAY_SECONDS
-    return Case(alert, {OWN: f"{soon}x39 {renewed}x30", NODES: f"{renewed}x70"}, 9, 30, 50)
+    return Case(alert, {series: f"{soon}x39 {renewed}x30", NODES: f"{renewed}x70"}, 9, 30, 50)
 
 
 CERTIFICATES: Final = (
     ending("HubCertificateMonth", 30),
     ending("HubCertificateWeek", 7),
     ending("HubCertificateDay", 1),
+    ending("HubRevocationListDays", 3, LIST),
+    ending("HubRevocationListDay", 1, LIST),
+    level("HubRevocationFetchFails", f'hubex_revocation_fetch_failed{{{HUB},node="a"}}', 0, 1, minutes=120),
     # Taken over by the next: one that has a week left is no month's any more.
     Case("HubCertificateMonth", {OWN: f"{7 * DAY_SECONDS + 1800}x90"}, 2, 20, 40),
     # One that has ended long ago.

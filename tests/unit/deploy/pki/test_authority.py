@@ -120,7 +120,7 @@ def test_two_authorities_are_trusted_while_certificates_are_exchanged(authority:
 
 def test_the_list_has_the_name_that_openssl_looks_for(authority: Authority) -> None:
     # As `openssl crl -hash` says for CN=hubex CA 1, and `openssl x509 -subject_hash` for others.
-    assert [file.name for file in authority.crl_folder.iterdir()] == [f"{making.issuer_hash('hubex CA 1')}.r0"]
+    assert [file.name for file in authority.crl_folder.iterdir()] == ["ec36e1fc.r0"]
     (file,) = authority.crl_folder.iterdir()
     said = subprocess.run(
         ["openssl", "crl", "-hash", "-noout", "-in", file], capture_output=True, text=True, check=True

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 
+from router.broker.monitor import RevocationList, Revocations
 from router.observe.catalogue import METRICS, Home
 from router.observe.metrics import Change, Counts
 from router.process.machine import cpu_seconds, resident_bytes
@@ -31,6 +32,7 @@ def test_every_metric_of_the_supervisor_is_exported() -> None:
         lambda: {("client", "a"): 5.0},
         lambda: {"15-18": 3},
         lambda: parts,
+        lambda: {"a": Revocations((RevocationList("1.r0", "CA", 9),), "")},
     )
     registry = CollectorRegistry()
     registry.register(vitals)

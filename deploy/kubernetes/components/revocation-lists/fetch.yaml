@@ -1,0 +1,59 @@
+# It changes the ConfigMap `revocation-lists`. The broker's pods see that a minute later, and need no restart.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: revocation-lists
+spec:
+  schedule: "17 * * * *" # a certificate that was revoked is refused within the hour
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 0 # the next hour tries again
+      activeDeadlineSeconds: 900
+      template:
+        metadata:
+          labels: {app.kubernetes.io/name: revocation-lists}
+        spec:
+          restartPolicy: Never
+          serviceAccountName: revocation-lists
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 10001 # the image's
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: fetch
+              image: hubex
+              # Behind a proxy, add --proxy=http://HOST:PORT, and its port to network.yaml.
+              args: [pki, fetch, /run/sources, --ca=/run/trusted/ca.pem, --config-map=revocation-lists]
+              resources: {requests: {cpu: 10m, memory: 128Mi}, limits: {memory: 256Mi}}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              volumeMounts:
+                - {name: sources, mountPath: /run/sources, readOnly: true}
+                - {name: trusted, mountPath: /run/trusted, readOnly: true}
+          volumes:
+            # A certificate of each authority's clients with its intermediate authorities, without a key; or URLs.
+            - {name: sources, configMap: {name: revocation-sources}}
+            # The authorities that the broker trusts, and not its key.
+            - {name: trusted, secret: {secretName: broker, items: [{key: ca.crt, path: ca.pem}]}}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: revocation-lists
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: revocation-lists
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [revocation-lists], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: revocation-lists
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: revocation-lists}
+subjects: [{kind: ServiceAccount, name: revocation-lists}]

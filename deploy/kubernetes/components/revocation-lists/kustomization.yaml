@@ -1,0 +1,5 @@
+# Renews the broker's revocation lists from their distribution points: docs/operation.md#revocation-lists. It needs the
+# ConfigMap `revocation-sources`. Leave it out for a pilot, whose lists last as long as its authority.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources: [fetch.yaml, network.yaml]

@@ -1,0 +1,11 @@
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: revocation-lists
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: revocation-lists}
+  policyTypes: [Egress]
+  egress:
+    # The distribution points, and the API server of Kubernetes.
+    - ports: [{port: 80}, {port: 443}, {port: 6443}]

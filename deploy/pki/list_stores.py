@@ -1,0 +1,73 @@
+"""Where a broker's revocation lists are: a folder, or a ConfigMap that its pods mount."""
+
+import base64
+import json
+import os
+import ssl
+import urllib.error
+import urllib.request
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from deploy.pki.authority import PUBLIC
+from deploy.pki.fetching import Changes
+from router.settings.files import locked, write_atomically
+from router.settings.http_client import opener
+from router.settings.sections import host_and_port
+from router.settings.tls import PkiError
+
+SERVICE_ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+API_SECONDS: Final = 30.0
+
+Update = Callable[[Mapping[str, bytes]], Changes]
+"""Gets the files that are there, by name, and returns how they must change."""
+
+
+def update_folder(folder: Path, update: Update) -> Changes:
+    """Change a folder's files, each by a rename, and return the changes. Raises OSError."""
+    with locked(folder):
+        changes = update({file.name: file.read_bytes() for file in folder.iterdir() if file.is_file()})
+        for name, content in changes.items():
+            if content is None:
+                (folder / name).unlink(missing_ok=True)
+            else:
+                write_atomically(folder / name, content, PUBLIC)
+    return changes
+
+
+def update_config_map(name: str, update: Update) -> Changes:
+    """Change a ConfigMap of this pod's namespace, unless somebody else has meanwhile. Raises PkiError, OSError."""
+    found = _ask(name)
+    binary = found.get("binaryData", {})
+    files = {key: text.encode() for key, text in found.get("data", {}).items()}
+    changes = update(files | {key: base64.b64decode(text) for key, text in binary.items()})
+    if changes:
+        patch = {
+            "metadata": {"resourceVersion": found["metadata"]["resourceVersion"]},
+            "data": {key: None if content is None else content.decode() for key, content in changes.items()},
+            "binaryData": dict.fromkeys(changes.keys() & binary.keys()),
+        }
+        _ask(name, patch)
+    return changes
+
+
+def _ask(name: str, patch: object = None) -> Any:
+    """Read or patch the ConfigMap as the pod's service account."""
+    host, port = os.environ.get("KUBERNETES_SERVICE_HOST"), os.environ.get("KUBERNETES_SERVICE_PORT", "443")
+    if not host:
+        raise PkiError("--config-map works only in a pod")
+    namespace, token = ((SERVICE_ACCOUNT / file).read_text().strip() for file in ("namespace", "token"))
+    request = urllib.request.Request(
+        f"https://{host_and_port(host, int(port))}/api/v1/namespaces/{namespace}/configmaps/{name}",
+        method="GET" if patch is None else "PATCH",
+        data=None if patch is None else json.dumps(patch).encode(),
+        headers={"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json"},
+    )
+    trusting = ssl.create_default_context(cafile=SERVICE_ACCOUNT / "ca.crt")
+    try:
+        with opener(tls=trusting).open(request, timeout=API_SECONDS) as answer:
+            return json.load(answer)
+    except urllib.error.HTTPError as error:
+        with error:
+            raise PkiError(f"ConfigMap {name}: {' '.join(error.read(400).decode(errors='replace').split())}") from None

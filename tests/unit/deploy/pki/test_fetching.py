@@ -1,0 +1,165 @@
+"""Lists are fetched from where certificates say, and a bad one never takes the place of the present one."""
+
+import shutil
+import subprocess
+import threading
+from collections.abc import Callable, Iterator
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from deploy.pki import fetching, making
+from deploy.pki.fetching import FAILED, fetch_lists, read_sources
+from deploy.pki.list_stores import update_folder
+from deploy.pki.making import Signer
+from router.settings.tls import PkiError
+from tests.support.revocation import Answer, distribution_point, made_list
+
+NOW, YEAR = datetime.now(UTC), timedelta(days=365)
+ROOT, OTHER = (making.new_signer(name, NOW, YEAR) for name in ("root", "other"))
+
+
+def signed(by: Signer, subject: str, *urls: str, is_authority: bool = False) -> Signer:
+    key, name = making.new_key(), x509.Name.from_rfc4514_string(subject)
+    builder = x509.CertificateBuilder(by.certificate.subject, name, key.public_key(), 1, NOW - YEAR, NOW + YEAR)
+    builder = builder.add_extension(x509.BasicConstraints(is_authority, None), critical=True)
+    if points := [x509.DistributionPoint([x509.UniformResourceIdentifier(url)], None, None, None) for url in urls]:
+        builder = builder.add_extension(x509.CRLDistributionPoints(points), critical=False)
+    return Signer(builder.sign(by.key, hashes.SHA256()), key)
+
+
+ISSUING = signed(ROOT, "CN=issuing,O=Santé,C=FR", is_authority=True)
+FILE = f"{making.issuer_hash(ISSUING.certificate.subject)}.r0"
+PRESENT = made_list(ISSUING, -24, 144, x509.CRLNumber(5))
+
+
+class Site:
+    """A broker's folder with the list of an intermediate authority, and a client's certificate that leads to it."""
+
+    def __init__(self, folder: Path, url: str, answers: dict[str, Answer]) -> None:
+        self.folder, self.url, self.answers, self.lists = folder, url, answers, folder / "crl"
+        self.lists.mkdir()
+        (self.lists / FILE).write_bytes(PRESENT)
+        (folder / "ca.pem").write_bytes(making.pem(ROOT.certificate, OTHER.certificate))
+        (folder / "sources").mkdir()
+        self.name_sources(f"{url}/list")
+
+    def name_sources(self, *urls: str) -> None:
+        client = signed(ISSUING, "CN=client", *urls).certificate
+        (self.folder / "sources" / "client.pem").write_bytes(making.pem(client, ISSUING.certificate))
+
+    def fetch(self) -> dict[str, bytes]:
+        """Return the folder's files afterwards."""
+        sources = read_sources([str(self.folder / "sources")], self.folder / "ca.pem")
+        update_folder(self.lists, partial(fetch_lists, sources, proxy="", say=lambda _: None))
+        return {file.name: file.read_bytes() for file in self.lists.iterdir()}
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Iterator[Site]:
+    answers: dict[str, Answer] = {}
+    with distribution_point(answers) as url:
+        yield Site(tmp_path, url, answers)
+
+
+def pem(der: bytes) -> bytes:
+    return x509.load_der_x509_crl(der).public_bytes(Encoding.PEM)
+
+
+def redirect(to: str) -> Answer:
+    def answer(request: BaseHTTPRequestHandler) -> None:
+        request.send_response(302)
+        request.send_header("Location", to)
+        request.end_headers()
+
+    return answer
+
+
+@pytest.mark.parametrize("encode", [bytes, pem], ids=["DER", "PEM"])
+def test_a_newer_list_replaces_the_present_one(site: Site, encode: Callable[[bytes], bytes]) -> None:
+    assert FAILED in site.fetch()
+    new = made_list(ISSUING, -1, 167, x509.CRLNumber(6))
+    site.answers["/list"] = encode(new)
+    assert site.fetch() == site.fetch() == {FILE: pem(new)}
+
+
+BAD: dict[str, Answer] = {
+    "no revocation list": b"<html>maintenance</html>",
+    "it is no revocation": PRESENT[:-9],
+    "no trusted authority signed it": made_list(Signer(ISSUING.certificate, making.new_key()), -1, 167),
+    "another authority": made_list(OTHER, -1, 167),
+    "it ended on": made_list(ISSUING, -2, -1),
+    "not valid before": made_list(ISSUING, 24, 48),
+    "older than the present one": made_list(ISSUING, -48, 999),
+    "it is older": made_list(ISSUING, -1, 167, x509.CRLNumber(4)),
+    "delta list": made_list(ISSUING, -1, 167, x509.DeltaCRLIndicator(5)),
+    "larger than 16 MiB": bytes(fetching.LIST_MAX_BYTES + 1),
+    "too many redirects": redirect("/list"),
+    "answers 302": redirect("file:///etc/passwd"),
+}
+
+
+@pytest.mark.parametrize("why", BAD)
+def test_a_bad_download_keeps_the_present_list_and_leaves_its_reason(site: Site, why: str) -> None:
+    site.answers["/list"] = BAD[why]
+    files = site.fetch()
+    assert why in files.pop(FAILED).decode() and files == {FILE: PRESENT}
+
+
+def test_a_server_that_never_finishes_is_given_up(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    given_up = threading.Event()
+
+    def drip(request: BaseHTTPRequestHandler) -> None:
+        while not given_up.wait(0.01):
+            request.wfile.write(b"H")
+
+    site.answers["/list"] = drip
+    monkeypatch.setattr(fetching, "DOWNLOAD_SECONDS", 0.3)
+    files = site.fetch()
+    given_up.set()
+    assert files.pop(FAILED) and files == {FILE: PRESENT}
+
+
+def test_an_authority_among_the_sources_is_not_trusted_for_being_there(site: Site) -> None:
+    stranger = making.new_signer("stranger", NOW, YEAR)
+    client = signed(stranger, "CN=client", f"{site.url}/stranger")
+    (site.folder / "sources" / "stranger.pem").write_bytes(making.pem(client.certificate, stranger.certificate))
+    site.answers |= {"/stranger": made_list(stranger, -1, 9), "/list": (new := made_list(ISSUING, -1, 167))}
+    files = site.fetch()
+    assert b"no trusted authority" in files.pop(FAILED) and files == {FILE: pem(new)}, "the other list is renewed"
+
+
+def test_the_next_distribution_point_is_tried_and_a_redirect_followed(site: Site) -> None:
+    site.name_sources("ldap://directory.example/cn=issuing", f"{site.url}/gone", f"{site.url}/moved")
+    site.answers |= {"/moved": redirect("/list"), "/list": (new := made_list(ISSUING, -1, 167))}
+    assert site.fetch() == {FILE: pem(new)}
+
+
+def test_a_damaged_file_is_replaced_and_the_list_of_a_second_key_gets_its_own(site: Site) -> None:
+    (site.lists / FILE).write_bytes(b"half")
+    rekeyed = signed(ROOT, ISSUING.certificate.subject.rfc4514_string(), is_authority=True)
+    (site.folder / "sources" / "rekeyed.pem").write_bytes(making.pem(rekeyed.certificate))
+    (site.folder / "sources" / "urls").write_text(f"{site.url}/second\n")
+    site.answers |= {"/list": PRESENT, "/second": (second := made_list(rekeyed, -48, 9))}
+    assert site.fetch() == site.fetch() == {FILE: pem(PRESENT), FILE.replace(".r0", ".r1"): pem(second)}
+
+
+def test_without_any_distribution_point_it_says_so(site: Site) -> None:
+    site.name_sources()
+    with pytest.raises(PkiError, match="no certificate names a distribution point"):
+        site.fetch()
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl here")
+@pytest.mark.parametrize("subject", ["CN=AC  IGC-SANTÉ Élémentaire,OU=0002 1875,C=FR", f"O={'x' * 200},DC=Example"])
+def test_a_list_is_named_as_openssl_names_it(subject: str) -> None:
+    certificate = signed(ROOT, subject).certificate
+    command = ["openssl", "x509", "-noout", "-subject_hash"]
+    said = subprocess.run(command, input=making.pem(certificate), capture_output=True, timeout=20, check=True)
+    assert making.issuer_hash(certificate.subject) == said.stdout.decode().strip()
