@@ -24,9 +24,7 @@ def bring_up(nodes: Sequence[Node]) -> None:
     _all_serve(old)
     old[0].mark_whole()
     new = [node for node in nodes if node not in old]
-    for node in new:
-        _forget(node, old[0])
-    _all_serve(new, old[0].name)
+    _all_serve(new, old[0])
     if len(nodes) > 1:
         _wait_joined(nodes)
     for node in new:
@@ -42,12 +40,14 @@ def stop(nodes: Sequence[Node]) -> None:
         node.stop()
 
 
-def _all_serve(nodes: Sequence[Node], join: str = "") -> None:
+def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:
     """Start the nodes that are down and wait until all serve. Restart a node once if it does not."""
     for _ in range(2):
         for node in nodes:
             maintenance.stop_if_drained(node)
-            node.start(join)
+            if join:  # also at the second try: the first may have joined, and its data are deleted
+                _forget(node, join)
+            node.start(join.name if join else "")
         late = [node for node in nodes if not node.wait_serving()]
         if not late:
             return

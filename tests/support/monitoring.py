@@ -25,6 +25,8 @@ from tests.support.waiting import wait_until
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load
 
 HURRY: Final = "1s"
+SCRAPE: Final = "2s"
+"""Also its timeout: on a busy machine a shorter one makes the broker look down, which silences all else."""
 PAGE_SECONDS: Final = 30.0
 END_SECONDS: Final = 10.0
 
@@ -75,7 +77,7 @@ class Receivers:
         assert part is not None
         return str(part.get_content())
 
-    def wait(self, receiver: str, alert: str, status: str, **labels: str) -> Alert:
+    def wait(self, receiver: str, alert: str, status: str, seconds: float = PAGE_SECONDS, /, **labels: str) -> Alert:
         """The first post about an alert with these labels to a receiver, waited for. The broker is shared: what other
         tests left in vhosts of their own is alerted too."""
 
@@ -87,18 +89,18 @@ class Receivers:
                 and labels.items() <= each["labels"].items()
             ]
 
-        return wait_until(f"{alert} {status} at {receiver}", found, PAGE_SECONDS)[0]
+        return wait_until(f"{alert} {status} at {receiver}", found, seconds)[0]
 
 
 @contextmanager
-def monitoring(folder: Path, hub_port: int, broker_port: int) -> Iterator[Receivers]:
+def monitoring(folder: Path, hub_port: int, broker_port: int, broker_host: str = "127.0.0.1") -> Iterator[Receivers]:
     """Both, scraping a hub and a broker on loopback; nothing of them is left afterwards."""
     base = free_base_port("127.0.0.1")
     receivers = Receivers()
     ports = {"hubex": hub_port, "rabbitmq": broker_port, "rabbitmq-queues": broker_port, "prometheus": base}
     ports["alertmanager"] = base + 1
     (folder / "alerts").mkdir()
-    _write(folder / "prometheus.yml", _prometheus(ports))
+    _write(folder / "prometheus.yml", _prometheus(ports, broker_host))
     for file in RULE_FILES:
         _write(folder / file.relative_to(PROMETHEUS), _hurried_rules(load(file)))
     _write(folder / "alertmanager.yml", _alertmanager(receivers))
@@ -147,14 +149,15 @@ def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str
         process.wait()
 
 
-def _prometheus(ports: dict[str, int]) -> dict[str, Any]:
+def _prometheus(ports: dict[str, int], broker_host: str) -> dict[str, Any]:
     settings: dict[str, Any] = load(PROMETHEUS / "prometheus.yml")
-    settings["global"] |= {"scrape_interval": HURRY, "scrape_timeout": HURRY, "evaluation_interval": HURRY}
+    settings["global"] |= {"scrape_interval": SCRAPE, "scrape_timeout": SCRAPE, "evaluation_interval": HURRY}
     settings["scrape_configs"] = [job for job in settings["scrape_configs"] if job["job_name"] in ports]
     for job in settings["scrape_configs"]:
         job.pop("scrape_interval", None)
         job.pop("dns_sd_configs", None)
-        job["static_configs"] = [{"targets": [f"127.0.0.1:{ports[job['job_name']]}"]}]
+        host = broker_host if job["job_name"].startswith("rabbitmq") else "127.0.0.1"
+        job["static_configs"] = [{"targets": [f"{host}:{ports[job['job_name']]}"]}]
     target = f"127.0.0.1:{ports['alertmanager']}"
     settings["alerting"]["alertmanagers"] = [{"static_configs": [{"targets": [target]}]}]
     return settings
@@ -166,7 +169,7 @@ def _hurried_rules(rules: dict[str, Any]) -> dict[str, Any]:
         for rule in group["rules"]:
             if "for" in rule:
                 rule["for"] = HURRY
-            rule["expr"] = rule["expr"].replace("hubex_health[30s]", "hubex_health[3s]")
+            rule["expr"] = rule["expr"].replace("hubex_health[30s]", "hubex_health[5s]")
     return rules
 
 
