@@ -5,6 +5,7 @@ import shutil
 import signal
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 from shlex import quote
 from typing import Annotated, NoReturn
@@ -21,10 +22,12 @@ from admin.demo.play import SAMU, SDIS, StepMissing, play
 from admin.demo.story import play_demo_story
 from cli.parts.fail import fail, failing, tell, when_terminated
 from client.connect import ClientError
+from client.inboxes import Received
 from client.messages import sample_case
 from deploy.local import BrokerNotFound, LocalClusterError, checkout, state_root
 from router.broker.management import ManagementError
 from router.settings.config import Config
+from router.settings.packs import Packs
 from router.settings.sections import host_and_port
 from router.settings.tls import PkiError
 
@@ -59,28 +62,44 @@ def demo(
         if not once:
             hub.open_pages()
         try:
-            _play(hub)
+            played = _play(hub)
         except StepMissing as missing:
             tell(str(missing))
             raise typer.Exit(1) from None
         if not once:
+            _show_on_pages(hub.config, played)
             _stay_up(_advice(hub, _invitation(hub.config)), hub)
         _say(translate("Arrêt…", "Stopping…"))
 
 
-def _play(hub: DemoHub) -> None:
+def _play(hub: DemoHub) -> list[Received]:
+    """Play the ten steps and the story. Return the two messages of the steps."""
     broker = hub.config.broker
     _say("")
     _say(f"SDIS 50 → SAMU 50, vhost {VHOSTS[0].name}, broker {host_and_port(broker.host, broker.port)}")
     _say("")
     started = time.monotonic()
-    asyncio.run(play(hub.config, sample_case(), LogTail(hub.log_path), _say))
+    played = asyncio.run(play(hub.config, sample_case(), LogTail(hub.log_path), _say))
     seconds = time.monotonic() - started
     _say("")
     _say(translate(f"Les dix étapes en {seconds:.1f} s.", f"All ten steps in {seconds:.1f} s."))
     _say("")
     asyncio.run(play_demo_story(hub.config, _say))
     _say("")
+    return played
+
+
+def _show_on_pages(config: Config, played: list[Received]) -> None:
+    """Give the pages the bodies of the ten steps, which the demo has taken out of the inboxes."""
+    from ihm.contents import message_of  # only a demo that stays up needs them
+    from ihm.history import History
+
+    _, pack = Packs(config.packs.folder).load(VHOSTS[0].pack)
+    with closing(History(config.ihm.file)) as history:
+        for received in played:
+            for client_id in (SDIS, SAMU):
+                message = message_of(received.body, pack, VHOSTS[0].name, received.publisher)
+                history.keep_body(message, client_id, received.body)
 
 
 def _mesh(root: Path, once: bool) -> None:

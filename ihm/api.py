@@ -5,6 +5,7 @@ import sqlite3
 from collections.abc import AsyncGenerator
 from contextlib import suppress
 from datetime import datetime
+from hashlib import sha256
 from typing import Any, Final
 from uuid import uuid4
 
@@ -14,7 +15,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from admin.trace.story import describe
-from admin.watch.state import State
+from admin.watch.state import State, Status
 from client.acknowledge import RECEIVED, acknowledgement, answer_to
 from client.connect import ClientError
 from client.messages import summary
@@ -22,17 +23,18 @@ from client.send import fresh_body, kind_of, send
 from ihm import stories
 from ihm.access import Guest
 from ihm.checking import check, convert, packs
-from ihm.contents import message_of
+from ihm.contents import as_published, cause_in, message_of, written_in
 from ihm.event_stream import EventStream
-from ihm.history import Message
+from ihm.history import Message, id_of_digest
 from ihm.hub import Hub
 from ihm.operations import flows, operations, overview
 from ihm.parties import Party
 from ihm.players import Player
 from ihm.preview import preview
 from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
-from ihm.sheet import connection_steps, facts, message_steps
-from router.core.clients import Format as ClientFormat
+from ihm.sheet import checklist, facts, software_connection
+from router.core.envelope import reference_id
+from router.names import NO_REFERENCE
 from router.observe.audit import Audit
 from router.settings.strict import SettingsError
 from validators import Pack
@@ -96,18 +98,34 @@ async def message(request: Request) -> Response:
     party, hub = await party_of(request), hub_of(request)
     found = _found(hub, party, request.path_params["id"])
     status = hub.history.status(found)
-    traced = None if status is None else describe(status)
+    answers = hub.history.answers(found, party.client.id)
     body = hub.history.body(found, party.client.id) if party.playable else None
     return answer(
         {
             "message": found,
-            "stages": [] if traced is None else traced.stages,
+            "stages": [] if status is None else describe(status).stages,
             # The cause is for the sender: it may name rules of the sharing policy.
-            "cause": traced.cause if traced is not None and found.publisher == party.client.id else "",
-            "answers": hub.history.answers(found, party.client.id),
+            "cause": _cause(hub, party, status, answers) if status and found.publisher == party.client.id else "",
+            "answers": answers,
             "content": None if body is None else _content(body, hub.parties.packs[party.vhost]),
         }
     )
+
+
+def _cause(hub: Hub, party: Party, status: Status, answers: list[Message]) -> str:
+    """Return why a message was refused: from its error report if the page has read that, else from the hub's event.
+
+    The event masks all that the sender wrote, and has nothing of a recipient's own report.
+    """
+    author = hub.parties.config.hub.id if status.answer is None else status.answer.client
+    is_refused = status.state not in (State.SENT, State.DELIVERED, State.ACKNOWLEDGED)
+    for report in reversed(answers if is_refused else ()):
+        # An id may be sent again: an earlier report is about other content. A second allows for two clocks.
+        if report.publisher == author and report.at > status.events[-1].at.timestamp() - 1:
+            body = hub.history.body(report, party.client.id)
+            if body and (cause := cause_in(body, hub.parties.packs[party.vhost])):
+                return cause
+    return describe(status).cause
 
 
 def _found(hub: Hub, party: Party, identifier: str) -> Message:
@@ -187,21 +205,14 @@ async def acknowledge(request: Request) -> Response:
     return await _sent(hub, guest_of(request), party, answered, "")
 
 
-def _written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
-    """Convert a body to this format. Leave it unchanged if it is invalid or cannot be converted."""
-    judged = judge(pack, body)
-    with suppress(Unwritable):
-        return body if judged.format == wanted or judged.faults else convert_document(pack, judged, wanted)
-    return body
-
-
 async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) -> Response:
     pack = hub.parties.packs[party.vhost]
-    if party.client.wire_format is ClientFormat.XML:
-        body = _written_in("xml", pack, body)
+    body = as_published(party.client, pack, body)
     row = message_of(body, pack, party.vhost, party.client.id)
-    if not row.id:  # the hub will refuse it, and cannot name it
-        row = msgspec.structs.replace(row, id=f"{party.client.id}_?{uuid4()}")
+    if not row.id:  # the hub will refuse it: take the id that its event will have
+        found = reference_id(body)
+        made = id_of_digest(party.client.id, sha256(body).hexdigest())
+        row = msgspec.structs.replace(row, id=made if found == NO_REFERENCE else found)
     state = State.UNKNOWN if hub.following.why else State.SENT
     row = msgspec.structs.replace(row, sender=party.client.id, state=state)
     try:
@@ -250,7 +261,7 @@ async def draft(request: Request) -> Response:
     if identifier := asked.get("again", ""):
         body = hub.history.body(_found(hub, party, identifier), party.client.id)
         with suppress(ClientError):  # without an envelope it stays as it was sent
-            body = body and fresh_body(_written_in("json", pack, body), party.client.id, recipient)
+            body = body and fresh_body(written_in("json", pack, body), party.client.id, recipient)
     elif root := asked.get("root", ""):
         body = stories.empty(root, pack, party.client.id, recipient)
     else:
@@ -267,9 +278,8 @@ async def all_stories(request: Request) -> Response:
 async def sheet(request: Request) -> Response:
     """Return what an editor needs to connect this client, and which of the first steps already work."""
     party, hub = await party_of(request), hub_of(request)
-    read_here = hub.mailboxes.reading(party).is_on
-    steps = await asyncio.to_thread(connection_steps, hub.parties.config, party, read_here)
-    steps += message_steps(hub, party)
+    by, readers = await asyncio.to_thread(software_connection, hub.parties.config, party)
+    steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
     return answer({"facts": facts(hub.parties.config, party), "steps": steps, "player": hub.mailboxes.player(party)})
 
 
@@ -283,8 +293,8 @@ ROUTES: Final = [
     Route("/api/me", me),
     Route("/api/c/{client}/messages", messages),
     Route("/api/c/{client}/messages", publish, methods=["POST"]),
-    Route("/api/c/{client}/messages/{id}", message),
-    Route("/api/c/{client}/messages/{id}/ack", acknowledge, methods=["POST"]),
+    Route("/api/c/{client}/messages/{id:path}", message),
+    Route("/api/c/{client}/messages/{id:path}/ack", acknowledge, methods=["POST"]),
     Route("/api/c/{client}/player", choose_player, methods=["POST"]),
     Route("/api/c/{client}/stream", stream),
     Route("/api/c/{client}/peers", peers),

@@ -1,21 +1,50 @@
 """Checking and converting a body, for everybody: no login, and nothing is stored or logged."""
 
 import asyncio
+from contextlib import suppress
 from typing import Any
 
 from starlette.requests import Request
 from starlette.responses import Response
 
-from ihm.requests import ApiError, answer, hub_of
+from client.connect import ClientError
+from client.messages import summary
+from ihm.preview import preview_of
+from ihm.requests import ApiError, answer, find_guest, hub_of
+from router.settings.strict import SettingsError
 from validators import Pack
 from validators.documents import Document, convert_document, judge, verdict
 from validators.xml.writing import Unwritable
 
 
 async def check(request: Request) -> Response:
-    """Validate the body, answering like `hubex validate --format json`."""
+    """Validate the body, answering like `hubex validate --format json`.
+
+    A guest is also warned if the hub would refuse the message, unless `only=models` is asked.
+    """
     judged, lang = await _judged(request)
-    return answer(verdict(judged, lang))
+    result = verdict(judged, lang)
+    if judged.whole and not judged.faults and request.query_params.get("only") != "models":
+        with suppress(ClientError, SettingsError):  # checking needs no broker
+            result["warnings"] += await _refusals(request, lang)
+    return answer(result)
+
+
+async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
+    """Return a warning if the hub would refuse the message from the guest's client: its sender, or else the first."""
+    guest, parties, body = find_guest(request), hub_of(request).parties, await request.body()
+    own = [party for client_id in (guest.clients if guest else ()) for party in await parties.of(client_id)]
+    fitting = [party for party in own if party.playable and party.pack == _pack(request).name]
+    sender = summary(body).sender
+    party = min(fitting, key=lambda each: each.client.id != sender, default=None)
+    if party is None or (rules := await parties.rules(party.vhost)) is None:
+        return []
+    french, _, english = (await asyncio.to_thread(preview_of, rules, party.client, body)).refused.partition(" / ")
+    if lang == "fr":
+        message = f"envoyé par {party.client.id} sur {party.vhost}, le hub le refuserait : {french}"
+    else:
+        message = f"sent by {party.client.id} on {party.vhost}, the hub would refuse it: {english}"
+    return [{"path": "$", "rule": "hub", "message": message}] if french else []
 
 
 async def convert(request: Request) -> Response:

@@ -1,15 +1,19 @@
-"""Summarizes a body for the message list. Pure; no content makes it fail."""
+"""Reads bodies for the pages. Pure; no content makes it fail."""
 
 from collections import deque
+from contextlib import suppress
 from typing import Any, Final
 
 import orjson
 
 from client.messages import summary
 from ihm.history import Message, new_message
+from router.core.clients import Client
+from router.core.clients import Format as ClientFormat
 from router.core.message_ids import CASE_ID, first_id
 from validators import Pack
-from validators.documents import judge
+from validators.documents import Format, convert_document, judge
+from validators.xml.writing import Unwritable
 
 TITLE_CHARACTERS: Final = 80
 
@@ -18,7 +22,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
     """Build the list entry for a body. `publisher` is "" for the hub's own reports."""
     read = summary(body)
     text = judge(pack, body).json or b""
-    said, _, about = read.about.rpartition(" ")
+    said, _, about = summary(text).about.rpartition(" ")
     return new_message(
         vhost,
         read.distribution_id,
@@ -31,6 +35,29 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
         about=about,
         title=title(text) or said[:TITLE_CHARACTERS],
     )
+
+
+def written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
+    """Convert a body to this format. Leave it unchanged if it is invalid or cannot be converted."""
+    judged = judge(pack, body)
+    with suppress(Unwritable):
+        return body if judged.format == wanted or judged.faults else convert_document(pack, judged, wanted)
+    return body
+
+
+def as_published(client: Client, pack: Pack, body: bytes) -> bytes:
+    """Return what the page publishes for a text: XML for a client that writes XML."""
+    return written_in("xml", pack, body) if client.wire_format is ClientFormat.XML else body
+
+
+def cause_in(body: bytes, pack: Pack) -> str:
+    """Return the `errorCause` of an error report; "" for any other body."""
+    try:
+        content = orjson.loads(judge(pack, body).json or b"")["content"][0]
+        message = content["jsonContent"]["embeddedJsonContent"]["message"]
+        return _text(message["error"]["errorCause"])
+    except (ValueError, LookupError, TypeError):
+        return ""
 
 
 def title(text: bytes) -> str:

@@ -4,7 +4,8 @@ One SQLite file, for one thread. Every change of a message gets the next number:
 saw asks for what changed since, so a live page, a reload and a restarted server are the same question.
 
 Law: a message is known by its id and by who published it, whom the broker vouches for. An id alone is what anybody may
-write into a body: it leads to nobody else's message.
+write into a body: it leads to nobody else's message. A recipient sees only what has reached its inbox, and no word of
+the sender's body.
 """
 
 import asyncio
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from admin.watch import recent
 from admin.watch.database import Transaction, open_database
@@ -43,20 +45,34 @@ CREATE TABLE IF NOT EXISTS body (
     content BLOB NOT NULL, PRIMARY KEY (vhost, id, publisher, client)
 );
 CREATE INDEX IF NOT EXISTS body_at ON body (at);
+CREATE TABLE IF NOT EXISTS arrival (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, title TEXT NOT NULL,
+    PRIMARY KEY (vhost, id, publisher, client)
+) WITHOUT ROWID;
+CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
+    DELETE FROM arrival WHERE vhost = old.vhost AND id = old.id AND publisher = old.publisher;
+END;
 CREATE TABLE IF NOT EXISTS heard (source TEXT PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
 """
-"""`body`: as one client wrote or read it."""
+"""`body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox; `title` is of the body
+that the page read there."""
+_OWN: Final = "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND client = :client"
+"""Finds the client's own row of `body` or `arrival`."""
+_TITLE: Final = f"iif(publisher = :client, title, (SELECT title FROM arrival WHERE {_OWN}))"
 _COLUMNS: Final = (
-    "vhost, id, changed, at, sender, recipient, publisher, kind, use_case, case_id, about, title, state, code, reason"
+    f"vhost, id, changed, at, sender, recipient, publisher, kind, use_case, case_id, about, {_TITLE}, state, code,"
+    " reason"
 )
 _READ: Final = ", ".join(
-    f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})" for name in ("kind", "use_case", "case_id", "about")
+    f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})"
+    for name in ("recipient", "kind", "use_case", "case_id", "about")
 )
 """Keeps a field taken from the body when the hub's event lacks it, as for a refused message."""
-_OF_CLIENT: Final = """vhost = :vhost AND (publisher = :client OR recipient = :client AND NOT EXISTS (
-    SELECT 1 FROM message AS first
+_OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELECT 1 FROM arrival WHERE {_OWN})
+    AND NOT EXISTS (SELECT 1 FROM message AS first JOIN arrival USING (vhost, id, publisher)
     WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
-"""A client's messages. One that reuses an earlier id is shown only to its publisher, so it cannot replace another."""
+"""A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so it cannot replace
+another."""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
 
 Key = tuple[str, str, str]
@@ -89,6 +105,15 @@ class Message(Struct, frozen=True):
         return self.vhost, redact(self.id), self.publisher
 
 
+class Software(Struct, frozen=True):
+    """What has been delivered without the page: a message of the client, an acknowledgement of it, or anything for
+    it (`has_mail`), which its software may not have read yet."""
+
+    has_sent: bool
+    has_acknowledged: bool
+    has_mail: bool
+
+
 class History:
     """The history of one `hubex ihm`. `more` is set, and replaced, at each change."""
 
@@ -111,7 +136,7 @@ class History:
 
         Raises sqlite3.Error."""
         events = list(events)
-        own = [(event.distribution_id, event) for event in events if event.distribution_id]
+        own = [(event.distribution_id, event) for event in map(_with_id, events) if event.distribution_id]
         answers = [(event.references, event) for event in events if is_answer(event)]
         with self._transaction():
             for found in recent.add_events(self._database, own + answers).values():
@@ -137,10 +162,13 @@ class History:
             self._database.execute(
                 "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?)", (*key, client, message.at, content)
             )
+            if client != message.publisher:
+                self._database.execute(
+                    "INSERT OR REPLACE INTO arrival VALUES (?, ?, ?, ?, ?)", (*key, client, message.title)
+                )
             self._database.execute(
                 "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
-                " ON CONFLICT DO UPDATE SET changed = excluded.changed, title = excluded.title,"
-                " sender = excluded.sender, recipient = excluded.recipient",
+                " ON CONFLICT DO UPDATE SET changed = excluded.changed, title = excluded.title",
                 (
                     *(*key, self._next(), message.at, message.sender, message.recipient, message.kind),
                     *(message.use_case, message.case_id, message.about, message.title, message.state, 0, ""),
@@ -149,18 +177,22 @@ class History:
 
     def _update(self, key: Key, status: Status) -> None:
         subject, last = status.subject, status.events[-1]
+        sender = subject.sender or subject.client  # the hub may not have read the envelope
+        if status.delivered_at is not None:
+            self._database.execute("INSERT OR IGNORE INTO arrival VALUES (?, ?, ?, ?, '')", (*key, subject.recipient))
         self._database.execute(
             "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
             f" ON CONFLICT DO UPDATE SET {_READ}, changed = excluded.changed, state = excluded.state,"
             " code = excluded.code, reason = excluded.reason",
             (
-                *(*key, self._next(), status.events[0].at.timestamp(), subject.sender, subject.recipient, subject.kind),
+                *(*key, self._next(), status.events[0].at.timestamp(), sender, subject.recipient, subject.kind),
                 *(subject.use_case, subject.case_id, subject.references, status.state, last.status_code, last.reason),
             ),
         )
 
     def _next(self) -> int:
-        self._changed += 1
+        (last,) = self._database.execute("SELECT coalesce(max(changed), 0) FROM message").fetchone()
+        self._changed = max(self._changed, last) + 1  # the demo writes too, from its own process
         return self._changed
 
     # ---- what pages ask --------------------------------------------------------------------------
@@ -182,7 +214,7 @@ class History:
                 " WHERE one.vhost = message.vhost AND one.id = message.about"
                 " AND :client IN (one.publisher, one.recipient)))"
                 " AND (:words = '' OR instr(lower(id || ' ' || case_id || ' ' || sender || ' ' || recipient || ' ' ||"
-                " use_case || ' ' || title), :words)) ORDER BY at DESC LIMIT :most",
+                f" use_case || ' ' || {_TITLE}), :words)) ORDER BY at DESC LIMIT :most",
                 {**asked, "since": since, "most": most},
             )
             return [Message(*row) for row in found]
@@ -214,6 +246,20 @@ class History:
             {"vhost": message.vhost, "client": client, "about": message.id},
         )
         return [Message(*row) for row in rows]
+
+    def by_software(self, vhost: str, client: str) -> Software:
+        """Return what the hub's events prove of a client's messages that the page neither wrote nor read."""
+        rows = self._database.execute(
+            "SELECT DISTINCT publisher = :client, recipient = :client, kind FROM message"
+            f" WHERE {_OF_CLIENT} AND state IN ('delivered', 'acknowledged', 'failed')"
+            f" AND NOT EXISTS (SELECT 1 FROM body WHERE {_OWN})",
+            {"vhost": vhost, "client": client},
+        ).fetchall()
+        return Software(
+            has_sent=any(is_own and kind not in ("Ack", "Error") for is_own, _, kind in rows),
+            has_acknowledged=any(is_own and kind == "Ack" for is_own, _, kind in rows),
+            has_mail=any(is_for_it for _, is_for_it, _ in rows),
+        )
 
     def status(self, message: Message) -> Status | None:
         """Return what the hub's events say of a message, or None before the first one."""
@@ -263,6 +309,17 @@ class History:
 def new_message(vhost: str, identifier: str, sender: str, recipient: str, publisher: str, **more: object) -> Message:
     """Return the row of a message that is first seen now."""
     return Message(vhost, identifier, 0, time.time(), sender, recipient, publisher, **more)  # type: ignore[arg-type]
+
+
+def id_of_digest(publisher: str, body_sha256: str) -> str:
+    """Return the id under which a body without a distributionID is listed."""
+    return f"{publisher}_sans-id-{body_sha256[:12]}"
+
+
+def _with_id(event: MessageEvent) -> MessageEvent:
+    if event.distribution_id or not event.body_sha256:
+        return event
+    return replace(event, distribution_id=id_of_digest(event.client, event.body_sha256))
 
 
 def _by_key(found: list[Status]) -> dict[Key, Status]:

@@ -9,6 +9,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from admin.route import decision_about
+from ihm.contents import as_published
 from ihm.requests import ApiError, answer, hub_of, playable_of
 from router.core.clients import Client
 from router.core.decisions import Forward, Refuse, Relay, Rules
@@ -17,8 +18,8 @@ from validators.documents import judge
 
 
 class Preview(Struct, frozen=True):
-    """`refused` is the cause of a refusal, or "". `messages` are in JSON, in the models `pack`. `left_out` is the cause
-    of the report about vehicles that those models cannot express."""
+    """`refused` says why it would not be delivered, or is "". `messages` are in JSON, in the models `pack`. `left_out`
+    is the cause of the report about vehicles that those models cannot express."""
 
     refused: str = ""
     pack: str = ""
@@ -40,7 +41,9 @@ async def preview(request: Request) -> Response:
 
 def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:
     """Return what becomes of a message sent now, as if the hub knew no vehicle of its case yet."""
-    decision = decision_about(rules, client, body, datetime.now().astimezone())
+    if client.blocked:
+        return Preview("Ce client est bloqué : il ne peut pas publier. / This client is blocked: it cannot publish.")
+    decision = decision_about(rules, client, as_published(client, rules.pack, body), datetime.now().astimezone())
     match decision:
         case Refuse():
             return Preview(str(decision.cause))
@@ -53,7 +56,7 @@ def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:
             left_out = str(decision.left_out.cause) if decision.left_out else ""
             conversion = f"{decision.conversion}, {decision.format}"
             return Preview("", pack.name, conversion, all_of_them, decision.lost, decision.filled, left_out)
-    return Preview()  # it would be retried: nothing is known yet
+    return Preview(f"Le hub ne peut pas le router ({decision.reason}). / The hub cannot route it ({decision.reason}).")
 
 
 def _read(pack: Pack, body: bytes) -> object:

@@ -5,9 +5,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch.state import State
 from client.send import publish_key
-from ihm.hub import Hub
+from ihm.history import Software
 from ihm.parties import Party
 from router import names
 from router.broker.management import ManagementError, monitor_api
@@ -18,7 +17,6 @@ from router.settings.sections import host_and_port
 
 OUR_CONNECTIONS: Final = "hubex client "
 """What the names of `client.connect.client_login` begin with."""
-ARRIVED: Final = (State.DELIVERED, State.ACKNOWLEDGED, State.FAILED)
 
 
 def facts(config: Config, party: Party) -> list[tuple[str, str]]:
@@ -45,32 +43,37 @@ class Step(Struct, frozen=True):
     what: str = ""
 
 
-def connection_steps(config: Config, party: Party, read_here: bool) -> list[Step]:
-    """Check whether the client's own software is connected and reads its three inboxes. Blocks.
+def software_connection(config: Config, party: Party) -> tuple[str, int]:
+    """Return the name of the client's own software if it is connected, and how many inboxes it reads. Blocks.
 
-    Without the management API, neither counts as done. `read_here` means that this program is the reader.
+    Without the management API, nothing is known: ("", 0).
     """
     api = monitor_api(config)
+    if api is None:
+        return "", 0
     by, readers = "", 0
     with suppress(ManagementError, KeyError, TypeError):
-        for connection in api.get("connections") if api is not None else ():
+        own = set()
+        for connection in api.get("connections"):
             properties = connection.get("client_properties") or {}
             is_ours = str(properties.get("connection_name")).startswith(OUR_CONNECTIONS)
             if connection.get("user") == party.client.id and connection.get("vhost") == party.vhost and not is_ours:
                 secured = "TLS" if connection.get("ssl") else "sans TLS / no TLS"
                 by = " ".join(filter(None, (properties.get("product"), properties.get("version"), f"({secured})")))
-        for inbox in party.client.inboxes if api is not None and not read_here else ():
-            readers += bool(api and api.get("queues", party.vhost, inbox).get("consumers"))
-    return [Step("connected", bool(by), by), Step("reads", readers == len(party.client.inboxes), f"{readers}/3")]
+                own.add(connection["name"])
+        for inbox in party.client.inboxes if own else ():
+            consumers = api.get("queues", party.vhost, inbox)["consumer_details"]
+            readers += any(consumer["channel_details"]["connection_name"] in own for consumer in consumers)
+    return by, readers
 
 
-def message_steps(hub: Hub, party: Party) -> list[Step]:
-    """Check whether a first message was accepted, received and acknowledged."""
-    messages = hub.history.messages(party.vhost, party.client.id)
-    sent = [message for message in messages if message.sender == party.client.id]
-    received = [message for message in messages if message.recipient == party.client.id]
+def checklist(by: str, readers: int, software: Software) -> list[Step]:
+    """Return the first steps, each done only by the client's own software. `by` and `readers` are its connection's."""
+    reads = readers == len(names.KINDS)
     return [
-        Step("firstAccepted", any(message.state in ARRIVED for message in sent)),
-        Step("firstReceived", any(message.state in ARRIVED for message in received)),
-        Step("firstAcknowledged", any(message.state == State.ACKNOWLEDGED for message in received)),
+        Step("connected", bool(by), by),
+        Step("reads", reads, f"{readers}/{len(names.KINDS)}"),
+        Step("firstAccepted", software.has_sent),
+        Step("firstReceived", software.has_acknowledged or (reads and software.has_mail)),
+        Step("firstAcknowledged", software.has_acknowledged),
     ]

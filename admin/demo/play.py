@@ -80,10 +80,11 @@ class Party(Struct, frozen=True):
     inboxes: Inboxes
 
 
-async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], None]) -> None:
-    """Play the exchange with an RC-EDA, which gets a new identity. Raises StepMissing, ClientError, SettingsError.
+async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], None]) -> list[Received]:
+    """Play the exchange with an RC-EDA, which gets a new identity, and return it and its acknowledgement.
 
-    Older messages in the two clients' inboxes are shown and acknowledged.
+    Older messages in the two clients' inboxes are shown and acknowledged. Raises StepMissing, ClientError,
+    SettingsError.
     """
     _, directory = await client_in(config, SAMU)
     pack = pack_of(config, directory)
@@ -92,7 +93,8 @@ async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], 
         samu = await joined(stack, config, SAMU)
         message = fresh_body(body, SDIS, SAMU)
         received = await _Leg(1, sdis, samu, names.MESSAGE, message, log, show).play()
-        await _Leg(6, samu, sdis, names.ACK, answer_to(received.read, SAMU, pack), log, show).play()
+        answer = await _Leg(6, samu, sdis, names.ACK, answer_to(received.read, SAMU, pack), log, show).play()
+    return [received, answer]
 
 
 async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> Party:

@@ -53,7 +53,7 @@ export async function show(main) {
         <label class="file">${text("file")}<input type="file" accept=".json,.xml,application/json,application/xml" @change=${(event) => open(event.target.files[0])}></label>
       </div>`, tools);
     render(html`<div class="stack">${problem ? html`<p class="bad">${problem}</p>` : ""}${verdict ? report(verdict, editor) : html`<p class="quiet">${text("nothingYet")}</p>`}
-        ${verdict?.valid ? html`<button @click=${convert}>${text("otherForm")}</button>` : ""}${other ? html`<pre>${other}</pre>` : ""}</div>`, found);
+        ${verdict?.valid ? html`<p class="quiet">${text("byModels")}</p><button @click=${convert}>${text("otherForm")}</button>` : ""}${other ? html`<pre>${other}</pre>` : ""}</div>`, found);
   }
   editor.addEventListener("input", soon);
   frame.addEventListener("dragover", (event) => event.preventDefault());

@@ -2,17 +2,19 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { post } from "./api.js";
-import { causeOf, said } from "./hub.js";
+import { causeList, sentencesOf } from "./cause.js";
+import { said } from "./hub.js";
+import { guided } from "./model.js";
 import { exact, duration, short, sign, stateOf } from "./names.js";
 import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
 
 let tab = "reading"; // stays from one message to the next
 
-export function detail(place, found, page) {
-  const { message, stages, answers, content, cause } = found, { client, address, of, close, showCase } = page;
+export async function detail(place, found, page) {
+  const { message, stages, answers, content, cause } = found, { client, address, of, close, showCase, isChosen } = page;
   const received = message.recipient === client.id;
-  let status = "";
+  let status = "", known = null;
 
   const copy = async () => {
     await navigator.clipboard.writeText(location.href);
@@ -38,7 +40,7 @@ export function detail(place, found, page) {
         <div class="row"><button class="back" @click=${close}>${text("back")}</button>
           <h1>${message.use_case || message.kind} ${message.title}</h1>
           <span class="push ${message.state}">${sign(message.state)} ${stateOf(message)}</span></div>
-        ${cause ? html`<p class="bad cause">${causeOf(cause)}</p>` : ""}
+        ${why()}
         ${way(message, stages, answers)}
         <p class="quiet code">${message.id}</p>
         ${message.case_id ? html`<p>${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}
@@ -57,14 +59,25 @@ export function detail(place, found, page) {
         <div role="tabpanel" class="reading">${panel()}</div>
       </div>`, place);
   }
+  function why() {
+    const isOwn = message.publisher === client.id, isRead = answers.some((each) => each.title);
+    if (!cause && !(isOwn && message.state === "failed")) return "";
+    const hint = cause ? "wholeCause" : "recipientsCause";
+    return html`<div class="box why"><h2 class="bad">${text("why")}</h2>
+        ${cause ? causeList(cause, known) : html`<p>${text("recipientRefused")}</p>`}
+        ${isRead ? "" : html`<p class="hint">${text(hint)}</p>`}</div>`;
+  }
   function panel() {
     if (tab === "journal") return journal(stages);
-    if (!content) return html`<p class="quiet">${text(client.playable ? "bodyUnknown" : "statesOnly")}</p>`;
+    if (!content) return html`<p class="quiet">${text(client.playable ? "bodyWithSoftware" : "statesOnly")}</p>`;
     if (tab === "reading") return reading(client.pack, content, content.verdict[language()], draw);
     const written = content.texts[tab];
     return written ? html`<pre>${tab === "json" ? pretty(written) : written}</pre>` : html`<p class="quiet">${text("bodyUnknown")}</p>`;
   }
-  draw();
+  // The labels come first, so that a late model never draws over another message.
+  const root = sentencesOf(cause).map(({ path }) => /^(\w+)(?:\[\d+\])?\./.exec(path)?.[1]).find(Boolean);
+  known = root ? await guided(client.pack, root) : null;
+  if (isChosen()) draw();
 }
 
 function pretty(written) {
@@ -81,7 +94,7 @@ function way(message, stages, answers) {
   const arrived = message.state !== "refused";
   return html`<div class="way" aria-label=${text("way")}>
       <b>${short(message.sender)}</b><i>──▶</i> hub
-      <i>${arrived ? `──${done ? ` ${duration(done.duration_ms)} ` : ""}──▶` : "──✕"}</i> <b>${short(message.recipient)}</b>
+      <i>${arrived ? `──${done ? ` ${duration(done.duration_ms)} ` : ""}──▶` : "──✕"}</i> <b>${short(message.recipient) || "?"}</b>
       ${answer ? html`<i class=${message.state}>◀── ${answer.title || answer.use_case} ${duration(1000 * (answer.at - message.at))}</i>` : ""}
     </div>`;
 }

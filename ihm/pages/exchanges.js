@@ -14,7 +14,7 @@ const SPARE_ROWS = 8; // drawn above and below what is seen
 const FILTERS = {
   all: () => true,
   received: (message, own) => message.recipient === own,
-  sentOnes: (message, own) => message.sender === own,
+  sentOnes: (message, own) => message.publisher === own,
   wrong: (message) => isWrong(message.state),
 };
 
@@ -98,7 +98,7 @@ export async function show(main, { client, rest, of }) {
     return state.reading?.why ? html`<p class="warn" role="status">${text("nobodyReads")}${state.reading.why}</p>` : "";
   }
   function row(message) {
-    const mine = message.sender === own, other = short(mine ? message.recipient : message.sender);
+    const mine = message.publisher === own, other = short(mine ? message.recipient : message.sender) || "?";
     return html`<li><a href=${of(client.name, `m/${encodeURIComponent(message.id)}`)} aria-current=${message.id === chosen ? "true" : nothing} title=${message.id} @click=${choose(message.id)}>
         <span class=${message.state} aria-hidden="true">${sign(message.state)}</span>
         <span>${mine ? "→" : "←"} <b>${other}</b> ${message.use_case}</span><span class="quiet">${hour(message.at)}</span>
@@ -124,7 +124,7 @@ export async function show(main, { client, rest, of }) {
     const id = chosen;
     try {
       const found = await get(`${address}/messages/${encodeURIComponent(id)}`);
-      if (id === chosen) detail(opened, found, { client, address, of, close: () => open(null), showCase });
+      await detail(opened, found, { client, address, of, close: () => open(null), showCase, isChosen: () => id === chosen });
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       if (id !== chosen) return;

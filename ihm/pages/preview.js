@@ -1,18 +1,13 @@
 // What the recipient will get, where the hub converts the message, and what is lost on the way (ihm/preview.py).
 
 import { html } from "/vendor/lit-html.js";
+import { halfOf } from "./cause.js";
 import { guided, labelsOf, rootOf } from "./model.js";
 import { short } from "./names.js";
 import { reading } from "./reading.js";
-import { language, text } from "./texts.js";
+import { text } from "./texts.js";
 
 const NO_FAULTS = { errors: [], warnings: [] };
-
-/** The half of a cause that is in the page's language: the hub writes "French / English". */
-export function causeOf(both) {
-  const halves = both.split(" / ");
-  return halves.length === 2 ? halves[language() === "fr" ? 0 : 1] : both;
-}
 
 /** Adds the recipient's model to the server's answer, for the labels of the fields that the hub fills. */
 export async function withModel(answer) {
@@ -29,7 +24,7 @@ export function preview(answer, source, to, redraw) {
   return html`<details class="preview">
       <summary>${text("willGet")} ${short(to)} : ${lost.length || answer.left_out ? html`<b class="warn">${text("withLoss")}</b>` : text("noLoss")} <span class="quiet code">${answer.conversion}</span></summary>
       <div class="stack" tabindex="0">
-        ${answer.left_out ? html`<p class="warn">${causeOf(answer.left_out)}</p>` : ""}
+        ${answer.left_out ? html`<p class="warn">${halfOf(answer.left_out)}</p>` : ""}
         ${fields("lost", lost, source)}${fields("filled", filled, answer.target)}
         ${messages.map((each) => html`<div class="reading"><h3>${text("asReceived")}</h3>${reading(answer.pack, { texts: { json: JSON.stringify(each) } }, NO_FAULTS, redraw)}</div>`)}
       </div></details>`;

@@ -2,13 +2,14 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get, getText, post, postText } from "./api.js";
+import { causeList } from "./cause.js";
 import { marks, summary } from "./check.js";
 import { synchronise } from "./controls.js";
 import { form, fresh, idOf, isObject, newMemory } from "./form.js";
 import { contentOf, guided, labelsOf, manifest, rootOf } from "./model.js";
 import { short } from "./names.js";
 import { place } from "./places.js";
-import { causeOf, preview, withModel } from "./preview.js";
+import { preview, withModel } from "./preview.js";
 import { language, text, told } from "./texts.js";
 import { isXml } from "./editor.js";
 
@@ -82,13 +83,14 @@ export async function show(main, { client, of }) {
     if (!written.trim()) verdict = outcome = null;
     else {
       try {
-        const answer = await post(`/check?pack=${client.pack}&lang=${language()}`, written);
+        const answer = await post(`/check?pack=${client.pack}&lang=${language()}&only=models`, written);
         if (answer.valid && isBareXml(written) && editor.value === written) return begin(postText(`/convert?pack=${client.pack}`, written));
-        const decided = answer.valid && (isXml(written) || inside()) ? await withModel(await post(`${address}/preview`, written)) : null;
+        const decided = answer.valid ? await withModel(await post(`${address}/preview`, written)) : null;
         if (mine !== number) return;
         [verdict, outcome] = [answer, decided];
       } catch (error) {
-        problem = error.message;
+        if (mine !== number) return;
+        [verdict, outcome, problem] = [null, null, error.message]; // an earlier "Valide" is not about this text
       }
     }
     mark();
@@ -174,7 +176,7 @@ export async function show(main, { client, of }) {
   const named = (fault) => labelsOf(known, fault.path) || fault.path.split(".").at(-1);
   function status() {
     const waiting = verdict.errors.filter(waits);
-    if (outcome?.refused) return html`<span class="bad" role="status"><b>${text("wouldBeRefused")}</b> : ${causeOf(outcome.refused)}</span>`;
+    if (outcome?.refused) return html`<div class="bad faults" role="status" tabindex="0"><b>${text("wouldBeRefused")}</b>${causeList(outcome.refused, known)}</div>`;
     if (!waiting.length || due().errors.length) return html`<b class=${verdict.valid ? "good" : "bad"} role="status">${summary(due())}</b>`;
     return html`<span role="status">${text("stillToFill")} <button class="plain" @click=${() => lead(waiting[0])}>${named(waiting[0])}</button>${waiting.length > 1 ? `(+${waiting.length - 1})` : ""}</span>`;
   }

@@ -183,7 +183,9 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
 }
 
 
-_LOGGED_FAULTS: Final = 3
+_LOGGED_FAULTS: Final = 10
+_LOGGED_CHARACTERS: Final = 2_000
+"""In each language. The pages show this cause to a sender whose own software has taken the error report."""
 _RULES_OF_KNOWN_FIELDS: Final = frozenset(
     ("type", "required", "enum", "pattern", "format", "min_items", "max_items", "use_case", "model")
 )
@@ -201,9 +203,10 @@ def cause(name: str, **facts: str | int) -> Cause:
 def cause_of(faults: Sequence[Fault], french: str = "", english: str = "") -> Cause:
     """Return the cause for a body with these faults. `french` and `english` come before the faults in each language."""
     masked = [*map(_without_free_names, faults[:_LOGGED_FAULTS]), *faults[_LOGGED_FAULTS:]]
+    limits = _LOGGED_FAULTS, _LOGGED_CHARACTERS
     return Cause(
         f"{french}{error_cause(faults, 'fr')} / {english}{error_cause(faults, 'en')}",
-        f"{french}{error_cause(masked, 'fr', _LOGGED_FAULTS)} / {english}{error_cause(masked, 'en', _LOGGED_FAULTS)}",
+        f"{french}{error_cause(masked, 'fr', *limits)} / {english}{error_cause(masked, 'en', *limits)}",
     )
 
 

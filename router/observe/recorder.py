@@ -241,6 +241,8 @@ class Recorder:
         fields: dict[str, Any] = {"status_code": int(refusal.code), "reason": refusal.code.name, "rule": refusal.rule}
         if isinstance(refusal.cause, Cause):
             fields["cause"] = refusal.cause.logged
+        if refusal.reference == names.NO_REFERENCE:  # nothing else tells this message from another
+            fields["body_sha256"] = sha256(delivery.body).hexdigest()
         if refusal.client is not None:
             fields["queue"] = refusal.client.inbox(names.INFO)
         elif is_error_report(delivery.body):

@@ -330,7 +330,7 @@ def test_a_client_with_software_of_its_own_shows_states_alone(site: Site, browse
         assert refused.status == 403
 
 
-def test_the_checklist_turns_green_by_evidence(site: Site, browser: Browser) -> None:
+def test_the_checklist_turns_green_by_software_only(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(NEW, S))
         sheet = context.new_page()
@@ -340,12 +340,16 @@ def test_the_checklist_turns_green_by_evidence(site: Site, browser: Browser) -> 
         expect(sheet.locator(".checks li")).to_have_count(5)
         expect(done).to_have_count(0)
         say(page, NEW, S)
-        expect(done).to_have_text([re.compile("premier message accepté")])
-        say(page, S, NEW)
-        expect(done).to_have_text([re.compile(f"premier message {what}") for what in ("accepté", "reçu")])
-        page.locator(".rows a", has_text="←").click()
+        row(page, say(page, S, NEW)).click()
         page.get_by_role("button", name="Acquitter").click()
-        expect(done).to_have_text([re.compile(f"premier message {what}") for what in ("accepté", "reçu", "acquitté")])
+        expect(page.locator(".detail .acknowledged").first).to_be_visible()
+        steps = context.request.get(f"{site.url}/api/c/{NEW}/facts").json()["steps"]
+        assert [step["name"] for step in steps if step["done"]] == []
+        sheet.get_by_role("radio", name="un logiciel").check()
+        expect(page.locator(".list > .tools")).to_contain_text("Votre logiciel lit les boîtes")
+        software = site.hub.party(NEW)
+        software.send(software.message(S))
+        expect(done).to_have_text([re.compile("connecté"), re.compile("premier message accepté")])
 
 
 SEARCH = """() => {

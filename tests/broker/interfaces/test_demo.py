@@ -126,6 +126,9 @@ def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
         invited = json.loads(Guest(invitation[1]).ask("/api/me"))
         assert {client["id"] for client in invited["clients"] if client["playable"]} == {SDIS, SAMU}
         assert invited["is_operator"]
+        guest = Guest(invitation[1])
+        first = json.loads(guest.ask(f"/api/c/{SAMU}/messages"))["messages"][-1]
+        assert json.loads(guest.ask(f"/api/c/{SAMU}/messages/{first['id']}"))["content"] and first["title"]
         second = demo(root, "--once")
         assert second.returncode == 2 and "another demo is running" in second.stderr
         # A message of one's own, as it says.

@@ -1,6 +1,7 @@
 """What the test interface remembers of messages."""
 
 from collections.abc import Iterator
+from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -10,7 +11,7 @@ from msgspec.structs import replace
 
 from admin.watch.state import State
 from ihm import history as history_module
-from ihm.history import KEPT_SECONDS, PAGE_ROWS, History, Message
+from ihm.history import KEPT_SECONDS, PAGE_ROWS, History, Message, Software, id_of_digest
 from router.observe.events import MessageEvent
 
 SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
@@ -79,6 +80,51 @@ def test_what_the_hub_could_not_read_stays_as_the_body_says_it(history: History)
     history.take([line(identifier, "refused", status_code=300)])
     found = history.message("v", SENDER, identifier)
     assert found is not None and (found.state, found.use_case, found.kind) == (State.REFUSED, "createCase", "Report")
+
+
+@pytest.mark.parametrize("last", ("received", "retried", "parked", "refused"))
+def test_a_recipient_sees_nothing_of_a_message_that_has_not_reached_it(history: History, last: str) -> None:
+    history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), SENDER, b"{}")
+    assert history.changed_since(0, "v", RECIPIENT) == []
+    history.take([line("sent", "received"), line("sent", last)])
+    assert history.messages("v", RECIPIENT) == history.changed_since(0, "v", RECIPIENT) == []
+    assert history.message("v", RECIPIENT, "sent") is None
+    assert [message.title for message in history.messages("v", SENDER, "nantes")] == ["Malaise, Nantes"]
+
+
+def test_a_recipient_sees_no_word_of_a_refused_body_with_the_id_of_a_delivered_one(history: History) -> None:
+    history.take([line("sent", "forwarded")])
+    history.keep_body(replace(written("sent", 1.0), title="delivered"), RECIPIENT, b"{}")
+    history.keep_body(replace(written("sent", 2.0), title="secret"), SENDER, b"{}")
+    assert [message.title for message in history.messages("v", RECIPIENT)] == ["delivered"]
+    assert history.messages("v", RECIPIENT, "secret") == []
+
+
+def test_a_refused_body_without_an_id_is_listed_for_its_publisher(history: History) -> None:
+    unread: dict[str, Any] = {"sender": "", "recipient": "", "body_sha256": "ab" * 32}
+    history.take([line("", "received", **unread), line("", "refused", **unread)])
+    (found,) = history.messages("v", SENDER)
+    assert (found.id, found.sender, found.state) == (id_of_digest(SENDER, "ab" * 32), SENDER, State.REFUSED)
+
+
+@pytest.mark.parametrize("by_page", (True, False))
+def test_only_what_the_page_did_not_do_counts_for_software(history: History, by_page: bool) -> None:
+    back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "sent"}
+    history.take([line("sent", "forwarded"), line("ack", "forwarded", RECIPIENT, 2.0, **back), line("no", "refused")])
+    for client in (SENDER, RECIPIENT) if by_page else ():
+        history.keep_body(written("sent", 1.0), client, b"{}")
+        history.keep_body(written("ack", 2.0, RECIPIENT), client, b"{}")
+    assert history.by_software("v", SENDER) == Software(not by_page, False, not by_page)
+    assert history.by_software("v", RECIPIENT) == Software(False, not by_page, not by_page)
+
+
+def test_a_page_misses_no_change_after_another_process_has_written(history: History, tmp_path: Path) -> None:
+    with closing(History(tmp_path / "history")) as other:
+        for identifier in ("first", "second"):
+            other.keep_body(written(identifier, 1.0), SENDER, b"{}")
+    seen = history.changed_since(0, "v", SENDER)[-1].changed
+    history.keep_body(written("third", 1.0), SENDER, b"{}")
+    assert [message.id for message in history.changed_since(seen, "v", SENDER)] == ["third"]
 
 
 def test_messages_are_kept_for_seven_days(history: History) -> None:

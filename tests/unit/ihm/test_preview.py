@@ -2,6 +2,8 @@
 
 import json
 
+from msgspec.structs import replace
+
 from ihm.preview import preview_of
 from ihm.requests import answer
 from tests.support.decisions import RULES
@@ -14,3 +16,4 @@ def test_the_answer_has_the_delivered_message_or_the_cause_of_its_refusal() -> N
     told = [json.loads(bytes(answer(preview_of(RULES, sender, encoded(each))).body)) for each in (good, late)]
     assert (told[0]["refused"], told[0]["messages"]) == ("", [good])
     assert "dateTimeExpires" in told[1]["refused"] and told[1]["messages"] == []
+    assert "blocked" in preview_of(RULES, replace(sender, blocked=True), encoded(good)).refused

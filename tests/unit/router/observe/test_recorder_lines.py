@@ -88,7 +88,7 @@ def test_a_refusal_has_its_cause_and_the_time_of_its_delivery(tmp_path: Path) ->
     ],
 )
 def test_a_logged_path_has_no_name_that_the_sender_chose(path: str, rule: str, logged: str) -> None:
-    found = cause_of([Fault(path, rule, "", "")] * 5)
+    found = cause_of([Fault(path, rule, "", "")] * 12)
     assert found.startswith(f"{path} : ") and found.logged.startswith(f"{logged} : ")
     assert "Dupont" not in found.logged and found.logged.endswith("Further faults not listed: 2.")
 

@@ -1,0 +1,27 @@
+// Why a message is refused, field by field, from the cause that the hub writes.
+
+import { html } from "/vendor/lit-html.js";
+import { labelsOf } from "./model.js";
+import { language } from "./texts.js";
+
+const NEXT_FAULT = /(?<=[.:]) (?=(?:\$|\/\w)\S* ?: |Autres erreurs|Further faults)/;
+const FAULT = /^((?:\$|\/\w)\S*?) ?: (.*)$/s;
+const IN_CONTENT = /^.*?\.message(?:\[\d+\])?\./;
+
+/** The half of a cause that is in the page's language: the hub writes "French / English". */
+export function halfOf(both) {
+  const halves = both.split(" / ");
+  return halves.length === 2 ? halves[language() === "fr" ? 0 : 1] : both;
+}
+
+/** The sentences of a cause. One about a field has its `path`, from the use case's root where it lies in the content. */
+export const sentencesOf = (cause) => halfOf(cause).split(NEXT_FAULT).map((sentence) => {
+  const [, path = "", message = sentence] = FAULT.exec(sentence) ?? [];
+  return { path: path.replaceAll("/", ".").replace(IN_CONTENT, "").replace(/^\$?\.?/, ""), message };
+});
+
+/** `known` is the model that has the fields' labels, or null. */
+export const causeList = (cause, known) => html`<ul class="cause">${sentencesOf(cause).map(({ path, message }) => {
+  const label = path && labelsOf(known, path);
+  return html`<li>${path ? html`<b>${label || path}</b> : ` : ""}${message} ${label ? html`<span class="quiet code">${path}</span>` : ""}</li>`;
+})}</ul>`;
