@@ -33,6 +33,7 @@ from ihm.players import Player
 from ihm.preview import preview
 from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import checklist, facts, software_connection
+from ihm.specs.kit import robot_for
 from router.core.envelope import reference_id
 from router.names import NO_REFERENCE
 from router.observe.audit import Audit
@@ -280,7 +281,9 @@ async def sheet(request: Request) -> Response:
     party, hub = await party_of(request), hub_of(request)
     by, readers = await asyncio.to_thread(software_connection, hub.parties.config, party)
     steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
-    return answer({"facts": facts(hub.parties.config, party), "steps": steps, "player": hub.mailboxes.player(party)})
+    robot = robot_for(hub.parties.config, await hub.parties.directory(party.vhost), party.client)
+    values = facts(hub.parties.config, party, robot)
+    return answer({"facts": values, "steps": steps, "player": hub.mailboxes.player(party)})
 
 
 async def alive(_: Request) -> Response:

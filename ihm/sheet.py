@@ -19,7 +19,7 @@ OUR_CONNECTIONS: Final = "hubex client "
 """What the names of `client.connect.client_login` begin with."""
 
 
-def facts(config: Config, party: Party) -> list[tuple[str, str]]:
+def facts(config: Config, party: Party, robot: str) -> list[tuple[str, str]]:
     """Return the values that an editor copies into the software, each with the key of its label."""
     client, broker = party.client, config.broker
     return [
@@ -29,6 +29,7 @@ def facts(config: Config, party: Party) -> list[tuple[str, str]]:
         ("exchange", names.ENTRANCE),
         *((f"key_{kind}", publish_key(client, kind)) for kind in names.KINDS),
         *((f"queue_{kind}", client.inbox(kind)) for kind in names.KINDS),
+        *[("firstRecipient", robot)] * bool(robot),
         ("content_type", JSON_TYPE if client.wire_format is Format.JSON else XML_TYPE),
         ("distribution_id", f"{client.id}_…"),
         ("largest", str(config.delivery.max_message_bytes)),

@@ -21,10 +21,10 @@ export async function showSheet(place, { client, address, of }) {
     render(html`<div class="stack">
         <h1>${text("steps")} : ${short(client.id)}</h1>
         <ul class="checks">${steps.map((step) => html`<li class=${step.done ? "good" : "quiet"}><span aria-hidden="true">${step.done ? "✓" : "○"}</span><span>${text(step.name)} ${step.what}</span></li>`)}</ul>
+        <p><a href="${address}/kit">${text("kit")}</a>${client.playable ? html`<br><span class="quiet">${text("kitPlays")}</span>` : ""}</p>
         ${client.playable ? html`<p><a href=${of(client.name, "ecrire")}>${text("newOnes")}</a></p>` : ""}
         <h2>${text("facts")}</h2>
         <dl class="facts">${facts.map(([name, words]) => html`<dt>${text(name)}</dt><dd><span class="code">${words}</span> <button class="plain" @click=${copy(words)}>${text("copy")}</button></dd>`)}</dl>
-        <p><a href="${address}/kit">${text("kit")}</a>${client.playable ? html`<br><span class="quiet">${text("kitPlays")}</span>` : ""}</p>
         <p class="quiet">${text("kept")}</p>
       </div>`, place);
     const drawn = place.firstElementChild;

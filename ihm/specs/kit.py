@@ -65,20 +65,30 @@ def kit(
 
     `identity` is the client's certificate and key in PEM, or b"" if another authority issues them.
     """
-    samples = dict(_samples(directory, client, models, pack))
-    first = next((name for model in _FIRST for name in samples if name.startswith(f"{model}.")), next(iter(samples)))
+    robot = robot_for(config, directory, client)
+    samples = dict(_samples(directory, client, robot, models, pack))
+    carried = (name for model in filter(directory.carries, _FIRST) for name in samples if name.startswith(f"{model}."))
+    first = next(carried, next(iter(samples)))
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     has_steps = "step" in models.by_name[ACK_MODEL]
     sample, max_bytes = f"{_SAMPLES}/{first}", config.delivery.max_message_bytes
     facts = clients.facts(client, directory.vhost, address, sample, has_steps=has_steps, max_bytes=max_bytes)
     authorities = Path(config.broker.ca_file).read_bytes() if config.broker.ca_file else b""
     return {
-        "LISEZMOI.md": _readme(client, facts, bool(identity), bool(authorities)).encode(),
+        "LISEZMOI.md": _readme(client, facts | {"ROBOT": robot}, bool(identity), bool(authorities)).encode(),
         **(_identity(client, identity) if identity else {}),
         **({"autorite.pem": authorities, "autorite.p12": trust_store(authorities)} if authorities else {}),
         **{name: clients.filled(name, facts).encode() for name in clients.NAMES},
         **{f"{_SAMPLES}/{name}": body for name, body in samples.items()},
     }
+
+
+def robot_for(config: Config, directory: Directory, client: Client) -> str:
+    """Return the robot to which a client should write first, or "". It is a SAMU, to which every model may go; one on
+    the client's own vhost is preferred."""
+    routes = filter(None, map(directory.route, config.ihm.robots))
+    usable = [route for route in routes if route.reader.is_health and client.may_exchange_with(route.reader)]
+    return min(usable, key=lambda route: route.vhost != directory.vhost).reader.id if usable else ""
 
 
 def zipped(files: Mapping[str, bytes]) -> bytes:
@@ -94,10 +104,15 @@ def _identity(client: Client, content: bytes) -> dict[str, bytes]:
     return {"certificat.pem": certificate, "cle.pem": key, "certificat.p12": key_store(content, client.id)}
 
 
-def _samples(directory: Directory, client: Client, models: Models, pack: Pack) -> Iterator[tuple[str, bytes]]:
-    """Yield a sample of each model that the client may send: to itself, or from another force to a health client."""
+def _samples(
+    directory: Directory, client: Client, robot: str, models: Models, pack: Pack
+) -> Iterator[tuple[str, bytes]]:
+    """Yield a sample of each model that the client may send.
+
+    It goes to the robot; without one, to the client itself, or from another force to a health client.
+    """
     health = (other.id for other in directory.clients if other.is_health and client.may_exchange_with(other))
-    recipient = client.id if client.is_health else next(health, "fr.health.hub.samu050")
+    recipient = robot or (client.id if client.is_health else next(health, "fr.health.hub.samu050"))
     for case in sendable(models, client):
         fresh = MessageIdentity(new_id(client.id, str(uuid4())), client.id, datetime.now().astimezone())
         body = whole(models, case, client.id, recipient, fresh)
@@ -124,6 +139,8 @@ def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_aut
     yield f"| adresse | `{facts['HOST']}:{facts['PORT']}` (AMQP 0-9-1, TLS) |"
     yield f"| vhost | `{facts['VHOST']}` |"
     yield f"| publier | échange `hubsante`, clés `{facts['KEY_MESSAGE']}`, `{facts['KEY_ACK']}` |"
+    if facts["ROBOT"]:
+        yield f"| premier destinataire | `{facts['ROBOT']}`, un robot qui acquitte et répond : il reçoit les exemples |"
     yield f"| lire | `{facts['QUEUE_MESSAGE']}`, `{facts['QUEUE_ACK']}`, `{facts['QUEUE_INFO']}` |\n"
     yield "## Dans l'ordre\n"
     if has_identity:

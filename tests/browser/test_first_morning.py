@@ -1,0 +1,62 @@
+"""docs/premiers-pas.md, step by step: an editor alone, with the page open and each of the kit's clients."""
+
+import json
+import zipfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, expect
+
+from deploy.local import LocalCluster
+from router.core.clients import Client
+from tests.support.browser import look, window
+from tests.support.hub import FENCE
+from tests.support.ihm import HEALTH_ROBOT, ROBOTS, Site, enter, running_site
+from tests.support.kit import Install, java, node, python, running
+from tests.support.messages import inner
+
+EDITORS = {python: "fr.health.samu010", node: "fr.health.samu020", java: "fr.health.samu030"}
+
+
+@pytest.fixture(scope="module")
+def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    clients = (*(Client(name, test=True) for name in (*EDITORS.values(), FENCE)), *ROBOTS)
+    assert tls_cluster.certificates is not None
+    for client in clients:
+        tls_cluster.certificates.client(client.id)
+    with running_site(tls_cluster, tmp_path_factory.mktemp("hub"), "morning", clients) as made:
+        yield made
+
+
+@pytest.mark.covers("ihm/specs/clients", "ihm/specs/kit.py", "ihm/robot", "ihm/mailboxes.py", "ihm/sheet.py")
+@pytest.mark.parametrize("install", EDITORS)
+def test_from_the_invitation_to_the_robots_acknowledgement_and_a_refusal(
+    site: Site, browser: Browser, install: Install, tmp_path: Path
+) -> None:
+    with window(browser, bypass_csp=True) as context:
+        page = enter(context, site.invite(EDITORS[install]))
+        expect(page.locator(".facts")).to_contain_text(HEALTH_ROBOT)
+        with page.expect_download() as download:
+            page.get_by_role("link", name="Télécharger le tout").click()
+        with zipfile.ZipFile(download.value.path()) as kit:
+            kit.extractall(tmp_path)
+        expect(page.get_by_role("radio", name="un logiciel")).to_be_checked()
+        command = install(tmp_path, False)
+        with running(tmp_path, *command) as program:
+            (sent,) = program.wait("acquitté")
+            expect(page.locator(f'.rows a[title="{sent}"]')).to_contain_text("acquitté")
+            sheet = context.new_page()
+            sheet.goto(f"{page.url}fiche")
+            expect(sheet.locator(".checks .good")).to_have_count(5)  # the last by the robot's vehicles
+            look(sheet, "sheet-all-green", "light")
+            sheet.close()
+        wrong = json.loads((tmp_path / "exemples" / "RC-EDA.json").read_text())
+        del inner(wrong)["createCase"]["caseId"]
+        (tmp_path / "mon-message.json").write_text(json.dumps(wrong))
+        with running(tmp_path, *command, "mon-message.json") as program:
+            (refused,) = program.wait("non remis")
+            assert "caseId : champ obligatoire absent" in program.wait("300")[0]
+        page.locator(f'.rows a[title="{refused}"]').click()
+        expect(page.locator(".why li")).to_contain_text(["Identifiant partagé du dossier : champ obligatoire absent"])
+        look(page, "first-morning", "light")

@@ -1,0 +1,71 @@
+"""Installs and runs the kit's three clients."""
+
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from ihm.specs.clients import OLDEST
+from tests.support.needs import in_node, installed
+from tests.support.waiting import wait_until
+
+SECONDS: Final = 120
+
+
+class Program:
+    """One of the kit's clients while it runs."""
+
+    def __init__(self, output: Path, process: subprocess.Popen[bytes]) -> None:
+        self._output, self._process = output, process
+
+    def said(self, words: str) -> list[str]:
+        """Return the rest of each line that begins with `words`."""
+        text = self._output.read_text("utf-8", "replace").rpartition("\n")[0]
+        assert self._process.poll() is None, text
+        lines = (line.strip() for line in text.splitlines())
+        return [line.removeprefix(words).strip() for line in lines if line.startswith(words)]
+
+    def wait(self, words: str, count: int = 1) -> list[str]:
+        try:
+            while (have := len(self.said(words))) < count:
+                wait_until(f"line {have + 1} of '{words}'", lambda: len(self.said(words)) > have, SECONDS)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{self._output.read_text()[-3000:]}") from None
+        return self.said(words)
+
+
+@contextmanager
+def running(folder: Path, *command: str) -> Iterator[Program]:
+    output = folder / "output.txt"
+    with (
+        output.open("wb") as file,
+        subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file) as process,
+    ):
+        try:
+            yield Program(output, process)
+        finally:
+            process.kill()
+
+
+def python(folder: Path, oldest: bool) -> list[str]:
+    pika = f"pika=={OLDEST['PIKA']}" if oldest else "pika"
+    installed([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), pika], pika)
+    return [sys.executable, "client.py"]
+
+
+def node(folder: Path, oldest: bool) -> list[str]:
+    for package, version in ("amqplib", OLDEST["AMQPLIB"]), ("@xmldom/xmldom", OLDEST["XMLDOM"]):
+        in_node(folder, f"{package}@{version if oldest else 'latest'}")
+    return ["node", "client.js"]
+
+
+def java(folder: Path, oldest: bool) -> list[str]:
+    versions = [f"-Damqp-client.version={OLDEST['AMQP_CLIENT']}", f"-Dgson.version={OLDEST['GSON']}"] if oldest else []
+    copy = ["mvn", "-B", "-q", "-f", str(folder / "pom.xml"), "dependency:copy-dependencies", "-DoutputDirectory=lib"]
+    installed([*copy, *versions], "the libraries of pom.xml")
+    return ["java", "-Dfile.encoding=UTF-8", "-cp", "lib/*", "Client.java"]
+
+
+Install = Callable[[Path, bool], list[str]]
