@@ -10,6 +10,7 @@ import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
 
 let tab = "reading"; // stays from one message to the next
+let drawLatest = () => {}; // a model that comes late must not bring back what an earlier answer said
 
 export async function detail(place, found, page) {
   const { message, stages, answers, content, cause } = found, { client, address, of, close, showCase, isChosen } = page;
@@ -70,14 +71,17 @@ export async function detail(place, found, page) {
   function panel() {
     if (tab === "journal") return journal(stages);
     if (!content) return html`<p class="quiet">${text(client.playable ? "bodyWithSoftware" : "statesOnly")}</p>`;
-    if (tab === "reading") return reading(client.pack, content, content.verdict[language()], draw);
+    if (tab === "reading") return reading(client.pack, content, content.verdict[language()], () => drawLatest());
     const written = content.texts[tab];
     return written ? html`<pre>${tab === "json" ? pretty(written) : written}</pre>` : html`<p class="quiet">${text("bodyUnknown")}</p>`;
   }
-  // The labels come first, so that a late model never draws over another message.
+  if (!isChosen()) return;
+  drawLatest = () => isChosen() && draw();
+  drawLatest();
   const root = sentencesOf(cause).map(({ path }) => /^(\w+)(?:\[\d+\])?\./.exec(path)?.[1]).find(Boolean);
-  known = root ? await guided(client.pack, root) : null;
-  if (isChosen()) draw();
+  if (!root) return;
+  known = await guided(client.pack, root); // for the labels of the cause's fields
+  drawLatest();
 }
 
 function pretty(written) {
