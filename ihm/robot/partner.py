@@ -154,12 +154,15 @@ class Robots:
         if claim is not Claim.NONE or refuses or read.use_case not in CALLS_FOR_VEHICLES:
             return
         (case,) = content.values()
-        if read.use_case == "RS-DR" and (guest, read.distribution_id) not in self._answered:
-            if answer := answer_to_request(robot.client, pack, read, case):
-                await self.send(robot, answer, copies)
-            self._remember(guest, read.distribution_id)
-        rescues = self._rescues.setdefault(guest, set())
-        if (guest, rescue := f"{robot.name} {case['caseId']}") not in self._answered and len(rescues) < MOST_RESCUES:
+        if (guest, read.distribution_id) in self._answered:
+            return
+        if read.use_case == "RS-DR" and (answer := answer_to_request(robot.client, pack, read, case)):
+            await self.send(robot, answer, copies)
+        self._remember(guest, read.distribution_id)
+        rescues, rescue = self._rescues.setdefault(guest, set()), f"{robot.name} {case['caseId']}"
+        # Each start of a kit's client opens the same case again, and should get vehicles again.
+        opens_case = read.use_case != "RS-DR" and read.distribution_kind == "Report"
+        if (opens_case or (guest, rescue) not in self._answered) and len(rescues) < MOST_RESCUES:
             self._remember(guest, rescue)
             task = asyncio.create_task(self._send_slowly(robot, vehicles_for(robot.client, pack, read, case), copies))
             rescues.add(task)
