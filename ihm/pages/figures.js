@@ -48,7 +48,7 @@ const percent = (share) => new Intl.NumberFormat(locale(), { style: "percent", m
 
 /** Returns each client's last day. On a narrow screen a row becomes a card, whose cells name their column. */
 export function clientDays(clients, search) {
-  const cell = (name, content, kind = "") => html`<td class=${kind} data-name=${text(name)}>${content}</td>`;
+  const cell = (name, content, kind = "") => html`<td class=${kind} data-name=${text(name)}><div>${content}</div></td>`;
   const refusal = ([cause, count]) => html`<p><b class="bad">${number(count)}</b> × ${text(`refusal ${cause}`).replace(/^refusal /, "")}</p>`;
   const row = ({ id, phone, is_connected: isConnected, day }) => html`<tr>
     <th scope="row"><button class="plain" title=${id} @click=${() => search({ id, since: 86400 })}>${short(id)}</button> <span class="quiet">${phone}</span></th>

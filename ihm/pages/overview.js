@@ -57,12 +57,13 @@ function firstScreen(figures, isFresh, search) {
 }
 
 const some = (all, most) => [...all.slice(0, most), ...(all.length > most ? [`+${all.length - most}`] : [])];
+const withCode = (words) => words.split("`").map((piece, at) => (at % 2 ? html`<code>${piece}</code>` : piece));
 
 function cause({ kind, health, names, details }) {
   const said = some([...new Set(details.map(reason))].filter(Boolean), DETAILS_SHOWN).join(" · ");
   const where = some(names.filter((name) => name !== "all"), NAMES_SHOWN).join(", ");
   return html`<li><b class=${health}>${sentence(kind)}</b>
-    <p>${[where, said].filter(Boolean).join(" — ")}</p><p class="quiet">${advice(kind)}</p></li>`;
+    <p>${withCode([where, said].filter(Boolean).join(" — "))}</p><p class="quiet">${withCode(advice(kind))}</p></li>`;
 }
 
 function calls({ calls: all, causes, at }) {
@@ -93,7 +94,7 @@ function callRow(call, now) {
 const telephone = (phone) => (/^\+?[\d .-]+$/.test(phone) ? html`<a href="tel:${phone.replace(/[ .-]/g, "")}">${phone}</a>` : html`<b>${phone}</b>`);
 
 function wrong({ overdue, parked, minutes, at }, search) {
-  const refused = minutes && minutes.reduce((all, [minute, , count]) => all + (minute > at - 3660 ? count : 0), 0);
+  const refused = minutes && minutes.reduce((all, [minute, , count]) => all + (minute > at - 3600 ? count : 0), 0);
   const figure = (state, count, since, colour) => html`<button id="count-${state}" @click=${() => search({ state, since })}>
     <b class=${count ? colour : ""}>${count === null ? "?" : number(count)}</b> ${text(`count ${state}`)}</button>`;
   return html`<section class="numbers" aria-label=${text("wrong")}>
