@@ -126,6 +126,7 @@ services:
     environment:
       <<: *environment
       HUBEX_WATCH__HOST: 0.0.0.0
+      HUBEX_HTTP__HOST: router # whom `hubex health` asks
     command: [watch]
     expose: ["9439"]
     # The image's check asks the router's pages.

@@ -147,3 +147,13 @@ def test_files_that_cannot_be_used_any_more_are_told_while_the_old_ones_work(
     own.write_text("half a file")
     health, why = asked(by_tls(authority), tls)
     assert health is Health.DEGRADED and why.startswith("broker.certificate_file: cannot be used")
+
+
+def test_a_refusal_that_a_revocation_list_explains_is_not_the_balancers_fault(
+    authority: Authority, stranger: Authority
+) -> None:
+    def health(serve: Serve, tls: TlsFiles) -> Health:
+        return balancer_part(HOST, listening(serve), tls, lists_refuse=True).health
+
+    assert health(by_tls(authority), files(stranger, trusting=authority)) is Health.UP
+    assert health(by_tls(authority, node="mq-elsewhere"), files(authority)) is Health.DOWN, "its own certificate"
