@@ -70,7 +70,10 @@ async def tell(request: Request) -> Response:
     if body is None or pack.check_message(body):
         raise ApiError(400, "`case` n'est pas un identifiant de dossier.", "`case` is not the id of a case.")
     identifier = summary(body).distribution_id
-    Audit.of(hub.parties.config).note("ihm robot", guest=guest_of(request).name, client=party.client.id, id=identifier)
+    guest = guest_of(request)
+    Audit.of(hub.parties.config, guest.person).note(
+        "ihm robot", guest=guest.name, client=party.client.id, id=identifier
+    )
     try:
         await hub.robots.send(robot, body, hub.robots.copies_for(party.client.id))
     except ClientError as error:
