@@ -8,6 +8,7 @@ import fcntl
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from operator import attrgetter
 from pathlib import Path
 from typing import IO, Final, Self
 
@@ -204,10 +205,10 @@ class DemoHub:
             content = read_directory_file(self.config.directory.file, self.config.ids).content
         except SettingsError:
             return None
-        there = {client.id: (client.test, client.wire_format, client.speaks_for) for client in content.clients}
+        needed = attrgetter("test", "wire_format", "speaks_for", "real_peers")
+        there = {client.id: needed(client) for client in content.clients}
         is_whole = set(self._site.vhosts) <= set(content.vhosts) and all(
-            there.get(client.id) == (client.test, client.wire_format, client.speaks_for)
-            for client in self._site.clients
+            there.get(client.id) == needed(client) for client in self._site.clients
         )
         return content.clients if is_whole else None
 

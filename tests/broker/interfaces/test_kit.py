@@ -86,7 +86,7 @@ def awkward(body: Body, is_xml: bool) -> bytes:
 def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker(hub: Hub) -> None:
     """The conformance test, with the oldest libraries. The messages are put into the inboxes, to mix both formats."""
     ids = {f"fr.health.{each.__name__}": each for each in (python, node, java)}
-    folders = {name: written(hub, name) for name in ids}
+    folders = {name: written(hub, name, "--test") for name in ids}
     commands = {name: install(folders[name], True) for name, install in ids.items()}
     sent = {name: [f'{A}_{name}/{number} "é" <&>' for number in range(200)] for name in ids}
 
