@@ -74,10 +74,12 @@ def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> t
     bad = [part for part in report.parts if part.health is not Health.UP]
     unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)]
     bad = [part for part in bad if part not in unknown]
-    if _is_broker_down(report, broker):
+    # A broker without a valid revocation list runs, and refuses the probe of its port and any worker that connects.
+    is_refusing = _is_down(bad, PartKind.REVOCATION_LIST) and not broker.is_unreachable
+    if _is_broker_down(report, broker) and not is_refusing:
         first = _cause(BROKER, Health.DOWN, _of(bad, PartKind.BALANCER) or _of(bad, PartKind.NODE))
         return Passing.NONE, [first, *_by_kind(part for part in bad if part.kind not in NEED_THE_BROKER)]
-    causes, explained = [], set[PartKind]()
+    causes, explained = [], {PartKind.BALANCER} if is_refusing else set[PartKind]()
     if alarms := [part for part in _of(bad, PartKind.NODE) if BLOCKED in part.why]:  # one node's blocks all nodes
         causes.append(_cause(ALARM, Health.DOWN, alarms))
         bad = [part for part in bad if part not in alarms]
@@ -86,7 +88,8 @@ def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> t
     if _is_down(bad, PartKind.HUB):
         reasons = _of(bad, PartKind.REPLICA) or _of(bad, PartKind.HUB)
         health = Health.DOWN if is_stopped else Health.DEGRADED
-        causes.append(Cause(PartKind.HUB, health, (), _cause("", health, reasons).details))
+        if not (is_refusing and _of(bad, PartKind.REPLICA)):
+            causes.append(Cause(PartKind.HUB, health, (), _cause("", health, reasons).details))
         explained |= {PartKind.REPLICA, PartKind.QUEUES} if is_stopped else {PartKind.REPLICA}
     if watch_error and not (alarms or is_stopped):
         causes.append(Cause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))

@@ -63,6 +63,12 @@ def test_an_alarm_stops_all_messages_and_explains_the_queues() -> None:
     assert rows(*nodes, degraded(PartKind.QUEUES), watch="hears nothing") == ["none", "alarm"]
 
 
+def test_a_revocation_list_that_has_ended_is_not_taken_for_a_broker_that_is_down() -> None:
+    ended = Part(PartKind.REVOCATION_LIST, "a.r0", Health.DOWN, "ended")
+    assert rows(ended, NO_PORT) == ["some", "revocation list"]
+    assert rows(ended, NO_PORT, *NO_WORKER) == ["none", "revocation list"]
+
+
 def test_parts_of_one_kind_share_a_row() -> None:
     assert rows(degraded(PartKind.QUEUES, "v"), degraded(PartKind.QUEUES, "w")) == ["some", "queues"]
     assert rows(degraded(PartKind.HUB), NO_WORKER[1]) == ["all", "replica"]
