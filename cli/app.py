@@ -17,7 +17,7 @@ from cli.parts.terminal import say
 
 COMMANDS: Final = {
     "To begin": ("demo", "local"),
-    "For editors of control-room software": ("validate", "convert", "send", "recv", "specs", "asyncapi"),
+    "For editors of control-room software": ("validate", "convert", "send", "recv", "recette", "specs", "asyncapi"),
     "For operators: run the hub": ("run", "watch", "ihm", "topology", "clients", "pki", "schemas"),
     "For operators: find out what happens": ("health", "trace", "route", "parked"),
     "For developers of hubex": ("test", "bench"),

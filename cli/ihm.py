@@ -51,9 +51,10 @@ def invite(
     operator: Annotated[
         bool, typer.Option("--operator", help="Also the overview and the states of all messages.")
     ] = False,
+    days: Annotated[int, typer.Option(min=1, max=366, help="How long it lasts; longer for an editor's CI.")] = 7,
     config: ConfigFile = None,
 ) -> None:
-    """Print an invitation link. Anybody who has it may enter for seven days."""
+    """Print an invitation link. Anybody who has it may enter until it ends."""
     if not guest:
         fail("the guest has no name: give --for NAME")
     if not clients and not operator:
@@ -62,7 +63,7 @@ def invite(
         if operator and settings.login.issuer:
             fail(f"operators log in by the identity provider, not by invitation: {settings.ihm.address}/login")
         _note(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator)
-        say(f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator)}")
+        say(f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator, days * 86_400)}")
 
 
 def revoke(

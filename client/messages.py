@@ -193,6 +193,13 @@ def date_time(moment: datetime) -> str:
     return moment.isoformat(timespec="seconds")
 
 
+def short_name(client_id: str) -> str:
+    """Return a client's name as the pages show it: "SDIS 50" for fr.fire.nexsis.sdis-50."""
+    last = client_id.rpartition(".")[2]
+    found = re.fullmatch(r"(sdis|samu|codis)[-_]?0*(\d\w*)", last, re.IGNORECASE)
+    return f"{found[1].upper()} {found[2]}" if found else last
+
+
 def party(client_id: str) -> dict[str, str]:
     """Build a `sender` or `recipient` of the message's own header (RC-DE)."""
     return {"name": client_id.rpartition(".")[2], "URI": f"{ADDRESS_SCHEME}:{client_id}"}

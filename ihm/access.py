@@ -64,12 +64,14 @@ class Access:
     def close(self) -> None:
         self._database.close()
 
-    def invite(self, name: str, clients: tuple[str, ...], is_operator: bool) -> str:
+    def invite(
+        self, name: str, clients: tuple[str, ...], is_operator: bool, valid_seconds: float = VALID_SECONDS
+    ) -> str:
         """Create an invitation and return its token, of which only a digest is stored."""
         token = secrets.token_urlsafe(TOKEN_BYTES)
         self._database.execute(
             "INSERT INTO invitation (token, name, clients, is_operator, ends_at) VALUES (?, ?, ?, ?, ?)",
-            (_digest(token), name, json.encode(clients).decode(), is_operator, time.time() + VALID_SECONDS),
+            (_digest(token), name, json.encode(clients).decode(), is_operator, time.time() + valid_seconds),
         )
         return token
 

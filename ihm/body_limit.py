@@ -8,8 +8,11 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from ihm.requests import answer
 
-MESSAGE_PATHS: Final = re.compile(r"/check|/convert|/api/c/[^/]+/(messages|preview)")
-"""Their body is a message, and has the hub's own limit."""
+MESSAGE_PATHS: Final = re.compile(r"/check|/convert|/api/c/[^/]+/(messages|preview|recette/books)")
+"""Their body is a message or a book, and has the hub's own limit."""
+RUN_PATHS: Final = re.compile(r"/api/c/[^/]+/recette/runs(/\w+)?")
+RUN_MAX_BYTES: Final = 8192
+"""For a tester's comment."""
 OTHER_MAX_BYTES: Final = 512
 """The largest other body is an invitation's token."""
 
@@ -23,7 +26,8 @@ class BodyLimit:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":
             return await self._app(scope, receive, send)
-        limit_bytes = self._max_message_bytes if MESSAGE_PATHS.fullmatch(scope["path"]) else OTHER_MAX_BYTES
+        limits = (MESSAGE_PATHS, self._max_message_bytes), (RUN_PATHS, RUN_MAX_BYTES)
+        limit_bytes = next((most for paths, most in limits if paths.fullmatch(scope["path"])), OTHER_MAX_BYTES)
         try:
             body = await _read_body(Request(scope, receive), limit_bytes)
         except ClientDisconnect:

@@ -8,6 +8,7 @@ from ihm.history import History
 from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
+from ihm.recette.runner import Runner
 from ihm.robot.partner import Robots
 from validators import Pack
 
@@ -20,6 +21,7 @@ class Hub(Struct):
     access: Access
     mailboxes: Mailboxes
     robots: Robots
+    recette: Runner
     following: Following
     overview: Overview
     packs: dict[str, Pack]

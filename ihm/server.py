@@ -33,6 +33,9 @@ from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
 from ihm.players import Players
+from ihm.recette import api as recette_api
+from ihm.recette.runner import Runner
+from ihm.recette.store import Store
 from ihm.requests import ApiError
 from ihm.robot import api as robot_api
 from ihm.robot.partner import Robots
@@ -65,7 +68,8 @@ class SecurityMiddleware:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         async def guarded(message: Message) -> None:
             if message["type"] == "http.response.start":
-                message["headers"] = [*message["headers"], *HEADERS.items()]
+                own = dict(message["headers"])  # a report has a policy of its own
+                message["headers"] = [*message["headers"], *(each for each in HEADERS.items() if each[0] not in own)]
             await send(message)
 
         if scope["type"] == "http" and _is_foreign(Request(scope)):
@@ -105,18 +109,22 @@ def application(config: Config) -> Starlette:
     players = Players(config.ihm.file)
     following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
     robots = Robots(parties)
+    recette = Runner(Store(config.ihm.file), parties, robots, history)
     packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
     by_name = {name: packs.load(name)[1] for name in folders}
 
     @asynccontextmanager
     async def living(_: Starlette) -> AsyncIterator[None]:
-        tasks = [asyncio.create_task(work) for work in (following.run(), robots.run(), _trim_often(history))]
+        tasks = [
+            asyncio.create_task(work) for work in (following.run(), robots.run(), recette.run(), _trim_often(history))
+        ]
         try:
             yield
         finally:
             await cancel_all(*tasks)
             await mailboxes.close()
             players.close()
+            recette.store.close()
             history.close()
             access.close()
 
@@ -125,11 +133,13 @@ def application(config: Config) -> Starlette:
             *api.ROUTES,
             *robot_api.ROUTES,
             *Login(config).routes(),
+            *recette_api.ROUTES,
             *serving.ROUTES,
             Mount("/pages", StaticFiles(directory=PAGES)),
             Mount("/vendor", StaticFiles(directory=VENDOR)),
             *(Mount(f"/packs/{name}", StaticFiles(directory=folder)) for name, folder in folders.items()),
             *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte", "/exploitation")),
+            Route("/recette/{rest:path}", _page),
         ],
         middleware=[
             Middleware(SecurityMiddleware),
@@ -141,7 +151,7 @@ def application(config: Config) -> Starlette:
     )
     app.state.specifications = Site(config, parties.vhosts)
     app.state.hub = Hub(
-        parties, history, access, mailboxes, robots, following, Overview(config, monitor_of(config)), by_name
+        parties, history, access, mailboxes, robots, recette, following, Overview(config, monitor_of(config)), by_name
     )
     return app
 

@@ -49,7 +49,7 @@ CAST: Final = {
 }
 """The clients of the story. No two share a vhost, so the hub converts every message."""
 _IN_V3: Final = (VHOSTS[0].name, STORY_VHOST.name)
-EDITOR: Final = Client("fr.health.samu940", "hubex demo", test=True, vhosts=_IN_V3)
+EDITOR: Final = Client("fr.health.samu094", "hubex demo", test=True, vhosts=_IN_V3)
 """SAMU 94 speaks v3 everywhere, as our acceptance book does."""
 ROBOTS: Final = (
     Client("fr.health.robot", "hubex demo", test=True, vhosts=_IN_V3, notices=False),

@@ -14,12 +14,14 @@ const PAGES = {
 /** What the address says: /c/CLIENT@VHOST/ecrire → {client, page}; `rest` follows the page. */
 function place() {
   const [first, second, third, ...rest] = location.pathname.split("/").slice(1).map(decodeURIComponent);
+  if (first === "recette") return { page: first, client: second, rest: [third] };
   if (first !== "c") return { page: PAGES[first], client: null, rest: [] };
   return { page: third === "m" ? "exchanges" : PAGES[third ?? ""], client: second, rest: third === "m" ? rest : [] };
 }
 
 const here = place();
 const of = (client, page = "") => `/c/${encodeURIComponent(client)}/${page}`;
+const bookOf = (client) => `/recette/${encodeURIComponent(client)}/`;
 
 function head(guest, client) {
   const link = (page, address, name) => html`<a href=${address} aria-current=${here.page === page ? "page" : nothing}>${text(name)}</a>`;
@@ -30,7 +32,7 @@ function head(guest, client) {
     ${isTest ? html`<p class="mode"><b>${text("test")}</b> · ${text("invented")}</p>` : ""}
     <a class="brand" href="/">hubex</a>
     <nav aria-label="hubex">
-      ${client ? [link("exchanges", of(client), "exchanges"), chosen?.playable ? [link("write", of(client, "ecrire"), "write"), link("robot", of(client, "robot"), "robot")] : "", link("sheet", of(client, "fiche"), "sheet")] : ""}
+      ${client ? [link("exchanges", of(client), "exchanges"), chosen?.playable ? [link("write", of(client, "ecrire"), "write"), link("robot", of(client, "robot"), "robot"), link("recette", bookOf(client), "recette")] : "", link("sheet", of(client, "fiche"), "sheet")] : ""}
       ${link("check", "/verifier", "check")}
       ${link("specs", "/specs/", "specs")}
       ${guest ? link("map", "/carte", "map") : ""}
@@ -39,7 +41,7 @@ function head(guest, client) {
     <span class="push"></span>
     ${chosen?.playable ? html`<div class="player" role="radiogroup" aria-label=${text("playedBy")}></div>` : ""}
     ${guest?.clients.length
-      ? html`<select aria-label=${text("client")} @change=${(event) => { location.href = of(event.target.value); }}>
+      ? html`<select aria-label=${text("client")} @change=${(event) => { location.href = (here.page === "recette" ? bookOf : of)(event.target.value); }}>
           ${client ? "" : html`<option value="" selected disabled>${text("client")}</option>`}
           ${guest.clients.map((each) => html`<option value=${each.name} ?selected=${each.name === client}>${short(each.id)} · ${each.vhost}</option>`)}
         </select>`
@@ -93,7 +95,7 @@ async function start() {
     return;
   }
   // An address may name a client without its vhost.
-  const client = guest?.clients.find((each) => each.name === here.client || each.id === here.client) ?? null;
+  const client = guest?.clients.find((each) => each.name === here.client || each.id === here.client || (here.page === "recette" && !here.client && each.playable)) ?? null;
   render(head(guest, client?.name), header);
   if (client) showPlayer(client, client.player);
   document.title = [client && short(client.id), here.page && location.pathname !== "/" && text(here.page), "hubex"].filter(Boolean).join(" · ");

@@ -2,7 +2,7 @@
 
 const TEXTS = {
   test: ["TEST", "TEST"], invented: ["données fictives", "invented data"],
-  exchanges: ["Échanges", "Exchanges"], write: ["Écrire", "Write"], robot: ["Robot", "Robot"], check: ["Vérifier", "Check"], map: ["Carte", "Map"],
+  exchanges: ["Échanges", "Exchanges"], write: ["Écrire", "Write"], robot: ["Robot", "Robot"], recette: ["Recette", "Acceptance"], check: ["Vérifier", "Check"], map: ["Carte", "Map"],
   overview: ["Exploitation", "Operations"], client: ["Client", "Client"], leave: ["Quitter", "Leave"],
   other: ["English", "Français"], silent: ["Le serveur ne répond pas : nouvel essai…", "The server does not answer: trying again…"],
   away: ["Le serveur ne répond pas. Votre texte est gardé : réessayez.", "The server does not answer. Your text is kept: try again."],

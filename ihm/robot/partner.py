@@ -19,7 +19,7 @@ from aiormq.abc import AbstractChannel
 from client.acknowledge import answer_to
 from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, client_login, connected, refusals
 from client.inboxes import Inboxes, LongSilence, Received
-from client.messages import summary, use_case_of
+from client.messages import Summary, summary, use_case_of
 from client.send import kind_of, publish
 from ihm.parties import Parties, Party
 from ihm.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, vehicles_for
@@ -54,8 +54,8 @@ class Claim(Enum):
     SILENCE = auto()
 
 
-Script = Callable[[Party, Received, dict[str, Any]], Claim]
-"""Gets the robot, its delivery and the use case under its root. After an sqlite3.Error the delivery comes again."""
+Script = Callable[[Party, Received, Summary, dict[str, Any]], Claim]
+"""Gets the robot, its delivery, and the message's envelope and use case. After an sqlite3.Error it comes again."""
 
 
 class Robots:
@@ -143,7 +143,7 @@ class Robots:
         pack, guest = self._parties.packs[robot.vhost], received.publisher
         text = judge(pack, received.body).json or b"{}"
         read, content = summary(text), use_case_of(orjson.loads(text))
-        claim = self.script(robot, received, content)
+        claim = self.script(robot, received, read, content)
         behaviour = self.behaviours.get(guest, Behaviour.ANSWERS) if claim is Claim.NONE else Behaviour.ANSWERS
         if received.kind != names.MESSAGE or claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
             return

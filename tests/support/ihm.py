@@ -54,9 +54,9 @@ class Site:
         for name in [*self._processes]:
             self.stop(name)
 
-    def invite(self, *clients: str, operator: bool = False) -> str:
+    def invite(self, *clients: str, operator: bool = False, name: str = "essai") -> str:
         """A link to enter by."""
-        who = ("--for", "essai", *["--operator"] * operator)
+        who = ("--for", name, *["--operator"] * operator)
         done = self.hub.hubex("ihm", "invite", *clients, *who, "--config", str(self.hub.config))
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()

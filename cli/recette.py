@@ -1,0 +1,229 @@
+"""`hubex recette`: check an acceptance book, play it against an editor's software, or play the editor."""
+
+import asyncio
+import os
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from hashlib import sha256
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn
+
+import typer
+
+from cli.app import add_group
+from cli.parts.fail import fail, failing, tell, when_terminated
+from cli.parts.models import models_of
+from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import say
+from client.messages import printable
+
+if TYPE_CHECKING:
+    from ihm.recette.remote import Remote
+
+SIGNS: Final = {"conforme": "ok  ", "avec réserves": "ok  ", "non conforme": "FAIL", "incomplet": "--  "}
+INVITATION_SECONDS: Final = 86_400
+
+ClientId = Annotated[str, typer.Option("--client", metavar="ID", help="The editor's test client.")]
+Files = Annotated[
+    Path | None, typer.Option("--files", metavar="DIR", help="Where the book's files are; by default beside it.")
+]
+Invitation = Annotated[
+    str,
+    typer.Option(
+        "--invitation",
+        metavar="LINK",
+        envvar="HUBEX_INVITATION",
+        help="Your invitation's link, which names the hub. Not needed on the hub's own machine.",
+    ),
+]
+
+
+def register(app: typer.Typer) -> None:
+    add_group(app, "recette", "The acceptance book: prove that software speaks with the hub.", import_, run, play)
+
+
+def import_(
+    book: Annotated[Path, typer.Argument(help="A book in the public format (JSON).")],
+    files: Files = None,
+    pack: Annotated[str, typer.Option(help="The models that its files must be valid in.")] = "v3",
+    name: Annotated[str, typer.Option(help="Its name in pages and reports; by default its file's.")] = "",
+    config: ConfigFile = None,
+) -> None:
+    """Check a book, and name all that is wrong with it by case and step.
+
+    With a hub's configuration, a book without errors is offered to all guests. Exit code 1 if it has errors."""
+    from ihm.recette.book import find_files, read_book
+    from ihm.recette.store import Store
+    from router.settings.config import find_config
+    from validators import load_pack
+
+    folder = models_of(pack, config).folder
+    with failing():
+        text = book.read_bytes()
+        read, findings = read_book(name or book.stem, text, find_files(text, files or book.parent), [load_pack(folder)])
+    for finding in findings:
+        say(printable(f"{'error' if finding.is_error else 'warning'}: {finding.place}: {finding.text}"))
+    errors = sum(finding.is_error for finding in findings)
+    say(f"{_count(errors, 'error')}, {_count(len(findings) - errors, 'warning')}")
+    if read is None:
+        raise typer.Exit(1)
+    say(f"{_count(len(read.cases), 'case')}, {_count(sum(len(case.steps) for case in read.cases), 'step')}")
+    say(f"SHA-256 {read.edition.sha256}")
+    with failing():
+        if find_config(config, os.environ) is not None:
+            store = Store((settings := settings_of(config)).ihm.file)
+            store.add_book(read)
+            store.close()
+            say(f"offered as {printable(read.edition.name)!r} at {settings.ihm.address}/recette/")
+
+
+def run(
+    client: ClientId,
+    book: Annotated[Path | None, typer.Option(metavar="FILE", help="By default hubex's own book.")] = None,
+    files: Files = None,
+    case: Annotated[str, typer.Option(metavar="TEXT", help="Only cases with this in their category or label.")] = "",
+    timeout: Annotated[float, typer.Option(min=0.1, max=3600, metavar="S", help="Seconds for each step.")] = 60,
+    report: Annotated[Path | None, typer.Option(metavar="DIR", help="Write report.html, .json and .xml.")] = None,
+    software: Annotated[str, typer.Option(help="Name and version of your software, for the report.")] = "",
+    invitation: Invitation = "",
+    config: ConfigFile = None,
+) -> None:
+    """Play the book against your software, without a browser, and print a line for each step.
+
+    Exit code 0: nothing failed. 1: something failed, or was not done. 2: misuse."""
+    from ihm.recette.remote import HubAway
+
+    with _remote(invitation, client, config) as remote:
+        if report is not None:
+            report.mkdir(parents=True, exist_ok=True)
+        listed = _listed_book(remote, book, files)
+        chosen = [each for each in listed["cases"] if case.lower() in f"{each['category']}: {each['label']}".lower()]
+        for each in (each for each in chosen if not each["partner"]):
+            say(printable(f"not for this client: {each['label']}: {each['why']}"))
+        if not (playable := [each for each in chosen if each["partner"]]):
+            fail(
+                f"{client} can play none of these cases" if chosen else f"no case has {case!r} in its category or label"
+            )
+        asked = {"book": listed["key"], "is_attended": False, "timeout_seconds": timeout, "software": software}
+        try:
+            runs = ",".join(_play_cases(remote, playable, asked))
+            summary = remote.ask(f"/report.json?run={runs}")
+            for form in ("html", "json", "xml") if report is not None else ():
+                assert report is not None
+                (report / f"report.{form}").write_bytes(remote.fetch(f"/report.{form}?run={runs}"))
+        except HubAway as error:
+            tell(f"incomplet: {error}")
+            raise typer.Exit(1) from None
+    steps = ", ".join(f"{number} {verdict}" for verdict, number in summary["steps"].items() if number)
+    say(f"\n{summary['verdict']}: {_count(len(playable), 'case')}; steps: {steps}")
+    say(f"{summary['values_compared']} values compared; nobody has looked at {summary['values_unseen']} shown values")
+    if report is not None:
+        say(f"report: {report / 'report.html'}")
+    raise typer.Exit(0 if SIGNS[summary["verdict"]].startswith("ok") else 1)
+
+
+def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
+    """Return a book as the hub lists it. Send it first, unless its files are elsewhere and it has been imported."""
+    from ihm.recette.book import OWN_BOOK, find_files
+
+    text = b"" if book is None else book.read_bytes()
+    books: list[dict[str, Any]] = remote.ask("")["books"]
+    if book is None or book.resolve() == OWN_BOOK:
+        return books[0] if books else fail("this hub has no book: give --book")
+    found = find_files(text, files or book.parent)
+    if not found and files is None:
+        for each in (each for each in books if each["sha256"] == sha256(text).hexdigest()):
+            return each
+    key = remote.ask("/books", {"name": book.stem, "book": text, "files": found})["key"]
+    return next(each for each in remote.ask("")["books"] if each["key"] == key)
+
+
+def _play_cases(remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]) -> Iterator[str]:
+    """Play each case, and yield the id of its run."""
+    from ihm.recette.report import lines_of
+
+    vhosts = Counter(case["vhost"] for case in cases)
+    is_there = {vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts}
+    for vhost in (vhost for vhost in vhosts if not is_there[vhost]):
+        tell(f"your software is not connected to {vhost}: {_count(vhosts[vhost], 'case')} not played")
+    for case in cases:
+        started = remote.ask("/runs", asked | {"number": case["number"], "is_skipped": not is_there[case["vhost"]]})
+        yield started["id"]
+        if not is_there[case["vhost"]]:
+            continue
+        say(printable(f"{case['category']}: {case['label']}"))
+        say(f"  with {case['partner']} on {case['vhost']}")
+        try:
+            for step in remote.judged_steps(started):
+                seconds = f"{step['ended_at'] - step['began_at']:6.1f} s" if step["ended_at"] else ""
+                say(
+                    printable(
+                        f"  {SIGNS[step['verdict']]} {step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"
+                    )
+                )
+                wrong = [
+                    line for each in step["values"] if each["verdict"] == "non conforme" for line in lines_of(each)
+                ]
+                for line in (*wrong, *(f"note: {printable(remark['text'])}" for remark in step["remarks"])):
+                    say(f"       {line}")
+        except KeyboardInterrupt:
+            remote.ask(f"/runs/{started['id']}", {"action": "close"})
+            raise
+
+
+def play(
+    client: ClientId,
+    wrong: Annotated[str, typer.Option(metavar="STEP", help="Get one value wrong in the steps with this id.")] = "",
+    seed: Annotated[int, typer.Option(help="Chooses that value.")] = 0,
+    invitation: Invitation = "",
+    config: ConfigFile = None,
+) -> None:
+    """Play the editor's side of whatever case is run for this client, until Ctrl-C.
+
+    For demonstrations and tests. It logs in to the broker as `hubex recv` does."""
+    from client.connect import ClientError
+    from ihm.recette.play import Editor, Mistake
+
+    with _remote(invitation, client, config) as remote, failing(ClientError), suppress(KeyboardInterrupt):
+        settings = settings_of(config)
+        remote.take_from_page()
+        editor = Editor(settings, remote, Mistake(wrong, seed) if wrong else None, say, tell)
+        asyncio.run(editor.play(client.partition("@")[0]))
+
+
+@contextmanager
+def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remote"]:
+    """Yield the API. Without an invitation, invite whoever can write the hub's own file, for as long as this lasts."""
+    from ihm.access import Access
+    from ihm.recette.remote import HubAway, Refused, Remote
+    from router.observe.audit import Audit
+    from router.observe.person import account, command_person
+    from router.settings.config import find_config
+
+    when_terminated(_interrupt)
+    with failing(Refused, HubAway):
+        if invitation:
+            yield Remote(invitation, client, tell)
+            return
+        if find_config(config, os.environ) is None:
+            fail("which hub? Give --invitation LINK (or HUBEX_INVITATION), or on the hub's machine --config")
+        settings, clients = settings_of(config), (client.partition("@")[0],)
+        person = command_person()
+        name = f"{account() if person.source == 'none' else person.name} (hubex recette {os.getpid()})"
+        Audit.of(settings).note("ihm invite", guest=name, clients=list(clients), operator=False)
+        access = Access(settings.ihm.file)
+        try:
+            token = access.invite(name, clients, is_operator=False, valid_seconds=INVITATION_SECONDS)
+            yield Remote(f"{settings.ihm.address}/#{token}", client, tell)
+        finally:
+            access.revoke(name)
+            access.close()
+
+
+def _interrupt(_number: int, _frame: object) -> NoReturn:
+    raise KeyboardInterrupt
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'' if number == 1 else 's'}"

@@ -1,0 +1,258 @@
+"""The API of the acceptance book, for its page and for `hubex recette` (docs/recette.md#the-api).
+
+Every path begins with a client, and reaches only that client's runs.
+"""
+
+import asyncio
+import secrets
+import sqlite3
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Annotated, Final, Literal
+
+import msgspec
+from msgspec import Meta, Struct
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, Response
+from starlette.routing import Route
+
+from client.connect import ClientError
+from ihm.hub import Hub
+from ihm.parties import Party
+from ihm.players import Player
+from ihm.recette import report, view
+from ihm.recette import run as rules
+from ihm.recette.book import Book, own_book, read_book
+from ihm.recette.offer import connected_software, offer, stages_of
+from ihm.recette.run import Attempt, Run
+from ihm.recette.values import Kind, Mark
+from ihm.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, playable_of
+from router.observe.audit import Audit
+from router.settings.pack_folders import pack_folder
+from router.settings.strict import SettingsError
+from validators import Lang
+
+WAIT_SECONDS: Final = 10.0
+MOST_RUNS: Final = 500
+
+_Line = Annotated[str, Meta(max_length=200)]
+_Handler = Callable[[Request, Hub, Party], Awaitable[Response]]
+
+
+class _Upload(Struct):
+    name: _Line
+    book: bytes
+    """In base64, as the next ones, so that the SHA-256 is that of the editor's file."""
+    files: dict[str, bytes]
+
+
+class _Start(Struct, forbid_unknown_fields=True):
+    book: str
+    number: Annotated[int, Meta(ge=0)]
+    is_attended: bool = True
+    is_skipped: bool = False
+    """Record the case as not done."""
+    timeout_seconds: Annotated[float, Meta(gt=0, le=3600)] = 60.0
+    software: _Line | None = None
+    """By default that of the client's last run with a person."""
+
+
+class _Action(Struct, forbid_unknown_fields=True):
+    action: Literal["go", "redo", "resend", "mark", "rest", "software", "close"]
+    step: Annotated[int, Meta(ge=0)] = 0
+    attempt: int = 0
+    """The `number` of the step that the person sees. Marks for an older one are refused."""
+    path: str = ""
+    mark: Mark = Mark.NONE
+    text: Annotated[str, Meta(max_length=1000)] = ""
+
+
+def _lang(request: Request) -> Lang:
+    return "en" if request.query_params.get("lang") == "en" else "fr"
+
+
+def _books(hub: Hub, party: Party) -> list[Book]:
+    own = own_book(hub.packs["v3"])
+    books = [*([own] if own else []), *hub.recette.store.books(party.client.id)]
+    return list({book.edition.key: book for book in reversed(books)}.values())[::-1]
+
+
+def _described(request: Request, hub: Hub, run: Run) -> view.View:
+    models = view.models_in(pack_folder(run.pack, hub.parties.config.packs.folder))
+    return view.describe(run, models, _lang(request))
+
+
+def _run(hub: Hub, party: Party, identifier: str) -> Run:
+    if (run := hub.recette.store.run(party.client.id, identifier)) is None:
+        raise ApiError(404, "Ce client n'a pas ce passage.", "This client has no such run.")
+    return run
+
+
+async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
+    return await asyncio.to_thread(connected_software, hub.parties.config, party.client.id, hub.mailboxes.player(party))
+
+
+async def cases(request: Request, hub: Hub, party: Party) -> Response:
+    """List the books, with where each case is played and how it ended last."""
+    stages, last = await stages_of(hub, party), hub.recette.store.last_runs(party.client.id)
+
+    def listed(book: Book, number: int) -> view.View:
+        case, where = book.cases[number], offer(book.cases[number], stages)
+        words = {name: getattr(case, name) for name in ("category", "label", "description")}
+        facts = {"number": number, "steps": len(case.steps), "last": last.get((book.edition.key, number))}
+        return words | facts | msgspec.structs.asdict(where) | {"why": where.why[_lang(request) == "en"]}
+
+    books = [
+        {"key": book.edition.key, **msgspec.structs.asdict(book.edition)}
+        | {"cases": [listed(book, number) for number in range(len(book.cases))]}
+        for book in _books(hub, party)
+    ]
+    return answer({"books": books})
+
+
+async def software(request: Request, hub: Hub, party: Party) -> Response:
+    return answer({"connected": await _software(hub, party)})
+
+
+async def upload(request: Request, hub: Hub, party: Party) -> Response:
+    """Check a book, and offer it to this client alone."""
+    sent = await body_of(request, _Upload)
+    book, findings = await asyncio.to_thread(read_book, sent.name, sent.book, sent.files, list(hub.packs.values()))
+    if book is None:
+        said = "\n".join([f"{each.place}: {each.text}" for each in findings if each.is_error][:50])
+        raise ApiError(422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}")
+    hub.recette.store.add_book(book, party.client.id)
+    return answer({"key": book.edition.key})
+
+
+async def start(request: Request, hub: Hub, party: Party) -> Response:
+    """Begin a run of a case. From now on software plays the client."""
+    asked, guest = await body_of(request, _Start), guest_of(request)
+    book = next((each for each in _books(hub, party) if each.edition.key == asked.book), None)
+    if book is None or asked.number >= len(book.cases):
+        raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
+    case = book.cases[asked.number]
+    if not (where := offer(case, await stages_of(hub, party))).partner:
+        raise ApiError(409, *where.why)
+    connected_as = (await _software(hub, party) or {}).get(where.vhost, "")
+    if hub.mailboxes.player(party) is not Player.SOFTWARE:
+        await hub.mailboxes.set_player(party, Player.SOFTWARE)
+    earlier = (run.software for run in hub.recette.store.latest(party.client.id, 1) if run.is_attended)
+    run = Run(
+        *(secrets.token_hex(8), party.client.id, where.partner, where.vhost, where.pack, book.edition, asked.number),
+        *(case, [Attempt() for _ in case.steps], time.time(), asked.timeout_seconds, asked.is_attended),
+        is_closed=asked.is_skipped,
+        software=next(earlier, "") if asked.software is None else asked.software,
+        connected_as=connected_as,
+        people=[guest.name],
+    )
+    Audit.of(hub.parties.config, guest.person).note("ihm recette", guest=guest.name, client=run.client, id=run.id)
+    hub.recette.start(run)
+    return answer(_described(request, hub, run))
+
+
+async def follow(request: Request, hub: Hub, party: Party) -> Response:
+    """Return a run, or as `current` the open one that changed last (null: none).
+
+    With `after`, wait up to 10 s for a `changed_at` that is later."""
+    identifier, after = request.path_params["run"], number_of(request, "after", -1.0)
+
+    def find() -> Run | None:
+        if identifier == "current":
+            return next(iter(hub.recette.store.open_runs(party.client.id)), None)
+        return _run(hub, party, identifier)
+
+    why_away = hub.recette.why_away
+    with suppress(TimeoutError):
+        async with asyncio.timeout(WAIT_SECONDS):
+            while (0.0 if (run := find()) is None else run.changed_at) <= after and why_away == hub.recette.why_away:
+                await hub.recette.more.wait()
+    guest_of(request)  # the invitation may have ended meanwhile
+    if (run := find()) is None:
+        return answer(None)
+    if identifier != "current":
+        hub.recette.keep_alive(run)
+    return answer(_described(request, hub, run) | {"hub_away": hub.recette.why_waiting(run)})
+
+
+async def act(request: Request, hub: Hub, party: Party) -> Response:
+    """Change a run as a person asks."""
+    asked, name, identifier = await body_of(request, _Action), guest_of(request).name, request.path_params["run"]
+    is_unknown = asked.action == "go" and not _run(hub, party, identifier).connected_as
+    connected = (await _software(hub, party) if is_unknown else None) or {}
+    run = _run(hub, party, identifier)
+    if asked.action != "close" and (run.is_closed or not run.is_attended):
+        raise ApiError(409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed.")
+    if asked.step >= len(run.attempts):
+        raise ApiError(404, "Ce cas n'a pas cette étape.", "This case has no such step.")
+    step, attempt = run.case.steps[asked.step], run.attempts[asked.step]
+    if asked.action in ("mark", "rest"):
+        _mark(attempt, asked, name)
+    elif asked.action == "software":
+        run.software = asked.text[:200]
+    elif asked.action == "close":
+        run.is_closed = True
+    elif asked.action == "resend" and step.type == "receive" and attempt.began_at:
+        hub.recette.send_again(run, asked.step)
+    else:
+        if asked.action == "redo":
+            rules.reset(run, asked.step)
+        hub.recette.go_to(run, asked.step)
+    run.connected_as = run.connected_as or connected.get(run.vhost, "")
+    run.people = list(dict.fromkeys((*run.people, name)))
+    hub.recette.save(run)
+    return answer(_described(request, hub, run) | {"hub_away": hub.recette.why_waiting(run)})
+
+
+def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
+    if asked.action == "rest":
+        chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
+    else:
+        markable = (Kind.SHOWN, Kind.DIFFERENT) if asked.mark is not Mark.RIGHT else (Kind.SHOWN,)
+        chosen = [value for value in attempt.values if value.kind in markable and value.path == asked.path]
+    if asked.attempt != attempt.number or not chosen and asked.action == "mark":
+        raise ApiError(409, "Cette valeur ne peut pas être marquée ainsi.", "This value cannot be marked so.")
+    for value in chosen:
+        value.mark, value.marked_by = Mark.RIGHT if asked.action == "rest" else asked.mark, name
+        value.comment = asked.text if value.mark in (Mark.CLOSE, Mark.WRONG) else ""
+
+
+async def write_report(request: Request, hub: Hub, party: Party) -> Response:
+    """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
+    names = dict.fromkeys(name for each in request.query_params.getlist("run") for name in each.split(","))
+    runs = [_run(hub, party, identifier) for identifier in list(names)[:MOST_RUNS]]
+    if len(names) > MOST_RUNS or len({run.edition.key for run in runs}) != 1:
+        raise ApiError(400, "Un rapport porte sur des passages d'un cahier.", "A report is about runs of one book.")
+    size = next((len(book.cases) for book in _books(hub, party) if book.edition.key == runs[0].edition.key), None)
+    summary = await asyncio.to_thread(lambda: view.summarise([_described(request, hub, run) for run in runs], size))
+    match request.path_params["form"]:
+        case "json":
+            return answer(summary)
+        case "xml":
+            return Response(await asyncio.to_thread(report.as_junit, summary), media_type="application/xml")
+        case "html":
+            page = await asyncio.to_thread(report.as_html, summary, _lang(request))
+            return HTMLResponse(page, headers={"content-security-policy": report.POLICY})
+    raise ApiError(404, "Un rapport est html, json ou xml.", "A report is html, json or xml.")
+
+
+def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
+    async def handle(request: Request) -> Response:
+        try:
+            return await handler(request, hub_of(request), await playable_of(request))
+        except (ClientError, SettingsError, sqlite3.Error) as error:
+            raise ApiError(503, f"Le hub est indisponible : {error}", f"The hub is not available: {error}") from None
+
+    return Route(f"/api/c/{{client}}/recette{path}", handle, methods=[method])
+
+
+ROUTES: Final = [
+    _route("", cases),
+    _route("/software", software),
+    _route("/books", upload, "POST"),
+    _route("/runs", start, "POST"),
+    _route("/runs/{run}", follow),
+    _route("/runs/{run}", act, "POST"),
+    _route("/report.{form}", write_report),
+]

@@ -1,0 +1,189 @@
+"""Reads an acceptance book in the public format, and names all that is wrong with it (docs/recette.md#books)."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
+from hashlib import sha256
+from pathlib import Path
+from typing import Annotated, Any, Final, Literal
+
+import msgspec
+import orjson
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from client.messages import USE_CASES, strip_bom
+from ihm.recette.values import is_supported, select
+from ihm.stories import KIND_OF_ROOT
+from validators import Pack
+from validators.documents import judge, verdict
+
+OWN_BOOK: Final = Path(__file__).parent / "own" / "book.json"
+MOST_BYTES: Final = 4_000_000
+"""Of the files of all steps together. A file counts each time that a step names it."""
+_UPDATES: Final = ("RS-EDA-MAJ", "RS-SR")
+
+
+class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"}):
+    """One message of a case, named from the editor's side. The published book has null for an empty cell."""
+
+    id: str | int
+    type: Literal["send", "receive"]
+    file: str
+    label: str | None = ""
+    description: str | None = ""
+    model: str | None = ""
+    ignored: tuple[str | None, ...] | None = ()
+    overridden: tuple[str | None, ...] | None = ()
+    # The next four are hubex's own.
+    kind: Literal["", "Report", "Update", "Cancel"] = ""
+    status: Literal["Actual", "Exercise"] = "Actual"
+    copies: Annotated[int, Meta(ge=1, le=3)] = 1
+    checks: tuple[str, ...] = ()
+    content: dict[str, Any] = {}
+    """What its file holds: a use case under its root."""
+
+    @property
+    def root(self) -> str:
+        return next(iter(self.content))
+
+    @property
+    def distribution_kind(self) -> str:
+        return KIND_OF_ROOT.get(self.root) or self.kind or ("Update" if self.model in _UPDATES else "Report")
+
+    @property
+    def is_answer(self) -> bool:
+        """Whether it is about the message of the step before it, and gets no acknowledgement itself."""
+        return self.model in ("RC-REF", "RS-ERROR")
+
+
+class Case(Struct, frozen=True):
+    category: str
+    label: str
+    description: str
+    steps: tuple[Step, ...]
+
+
+class Edition(Struct, frozen=True):
+    """Which book it is. `sha256` is that of the book's own file, `files_sha256` that of its steps' contents."""
+
+    name: str
+    sha256: str
+    files_sha256: str
+
+    @property
+    def key(self) -> str:
+        return self.sha256[:12] + self.files_sha256[:12]
+
+
+class Book(Struct, frozen=True):
+    edition: Edition
+    cases: tuple[Case, ...]
+
+
+class Finding(Struct, frozen=True):
+    """Something that is wrong with a book. `place` names the case and the step."""
+
+    place: str
+    text: str
+    is_error: bool = True
+
+
+class _RawCase(Struct):
+    label: str
+    steps: Annotated[list[dict[str, Any]], Meta(min_length=1, max_length=200)]
+    description: str | None = ""
+
+
+class _RawCategory(Struct, rename="camel"):
+    category_label: str
+    test_cases: Annotated[list[_RawCase], Meta(max_length=200)]
+
+
+_Raw = Annotated[list[_RawCategory], Meta(max_length=20)]
+
+
+def read_book(
+    name: str, text: bytes, files: Mapping[str, bytes], packs: Sequence[Pack]
+) -> tuple[Book | None, list[Finding]]:
+    """Return the book, or None if it has errors, and all findings. Each file must be valid in one of `packs`."""
+    try:
+        categories = msgspec.json.decode(strip_bom(text), type=_Raw)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        return None, [Finding(name, f"this is no book in the public format: {error}")]
+    raws = [(category.category_label, case) for category in categories for case in category.test_cases]
+    if not raws:
+        return None, [Finding(name, "it has no case")]
+    if sum(len(files.get(str(step.get("file")), b"")) for _, case in raws for step in case.steps) > MOST_BYTES:
+        return None, [Finding(name, f"the files of its steps have more than {MOST_BYTES} bytes")]
+    findings: list[Finding] = []
+    cases = []
+    for category, raw in raws:
+        steps: list[Step] = []
+        for number, fields in enumerate(raw.steps, 1):
+            step, found = _read_step(fields, files, packs)
+            place = f"{category}, {raw.label}, step {fields.get('id', number)}"
+            findings += (Finding(place, said, is_error=step is None) for said in found)
+            steps += [] if step is None else [step]
+        cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
+    if any(finding.is_error for finding in findings):
+        return None, findings
+    contents = orjson.dumps([step.content for case in cases for step in case.steps])
+    return Book(Edition(name, sha256(text).hexdigest(), sha256(contents).hexdigest()), tuple(cases)), findings
+
+
+def _read_step(
+    fields: dict[str, Any], files: Mapping[str, bytes], packs: Sequence[Pack]
+) -> tuple[Step | None, list[str]]:
+    """Return a step with its warnings, or None with its errors."""
+    try:
+        step = msgspec.convert(fields, Step)
+    except msgspec.ValidationError as error:
+        return None, [str(error)]
+    if step.file not in files:
+        return None, [f"{step.file} is missing"]
+    judged = min((judge(pack, strip_bom(files[step.file])) for pack in packs), key=lambda each: len(each.faults))
+    if judged.faults:
+        errors = verdict(judged, "en")["errors"]
+        return None, [f"{step.file} is not valid: {each['path']}: {each['message']}" for each in errors]
+    content = orjson.loads(judged.json or b"")
+    if judged.whole or next(iter(content)) not in USE_CASES:
+        return None, [f'{step.file} is not the body of a use case, such as {{"createCase": …}}']
+    read = replace(step, id=str(step.id), content=content, model=USE_CASES[next(iter(content))])
+    others = [f"the step says {step.model}, and its file is {read.model}"] * (step.model not in (read.model, "", None))
+    return read, [*others, *_unused_paths(read)]
+
+
+def _unused_paths(step: Step) -> Iterator[str]:
+    for key, paths in (("ignored", step.ignored), ("overridden", step.overridden)):
+        for path in filter(None, paths or ()):
+            if not is_supported(path):
+                yield f"the {key} path {path} is no JSONPath, or has a filter"
+            elif not select([path], step.content):
+                yield f"the {key} path {path} is not in {step.file}"
+
+
+def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
+    """Read the files that a book names: by their path in `folder`, else by their name anywhere below it.
+
+    Leave out what is missing, or lies outside of the folder. Raises OSError."""
+    try:
+        categories = msgspec.json.decode(strip_bom(text), type=_Raw)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+        return {}
+    named = {str(step.get("file")) for each in categories for case in each.test_cases for step in case.steps}
+    paths = {name: folder / name for name in named if "\0" not in name}
+    if not all(path.is_file() for path in paths.values()):
+        below = {path.name: path for path in sorted(folder.rglob("*.json"))}
+        paths = {name: path if path.is_file() else below.get(path.name, path) for name, path in paths.items()}
+    return {
+        name: path.read_bytes()
+        for name, path in paths.items()
+        if path.is_file() and path.resolve().is_relative_to(folder.resolve())
+    }
+
+
+@cache
+def own_book(pack: Pack) -> Book | None:
+    """Return the book that hubex ships; None if a site has replaced v3 by models that refuse its files."""
+    text = OWN_BOOK.read_bytes()
+    return read_book("hubex", text, find_files(text, OWN_BOOK.parent), [pack])[0]

@@ -1,0 +1,93 @@
+"""Finds where and with which robot a client can play a case, and asks the broker whether its software is there."""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from ihm.hub import Hub
+from ihm.parties import Party
+from ihm.players import Player
+from ihm.recette.book import Case
+from ihm.sheet import OUR_CONNECTIONS
+from router.broker.management import ManagementError, monitor_api
+from router.core.perimeter import MAY_LEAVE
+from router.core.vhosts import FIRE, Perimeter
+from router.settings.config import Config
+from validators import Pack
+
+_ABOUT_FIRE: Final = re.compile(r"15.?18|nexsis|cisu", re.IGNORECASE)
+
+
+class Stage(Struct, frozen=True):
+    """A vhost on which the client receives, and the robots there."""
+
+    party: Party
+    perimeter: Perimeter
+    pack: Pack
+    robots: list[Party]
+
+
+class Offer(Struct, frozen=True):
+    """Where a case is played. Without a `partner` it cannot be, and `why` says so in French and English."""
+
+    vhost: str = ""
+    pack: str = ""
+    partner: str = ""
+    why: tuple[str, str] = ("", "")
+
+
+async def stages_of(hub: Hub, party: Party) -> list[Stage]:
+    """Return the client's stages, that of `party` first. Raises ClientError, SettingsError."""
+    parties = sorted(await hub.parties.of(party.client.id), key=lambda each: each.vhost != party.vhost)
+    return [
+        Stage(each, (await hub.parties.directory(each.vhost)).perimeter, hub.parties.packs[each.vhost], robots)
+        for each in parties
+        if each.playable and each.client.receives_on(each.vhost) and (robots := await hub.robots.partners_of(each))
+    ]
+
+
+def offer(case: Case, stages: Sequence[Stage]) -> Offer:
+    """Choose the perimeter that the case's category names; else the first that can carry the case, 15-18 last."""
+    is_about_fire = bool(_ABOUT_FIRE.search(case.category))
+
+    def rank(stage: Stage) -> tuple[bool, bool]:
+        return stage.perimeter.name.lower() not in case.category.lower(), (
+            stage.perimeter.name == FIRE
+        ) != is_about_fire
+
+    offers = [_offer_on(case, stage, is_about_fire) for stage in sorted(stages, key=rank)]
+    nobody = Offer(why=("Aucun robot là où ce client reçoit.", "There is no robot where this client receives."))
+    return next((each for each in offers if each.partner), offers[0] if offers else nobody)
+
+
+def _offer_on(case: Case, stage: Stage, is_about_fire: bool) -> Offer:
+    party, roots = stage.party, {each.root for each in stage.pack.manifest.use_cases}
+    robots = stage.robots if is_about_fire or stage.perimeter.name == FIRE else stage.robots[::-1]
+    for step in case.steps:
+        if not stage.perimeter.carries(model := step.model or ""):
+            return Offer(why=(f"{party.vhost} ne porte pas {model}.", f"{party.vhost} does not carry {model}."))
+        if step.root not in roots or stage.pack.check_case(step.root, step.content[step.root], "$"):
+            french = f"L'étape {step.id} n'est pas valide en {party.pack}, les modèles de {party.vhost}."
+            return Offer(why=(french, f"Step {step.id} is not valid in {party.pack}, the models of {party.vhost}."))
+        if model not in MAY_LEAVE:
+            robots = [robot for robot in robots if robot.client.is_health and party.client.is_health]
+        if not robots:
+            return Offer(why=(f"{model} reste entre acteurs de santé.", f"{model} stays among health actors."))
+    return Offer(party.vhost, party.pack, robots[0].client.id)
+
+
+def connected_software(config: Config, client_id: str, player: Player) -> dict[str, str] | None:
+    """Return how a client's software names itself, by vhost; None if the broker cannot be asked. Blocks."""
+    api, found = monitor_api(config), {}
+    try:
+        connections = None if api is None else api.get("connections", columns="user,vhost,client_properties")
+    except ManagementError:
+        return None
+    for connection in (each for each in connections or () if each.get("user") == client_id):
+        said = connection.get("client_properties") or {}
+        if player is Player.SOFTWARE or not str(said.get("connection_name")).startswith(OUR_CONNECTIONS):
+            words = (str(said[name])[:80] for name in ("connection_name", "product", "version") if said.get(name))
+            found[connection.get("vhost", "")] = " ".join(words) or "?"
+    return None if connections is None else found

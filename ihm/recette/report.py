@@ -1,0 +1,99 @@
+"""The report of some runs as one HTML file, and as JUnit XML. Both are written from its JSON (`view.summarise`)."""
+
+from base64 import b64encode
+from datetime import datetime
+from hashlib import sha256
+from importlib.metadata import version
+from io import BytesIO
+from pathlib import Path
+from typing import Final
+
+from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
+
+from client.messages import printable, short_name
+from ihm.recette.run import Verdict
+from ihm.recette.view import View
+from validators import Lang
+
+_SCRIPT: Final = 'document.querySelector("button").onclick = () => print();'
+POLICY: Final = (
+    "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'; base-uri 'none';"
+    f" script-src 'sha256-{b64encode(sha256(_SCRIPT.encode()).digest()).decode()}'"
+)
+"""The report's Content-Security-Policy: it is one file, so its style and its script are inline."""
+_TEMPLATES: Final = Environment(
+    loader=FileSystemLoader(Path(__file__).parent),
+    autoescape=True,
+    undefined=StrictUndefined,
+    trim_blocks=True,
+    lstrip_blocks=True,
+)
+
+
+def title_of(report: View) -> str:
+    """Return the name that a browser gives the PDF: day, client and case."""
+    runs = report["runs"]
+    what = runs[0]["label"] if len(runs) == 1 else f"recette {report['book']['name']}"
+    words = printable(what).translate(dict.fromkeys(map(ord, '·/\\:*?"<>|'), " ")).split()
+    return " ".join((_time(max(run["started_at"] for run in runs), "%Y-%m-%d"), short_name(report["client"]), *words))
+
+
+def as_html(report: View, lang: Lang) -> str:
+    return _TEMPLATES.get_template("report.html").render(
+        report=report,
+        title=title_of(report),
+        lang=lang,
+        say=lambda french, english: english if lang == "en" else french,
+        time=_time,
+        version=version("hubex"),
+        script=_SCRIPT,
+    )
+
+
+def as_junit(report: View) -> bytes:
+    """Write a suite for each case and a test for each step. A step that was not done is an error."""
+    suites = JUnitXml(f"{title_of(report)}: {report['verdict']}")
+    for run in report["runs"]:
+        suite = TestSuite(printable(f"{run['category']}: {run['label']}"))
+        suite.timestamp = _time(run["started_at"], "%Y-%m-%dT%H:%M:%S")
+        for name, text in (("verdict", run["verdict"]), ("pack", run["pack"]), ("book", run["book"]["sha256"])):
+            suite.add_property(name, str(text))
+        suite.add_testcases([_test(suite.name, step) for step in run["steps"]])
+        suites.add_testsuite(suite)
+    suites.update_statistics()  # type: ignore[no-untyped-call]
+    written = BytesIO()
+    suites.write(written)
+    return written.getvalue()
+
+
+def _test(case_name: str, step: View) -> TestCase:
+    seconds = max(0.0, step["ended_at"] - step["began_at"])
+    test = TestCase(printable(f"{step['id']} {step['type']} {step['model']}"), case_name, round(seconds, 3))
+    wrong = [line for value in step["values"] if value["verdict"] == Verdict.WRONG for line in lines_of(value)]
+    if step["verdict"] == Verdict.WRONG:
+        failure = Failure(wrong[0], Verdict.WRONG.value)
+        failure.text = "\n".join(wrong)
+        test.result = [failure]
+    elif step["verdict"] == Verdict.INCOMPLETE:
+        test.result = [Error("this step was not done", Verdict.INCOMPLETE.value)]
+    close = [line for value in step["values"] if value["verdict"] == Verdict.CLOSE for line in lines_of(value)]
+    if notes := [*close, *(printable(remark["text"]) for remark in step["remarks"])]:
+        test.system_out = "\n".join(notes)
+    return test
+
+
+def lines_of(value: View) -> list[str]:
+    """Return a value that is not right as lines of plain text: its path, what was due, what was received."""
+    sentence = value["label"] if value["kind"] == "fault" or not value["path"].startswith("$") else value["why"]
+    lines = [text for text in (value["path"] if value["path"].startswith("$") else "", sentence) if text]
+    if value["path"].startswith("$"):
+        lines.append(f"  due       {value['due_text'] or '(nothing)'}")
+        lines += [f"  received  {value['received_text'] or '(nothing)'}"] * (value["kind"] != "shown")
+    lines += [f"  comment   {value['comment']}"] * bool(value["comment"])
+    # XML cannot hold these two either.
+    return [printable(line).replace("\ufffe", "?").replace("\uffff", "?") for line in lines]
+
+
+def _time(seconds: float, form: str = "%Y-%m-%d %H:%M:%S %z") -> str:
+    return datetime.fromtimestamp(seconds).astimezone().strftime(form)

@@ -1,0 +1,383 @@
+"""One run of one case: what each event does to it, and its verdict. Pure; times are epoch seconds.
+
+Law: the machine ends a step only on evidence (an answer, a message, the end of its time), and never marks a value that
+only a person can see.
+"""
+
+from collections.abc import Iterable
+from enum import StrEnum
+from typing import Any, Final
+
+from msgspec import Struct
+
+from client.acknowledge import RECEIVED
+from client.messages import USE_CASES
+from ihm.recette.book import Case, Edition, Step
+from ihm.recette.values import (
+    CASE,
+    Comparison,
+    Ids,
+    Kind,
+    Mark,
+    Place,
+    Value,
+    case_of,
+    changed,
+    family_of,
+    id_key,
+    is_within,
+    latest_moment,
+    leaves,
+    moment_of,
+    path_of,
+    renew,
+    select,
+)
+from router.core.clients import force_of
+from router.core.message_ids import ERROR_STEP
+
+MOST_REMARKS: Final = 20
+MOST_EXTRAS: Final = 50
+ONE_STORY_SECONDS: Final = 86_400
+"""A file that is so much older than the others of its case was written for another story: it is dated by itself."""
+REFERENCES: Final[dict[str, Place]] = {
+    "reference": ("reference", "distributionID"),
+    "error": ("error", "referencedDistributionID"),
+}
+_STAYS_IN_THE_FORCE: Final = (
+    "$.createCase.additionalInformation",
+    "$.error.errorCause",
+    "$.error.errorCode.statusString",
+    "$.error.sourceMessage",
+)
+"""What the hub takes out of a message to another force (docs/protocol.md#formats)."""
+_NOT_FINAL: Final = 500
+
+
+class Verdict(StrEnum):
+    """Of a step, a case or a book. The worst of its parts decides, in this order."""
+
+    WRONG = "non conforme"
+    INCOMPLETE = "incomplet"
+    CLOSE = "avec réserves"
+    RIGHT = "conforme"
+
+
+class Remark(Struct, frozen=True):
+    """Something that happened during a step and did not end it. `text` is French, then English."""
+
+    at: float
+    text: tuple[str, str]
+    distribution_id: str = ""
+
+
+class Attempt(Struct):
+    """What became of one step. `ended_at` is when the machine had judged it."""
+
+    began_at: float = 0.0
+    sent_at: float = 0.0
+    ended_at: float = 0.0
+    number: int = 1
+    message_ids: list[str] = []
+    """The distributionIDs of its message; one more each time that it is sent again."""
+    answer_id: str = ""
+    unconfirmed: str = ""
+    """The robot's message, until the broker has confirmed it."""
+    wrong_reference: str = ""
+    ids: dict[str, str] = {}
+    """Those that were first mentioned in this step."""
+    values: list[Value] = []
+    remarks: list[Remark] = []
+
+    def remark(self, now: float, french: str, english: str, distribution_id: str = "") -> None:
+        if all((each.text[0], each.distribution_id) != (french, distribution_id) for each in self.remarks):
+            self.remarks = [*self.remarks, Remark(now, (french, english), distribution_id)][-MOST_REMARKS:]
+
+    def fail(self, now: float, french: str, english: str, path: str = "", due: Any = None, got: Any = None) -> None:
+        if all(value.kind is not Kind.FAULT for value in self.values):
+            self.values.insert(0, Value(path, Kind.FAULT, due, got, (french, english)))
+        self.ended_at = self.ended_at or now
+
+
+class Run(Struct):
+    """A case that `client` plays with the robot `partner`. `at` is the index of the current step.
+
+    A run that `is_attended` has a person, who marks values and goes to the next step; any other goes on by itself. One
+    that `is_closed` takes no more messages."""
+
+    id: str
+    client: str
+    partner: str
+    vhost: str
+    pack: str
+    edition: Edition
+    number: int
+    """The case's index in its book."""
+    case: Case
+    attempts: list[Attempt]
+    started_at: float
+    timeout_seconds: float
+    is_attended: bool
+    is_closed: bool = False
+    at: int = 0
+    software: str = ""
+    """As the tester names it."""
+    connected_as: str = ""
+    """As it names itself to the broker."""
+    people: list[str] = []
+    changed_at: float = 0.0
+
+    @property
+    def ids(self) -> Ids:
+        return {key: value for attempt in reversed(self.attempts) for key, value in attempt.ids.items()}
+
+    @property
+    def awaited(self) -> int | None:
+        """The step that takes the editor's next message. Its software may be ahead of the person who marks values."""
+        for at in range(self.at, len(self.attempts)):
+            if self.case.steps[at].type == "send" and not self.attempts[at].ended_at:
+                return at
+            if self.case.steps[at].type == "receive" and at > self.at:
+                break
+        return None
+
+
+# ---- verdicts ------------------------------------------------------------------------------------
+
+
+def worst(verdicts: Iterable[Verdict]) -> Verdict:
+    return min(verdicts, key=list(Verdict).index, default=Verdict.INCOMPLETE)
+
+
+def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
+    if value.kind in (Kind.EQUAL, Kind.EXTRA):
+        return Verdict.RIGHT
+    if value.mark is Mark.CLOSE and value.comment.strip():
+        return Verdict.CLOSE
+    if value.kind is not Kind.SHOWN or value.mark is Mark.WRONG:
+        return Verdict.WRONG
+    is_open = value.mark is Mark.CLOSE or value.mark is Mark.NONE and is_attended
+    return Verdict.INCOMPLETE if is_open else Verdict.RIGHT
+
+
+def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
+    ended = Verdict.RIGHT if attempt.ended_at else Verdict.INCOMPLETE
+    return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
+
+
+def verdict_of(run: Run) -> Verdict:
+    return worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
+
+
+# ---- the messages of a step ----------------------------------------------------------------------
+
+
+def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
+    """Return a step's use case as its sender would write it now, and the ids that it mentions first."""
+    step, known = run.case.steps[at], run.ids
+    latest, own = latest_moment([each.content for each in run.case.steps]), latest_moment(step.content)
+    shift_seconds = run.started_at - (own if latest - own > ONE_STORY_SECONDS else latest)
+    ids, author = dict(known), run.client if step.type == "send" else run.partner
+    content = changed(renew(step.content, ids, step.type, author, run.id, shift_seconds), _fixed(run, at))
+    return content, {key: value for key, value in ids.items() if key not in known}
+
+
+def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
+    """Return what a person looks for in the software, or must enter there. `content` is from `write`."""
+    step, known, fixed = run.case.steps[at], run.ids, _fixed(run, at)
+    ignored, written, found = select(_ignored(run, step), step.content), dict(leaves(content)), []
+    for place, due in leaves(step.content):
+        if is_within(place, ignored) or moment_of(place, due):
+            continue
+        if step.type == "send":
+            is_shown = place in fixed or not family_of(place) or id_key(place, due, "send") in known
+        else:  # a screen has a code's label, and no technical id
+            is_label_shown = (*place[:-1], "label") in written and not is_within((*place[:-1], "label"), ignored)
+            is_technical = family_of(place) not in ("", CASE) or place in REFERENCES.values()
+            is_shown = not is_technical and not (place[-1] == "code" and is_label_shown)
+        found += [Value(path_of(place), Kind.SHOWN, written[place])] * is_shown
+    checks = (Value(f"#{number}", Kind.SHOWN, why=(text, text)) for number, text in enumerate(step.checks, 1))
+    return [*checks, *found]
+
+
+def _fixed(run: Run, at: int) -> dict[Place, str]:
+    step = run.case.steps[at]
+    fixed = dict.fromkeys(select(step.overridden, step.content), run.partner)
+    if step.is_answer and at and (before := run.attempts[at - 1].message_ids):
+        fixed[REFERENCES[step.root]] = before[-1]
+    return fixed
+
+
+def _ignored(run: Run, step: Step) -> tuple[str | None, ...]:
+    author, reader = (run.client, run.partner) if step.type == "send" else (run.partner, run.client)
+    is_reduced = force_of(author) != force_of(reader) and author.startswith("fr.health.")
+    return (*(step.ignored or ()), *(_STAYS_IN_THE_FORCE if is_reduced else ()))
+
+
+# ---- events --------------------------------------------------------------------------------------
+
+
+def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
+    """Go to a step. If it has not begun and the robot sends in it, return the use case to send."""
+    run.at, attempt = at, run.attempts[at]
+    if attempt.began_at:
+        return None
+    attempt.began_at = now
+    if run.case.steps[at].type == "send":
+        return None
+    content, attempt.ids = write(run, at)
+    attempt.values = values_to_show(run, at, content)
+    return content
+
+
+def reset(run: Run, at: int) -> None:
+    """Forget what became of a step. The robot will make the same ids again; those of the editor are learned anew."""
+    old = run.attempts[at]
+    run.attempts[at] = Attempt(number=old.number + bool(old.began_at))
+
+
+def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
+    """Wait again for the acknowledgement of a step, whose marks stay. Return the use case to send once more."""
+    attempt = run.attempts[at]
+    attempt.values = [value for value in attempt.values if value.kind is not Kind.FAULT]
+    attempt.began_at, attempt.sent_at, attempt.ended_at, attempt.answer_id = now, 0.0, 0.0, ""
+    attempt.wrong_reference, attempt.number = "", attempt.number + 1
+    return write(run, at)[0]
+
+
+def confirm(run: Run, at: int, now: float) -> None:
+    """Record that the broker has the robot's message. Nobody acknowledges an acknowledgement or an error report."""
+    attempt = run.attempts[at]
+    attempt.unconfirmed, attempt.sent_at = "", attempt.sent_at or now
+    if run.case.steps[at].is_answer:
+        attempt.ended_at = attempt.ended_at or now
+
+
+def expire(run: Run, now: float, hub_back_at: float) -> bool:
+    """End the current step if its time is over, and say so. Time counts from the hub's return; a person may take any
+    to send."""
+    step, attempt = run.case.steps[run.at], run.attempts[run.at]
+    since = max(attempt.began_at, attempt.sent_at, hub_back_at)
+    if attempt.ended_at or attempt.unconfirmed or now - since < run.timeout_seconds:
+        return False
+    seconds = f"{run.timeout_seconds:g} s"
+    if step.type == "receive" and attempt.wrong_reference:
+        french, english = "L'acquittement désigne un autre message.", "The acknowledgement names another message."
+        attempt.fail(
+            now, french, english, "$.reference.distributionID", attempt.message_ids[-1], attempt.wrong_reference
+        )
+    elif step.type == "receive":
+        attempt.fail(now, f"Aucun acquittement en {seconds}.", f"No acknowledgement within {seconds}.")
+    elif not run.is_attended:
+        attempt.fail(now, f"Aucun {step.model} reçu en {seconds}.", f"No {step.model} came within {seconds}.")
+    return bool(attempt.ended_at)
+
+
+def reference_in(content: dict[str, Any]) -> str:
+    """Return the distributionID that an acknowledgement or an error report is about; "" for any other use case."""
+    return next((str(content[root].get(name, "")) for root, name in REFERENCES.values() if root in content), "")
+
+
+def step_that_sent(run: Run, distribution_id: str) -> int | None:
+    """Return the index of the step whose message has this id, whoever sent it."""
+    return next((at for at, each in enumerate(run.attempts) if distribution_id in each.message_ids), None)
+
+
+def wants(run: Run, content: dict[str, Any]) -> bool:
+    """Return whether a use case from the editor is the awaited one, by its model and its case."""
+    if (at := run.awaited) is None or (step := run.case.steps[at]).root not in content:
+        return False
+    if step.is_answer:
+        is_about_another = step_that_sent(run, reference_in(content)) not in (None, at - 1)
+        return not is_about_another and (_is_receipt(step.content) or not _is_receipt(content))
+    case_id = case_of(content)
+    return not case_id or run.ids.get(CASE, case_id) == case_id
+
+
+def take(run: Run, distribution_id: str, status: str, content: dict[str, Any], now: float) -> int | None:
+    """Take a message from the editor. Return the index of the `send` step whose message it is, if any."""
+    if (earlier := step_that_sent(run, distribution_id)) is not None:
+        french, english = "Reçu deux fois, compté une fois.", "It came twice, and counts once."
+        run.attempts[earlier].remark(now, french, english, distribution_id)
+        return earlier
+    at = run.awaited if wants(run, content) else None
+    if content.keys() & REFERENCES.keys():
+        _take_answer(run, distribution_id, content, now, is_awaited=at is not None)
+    elif at is None:
+        _remark_on_stray(run, distribution_id, content, now)
+    if at is not None:
+        _compare(run, at, distribution_id, status, content, now)
+    return at
+
+
+def take_report(run: Run, error: dict[str, Any], now: float) -> None:
+    """Take the hub's error report about a message of the robot."""
+    if (at := step_that_sent(run, error["referencedDistributionID"])) is None:
+        return
+    french, _, english = error["errorCause"].partition(" / ")
+    texts = f"Le hub ne l'a pas remis : {french}", f"The hub has not delivered it: {english or french}"
+    if error["errorCode"]["statusCode"] == _NOT_FINAL:  # it may still arrive
+        run.attempts[at].remark(now, *texts)
+    else:
+        run.attempts[at].fail(now, *texts)
+
+
+def _is_receipt(content: dict[str, Any]) -> bool:
+    """Return whether a use case is the plain acknowledgement that every message gets."""
+    reference = content.get("reference")
+    return reference is not None and not reference.get("refused") and reference.get("step", RECEIVED) == RECEIVED
+
+
+def _take_answer(run: Run, answer_id: str, content: dict[str, Any], now: float, is_awaited: bool) -> None:
+    about = reference_in(content)
+    at, current = step_that_sent(run, about), run.attempts[run.at]
+    if at is None or run.case.steps[at].type == "send" or run.attempts[at].answer_id and _is_receipt(content):
+        # A second receipt is right for a second copy, and wrong if it stands for that of the current step.
+        current.wrong_reference = about[:300]
+        if at is None and not is_awaited:
+            current.remark(now, f"Une réponse désigne {about:.300}.", f"An answer names {about:.300}.", answer_id)
+        return
+    attempt, reference, error = run.attempts[at], content.get("reference", {}), content.get("error")
+    if run.case.steps[at].is_answer:
+        french = "On ne répond ni à un acquittement ni à un rapport d'erreur."
+        return attempt.remark(now, french, "Answer no acknowledgement and no error report.", answer_id)
+    if attempt.ended_at and not attempt.answer_id:
+        attempt.remark(now, "La réponse est arrivée trop tard.", "The answer came too late.", answer_id)
+    attempt.answer_id, attempt.ended_at = attempt.answer_id or answer_id, attempt.ended_at or now
+    refusal = "Votre logiciel a refusé le message.", "Your software has refused the message."
+    if is_awaited:  # the next step asks for this answer, and judges it
+        return
+    if error is not None:
+        attempt.fail(now, *refusal, "$.error.errorCause", None, error["errorCause"][:2000])
+    elif reference.get("refused"):
+        attempt.fail(now, *refusal, "$.reference.refused", False, True)
+    elif reference.get("step") == ERROR_STEP:
+        attempt.fail(now, *refusal, "$.reference.step", RECEIVED, ERROR_STEP)
+
+
+def _remark_on_stray(run: Run, distribution_id: str, content: dict[str, Any], now: float) -> None:
+    model, at = USE_CASES.get(next(iter(content), ""), "?"), run.awaited
+    if at is None:
+        texts = f"Un {model} est arrivé, qui n'était pas attendu.", f"{model} came, and nothing was awaited."
+    elif (due := run.case.steps[at].model) != model:
+        texts = f"Un {model} est arrivé ; nous attendons un {due}.", f"{model} came; we wait for {due}."
+    else:
+        other, own = case_of(content)[:300], run.ids[CASE]
+        texts = f"Un {model} du dossier {other} est arrivé, pas de {own}.", f"{model} came for {other}, not for {own}."
+    run.attempts[run.at if at is None else at].remark(now, *texts, distribution_id)
+
+
+def _compare(run: Run, at: int, distribution_id: str, status: str, content: dict[str, Any], now: float) -> None:
+    step, attempt, known, fixed = run.case.steps[at], run.attempts[at], run.ids, _fixed(run, at)
+    if step.is_answer and at and (about := reference_in(content)) in run.attempts[at - 1].message_ids:
+        fixed[REFERENCES[step.root]] = about
+    ids = dict(known)
+    values = Comparison(ids, fixed, _ignored(run, step)).compare(step.content, content)
+    if step.status == "Exercise":  # a test system may call everything an exercise, so the others are not compared
+        kind = Kind.EQUAL if status == step.status else Kind.DIFFERENT
+        values.insert(0, Value("$.distributionStatus", kind, step.status, status))
+    extras = [value for value in values if value.kind is Kind.EXTRA]
+    attempt.values = [*(value for value in values if value.kind is not Kind.EXTRA), *extras[:MOST_EXTRAS]]
+    attempt.ids = {key: value for key, value in ids.items() if key not in known}
+    attempt.message_ids, attempt.began_at = [distribution_id], attempt.began_at or now
+    attempt.sent_at = attempt.ended_at = now

@@ -1,0 +1,214 @@
+"""Plays the runs of all editors through the robot, on the event loop of `hubex ihm`.
+
+Each change of a run is read, made and stored without an `await` between. A message is stored before it is published and
+until it is confirmed, so a run goes on after a restart of anything.
+"""
+
+import asyncio
+import sqlite3
+import time
+from contextlib import suppress
+from typing import Any, Final
+
+from admin.health import fetch_health
+from admin.trace.story import describe
+from admin.watch.state import State
+from client.connect import ClientError
+from client.inboxes import Received
+from client.messages import Summary, summary
+from ihm import stories
+from ihm.history import History
+from ihm.parties import Parties, Party
+from ihm.recette import run as rules
+from ihm.recette.run import Run
+from ihm.recette.store import Store
+from ihm.recette.values import CASE, case_of
+from ihm.robot.partner import Claim, Robots
+from router.settings.strict import SettingsError
+from router.status.health import Health
+
+TICK_SECONDS: Final = 1.0
+LEFT_SECONDS: Final = 3600.0
+"""A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
+
+
+class Runner:
+    """`more` is set, and replaced, whenever a run has changed. Methods raise sqlite3.Error."""
+
+    def __init__(self, store: Store, parties: Parties, robots: Robots, history: History) -> None:
+        self.store, self._parties, self._robots, self._history = store, parties, robots, history
+        self.more = asyncio.Event()
+        self.why_away = ""
+        """Why no step's time is running; "" while the hub passes messages."""
+        self._started_at, self._heard = time.time(), history.last_change
+        self._back_at: dict[str, float] = {}
+        """By robot: when it was last unable to pass messages."""
+        robots.script = self._take
+
+    async def run(self) -> None:
+        """Publish the robot's messages and keep the time, until cancelled."""
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._publish_often())
+            tasks.create_task(self._keep_time())
+
+    def start(self, run: Run) -> None:
+        """Begin a new run. It ends the client's earlier one of this case, and any other that goes on by itself."""
+        for other in self.store.open_runs(run.client):
+            is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
+            if is_same or not other.is_attended and not run.is_attended:
+                other.is_closed = True
+                self.save(other)
+        if not run.is_closed:
+            self.go_to(run, 0)
+        self.save(run)
+        self.store.trim(run.client)
+
+    def go_to(self, run: Run, at: int) -> None:
+        if (content := rules.begin(run, at, time.time())) is not None:
+            self._enqueue(run, at, content)
+
+    def send_again(self, run: Run, at: int) -> None:
+        run.at = at
+        self._enqueue(run, at, rules.reopen(run, at, time.time()))
+
+    def save(self, run: Run) -> None:
+        """Store a run. One without a person first goes on to the next step that is not judged, or ends."""
+        while not run.is_attended and not run.is_closed and run.attempts[run.at].ended_at:
+            if run.at + 1 == len(run.attempts):
+                run.is_closed = True
+            else:
+                self.go_to(run, run.at + 1)
+        run.changed_at = max(time.time(), run.changed_at + 0.001)
+        self.store.save(run)
+        self._wake()
+
+    def keep_alive(self, run: Run) -> None:
+        """Record that somebody has a run open, so that it does not count as left."""
+        if not run.is_closed and time.time() - run.changed_at > LEFT_SECONDS / 2:
+            self.save(run)
+
+    def why_waiting(self, run: Run) -> str:
+        """Return why the time of a run's current step is stopped, or ""."""
+        return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or self.why_away * _has_waited(run)
+
+    def _wake(self) -> None:
+        self.more.set()
+        self.more = asyncio.Event()
+
+    def _enqueue(self, run: Run, at: int, content: dict[str, Any]) -> None:
+        step, attempt, pack = run.case.steps[at], run.attempts[at], self._parties.packs[run.vhost]
+        body = stories.wrap(content, pack, run.partner, run.client, step.distribution_kind, step.status)
+        attempt.unconfirmed = body.decode()
+        attempt.message_ids = [*attempt.message_ids[-20:], summary(body).distribution_id]
+
+    # ---- what the robot receives -----------------------------------------------------------------
+
+    def _take(self, robot: Party, received: Received, read: Summary, content: dict[str, Any]) -> Claim:
+        now, about = time.time(), rules.reference_in(content)
+        if not received.publisher:  # the hub's own report
+            for run in self.store.open_since(now - LEFT_SECONDS) if "error" in content else ():
+                if run.partner == robot.client.id and rules.step_that_sent(run, about) is not None:
+                    rules.take_report(run, content["error"], now)
+                    self.save(run)
+            return Claim.NONE
+        runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
+        if not runs or not content:
+            return Claim.NONE
+        # A second copy, or a late answer, of a case that has just ended must not count for the next one.
+        for run in self.store.latest(received.publisher, 2):
+            if run.is_closed and any(
+                rules.step_that_sent(run, each) is not None for each in (read.distribution_id, about)
+            ):
+                return Claim.ACKNOWLEDGE
+        if (found := _choose(runs, read.distribution_id, content, now)) is None:
+            return Claim.NONE
+        at = rules.take(found, read.distribution_id, read.status, content, now)
+        self.save(found)
+        following = () if at is None else found.case.steps[at + 1 : at + 2]
+        is_refused_next = any((step.type, step.model) == ("receive", "RS-ERROR") for step in following)
+        return Claim.SILENCE if is_refused_next else Claim.ACKNOWLEDGE
+
+    # ---- what the robot sends --------------------------------------------------------------------
+
+    async def _publish_often(self) -> None:
+        while True:
+            more = self.more
+            with suppress(sqlite3.Error):
+                for run in self.store.open_since(time.time() - LEFT_SECONDS):
+                    for at in (at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed):
+                        with suppress(ClientError, SettingsError):  # it is sent again, with the same id
+                            await self._publish(run, at)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(TICK_SECONDS):
+                    await more.wait()
+
+    async def _publish(self, run: Run, at: int) -> None:
+        body, began_at = run.attempts[at].unconfirmed, time.time()
+        if (robot := await self._parties.named(f"{run.partner}@{run.vhost}")) is None:
+            return
+        await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
+        if (now := self.store.run(run.client, run.id)) is not None and now.attempts[at].unconfirmed == body:
+            rules.confirm(now, at, began_at)
+            self.save(now)
+
+    # ---- time, and what the hub has refused ------------------------------------------------------
+
+    async def _keep_time(self) -> None:
+        while True:
+            await asyncio.sleep(TICK_SECONDS)
+            with suppress(sqlite3.Error):
+                runs = self.store.open_since(time.time() - LEFT_SECONDS)
+                self._note_refusals(runs)
+                if waiting := [run for run in runs if _has_waited(run)]:
+                    await self._expire(waiting)
+
+    async def _expire(self, runs: list[Run]) -> None:
+        asked_at = time.time()
+        health = await asyncio.to_thread(fetch_health, self._parties.config.http)
+        why = next((part.why for part in health.parts if part.health is Health.DOWN), "down")
+        why = why if health.health is Health.DOWN else ""
+        if why != self.why_away:
+            self.why_away = why
+            self._wake()
+        for old in runs:
+            if self.why_waiting(old):
+                self._back_at[old.partner] = time.time()
+            elif (run := self.store.run(old.client, old.id)) is not None and not run.is_closed:
+                if rules.expire(run, asked_at, self._back_at.get(run.partner, self._started_at)):
+                    self.save(run)
+
+    def _note_refusals(self, runs: list[Run]) -> None:
+        """Show the editor's messages that the hub has refused, with their cause. The robot never sees them."""
+        heard, self._heard = self._heard, self._history.last_change
+        for run in runs:
+            attempt = run.attempts[run.at if run.awaited is None else run.awaited]
+            before = attempt.remarks
+            for message in self._history.changed_since(heard, run.vhost, run.client):
+                is_refused = message.publisher == run.client and message.state is State.REFUSED
+                if is_refused and message.at >= run.started_at and (status := self._history.status(message)):
+                    french, _, english = (describe(status).cause or message.reason).partition(" / ")
+                    texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
+                    attempt.remark(message.at, *texts, message.id)
+            if attempt.remarks is not before:
+                self.save(run)
+
+
+def _has_waited(run: Run) -> bool:
+    """Return whether a run's current step has a time limit, and takes longer than steps usually do."""
+    attempt = run.attempts[run.at]
+    has_limit = not run.is_attended or run.case.steps[run.at].type == "receive"
+    return has_limit and not attempt.ended_at and time.time() - attempt.began_at > TICK_SECONDS
+
+
+def _choose(runs: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:
+    """Return the run that an editor's message belongs to. `runs` has the one that changed last first."""
+    ids, case_id = {distribution_id, rules.reference_in(content)} - {""}, case_of(content)
+    live = [run for run in runs if not run.is_attended or now - run.changed_at < LEFT_SECONDS]
+    of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
+    choices = (
+        *(run for run in runs if any(rules.step_that_sent(run, each) is not None for each in ids)),
+        *(run for run in (*of_case, *live) if rules.wants(run, content)),
+        *of_case,
+        *(run for run in live if not run.attempts[run.at].ended_at),
+    )
+    return next(iter(choices), None)

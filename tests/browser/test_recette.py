@@ -1,0 +1,251 @@
+"""The acceptance book on a real hub: by `hubex recette run` against `hubex recette play`, and by hand in a browser."""
+
+import json
+import re
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any
+from urllib.error import HTTPError
+
+import pytest
+from junitparser import JUnitXml
+from playwright.sync_api import Browser, Page, expect
+
+from deploy.local import LocalCluster
+from ihm import stories
+from ihm.recette.book import own_book
+from router.core.clients import Client, Format
+from tests.support.browser import ARTEFACTS, look, window
+from tests.support.hub import FENCE, started
+from tests.support.ihm import FIRE_ROBOT, HEALTH_ROBOT, Site, enter, follow, running_site
+from tests.support.needs import PDF_READER, need
+from tests.support.pages import Guest
+from tests.support.recette import PACK, write_public_book
+
+HEALTH, FIRE, SMUR = "recette", "recette-fire", "recette-smur"
+OWN, IN_JSON, IN_XML, BY_HAND = (f"fr.health.samu0{number}" for number in (91, 92, 93, 94))
+CLIENTS = (
+    Client(OWN, test=True, vhosts=(HEALTH, FIRE, SMUR)),
+    Client(IN_JSON, test=True, vhosts=(HEALTH,)),
+    Client(IN_XML, test=True, format=Format.XML, vhosts=(HEALTH,)),
+    Client(BY_HAND, test=True, vhosts=(HEALTH,)),
+    Client(HEALTH_ROBOT, test=True, vhosts=(HEALTH, FIRE, SMUR)),
+    Client(FIRE_ROBOT, test=True, vhosts=(FIRE,)),
+    Client(FENCE, vhosts=(HEALTH,)),
+)
+RUN_SECONDS = 600
+
+
+@pytest.fixture(scope="module")
+def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    others = [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}, {"name": SMUR, "pack": "v3", "perimeter": "15-SMUR"}]
+    folder = tmp_path_factory.mktemp("hub")
+    with running_site(cluster, folder, HEALTH, CLIENTS, other_vhosts=others, shards=2) as made:
+        yield made
+
+
+@contextmanager
+def recette(site: Site, word: str, client: str, *more: object) -> Iterator[subprocess.Popen[str]]:
+    with started("recette", word, "--client", client, "--config", str(site.hub.config), *map(str, more)) as running:
+        yield running
+
+
+def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[str, Any]]:
+    """Return the exit code, the output and the JSON report of a run, once its three reports are seen to agree."""
+    said = "".join(running.communicate(timeout=RUN_SECONDS))
+    assert (folder / "report.json").exists(), said
+    report, junit = json.loads((folder / "report.json").read_text()), JUnitXml.fromfile(str(folder / "report.xml"))
+    counts = report["steps"]
+    assert (junit.tests, junit.failures, junit.errors) == (
+        sum(counts.values()),
+        counts["non conforme"],
+        counts["incomplet"],
+    )
+    assert f'">{report["verdict"]}</b></p>' in (folder / "report.html").read_text()
+    assert (running.returncode == 0) == (report["verdict"] == "conforme") and f"\n{report['verdict']}: " in said, said
+    return running.returncode, said, report
+
+
+def test_three_editors_at_once_play_our_book_and_a_public_one_in_json_and_xml(site: Site, tmp_path: Path) -> None:
+    book = write_public_book(tmp_path / "book")
+    alone = tmp_path / "alone" / book.name  # the hub has its files by the import
+    alone.parent.mkdir()
+    alone.write_bytes(book.read_bytes())
+    done = site.hub.hubex("recette", "import", str(book), "--config", str(site.hub.config))
+    assert (done.returncode, "14 cases, 126 steps" in done.stdout) == (0, True), done
+    books = {OWN: (), IN_JSON: ("--book", alone), IN_XML: ("--book", book, "--invitation", site.invite(IN_XML))}
+    with ExitStack() as stack:
+        for client in books:
+            stack.enter_context(recette(site, "play", client))
+        runs = {
+            client: stack.enter_context(recette(site, "run", client, "--report", tmp_path / client, *more))
+            for client, more in books.items()
+        }
+        results = {client: ended(running, tmp_path / client) for client, running in runs.items()}
+    own = own_book(PACK)
+    assert own is not None
+    for client, (code, said, report) in results.items():
+        steps = sum(len(case.steps) for case in own.cases) if client == OWN else 126
+        assert (code, report["steps"]["conforme"], said.count("\n  ok ")) == (0, steps, steps), said
+        assert f"nobody has looked at {report['values_unseen']} shown" in said and report["values_unseen"] > 100
+        assert "note:" not in said and "hubex recette play" in report["connected_as"][0]
+        assert [other for other in books if other != client and other in json.dumps(report)] == []
+    stages = {(run["category"], run["vhost"], run["partner"]) for run in results[OWN][2]["runs"]}
+    assert {("15-18", FIRE, FIRE_ROBOT), ("15-SMUR", SMUR, HEALTH_ROBOT), ("15-15", HEALTH, HEALTH_ROBOT)} <= stages
+
+    stranger, run = Guest(site.invite(IN_JSON)), results[OWN][2]["runs"][0]["id"]
+    for client, path in (
+        (OWN, ""),
+        (OWN, f"/runs/{run}"),
+        (IN_JSON, f"/runs/{run}"),
+        (IN_JSON, f"/report.json?run={run}"),
+    ):
+        with pytest.raises(HTTPError) as refused:
+            stranger.ask(f"/api/c/{client}/recette{path}")
+        with refused.value as error:
+            assert error.code == 404
+
+
+def test_an_editor_that_is_not_connected_is_told_so_first(site: Site, tmp_path: Path) -> None:
+    with recette(site, "run", BY_HAND, "--case", "Malaise", "--timeout", 0.1, "--report", tmp_path) as running:
+        code, said, report = ended(running, tmp_path)
+    assert (code, report["verdict"]) == (1, "incomplet") and f"not connected to {HEALTH}" in said
+    for more in (("--case", "nothing such"), ("--book", tmp_path / "report.xml")):
+        assert (
+            site.hub.hubex(
+                "recette", "run", "--client", BY_HAND, "--config", str(site.hub.config), *map(str, more)
+            ).returncode
+            == 2
+        )
+
+
+@pytest.mark.covers("ihm/recette", "ihm/robot", "cli/recette.py")
+@pytest.mark.parametrize("step", [f"0{number}" for number in range(1, 9)])
+def test_one_wrong_value_fails_exactly_its_step_and_names_its_path(site: Site, tmp_path: Path, step: str) -> None:
+    with recette(site, "play", OWN, "--wrong", step, "--seed", int(step)) as editor:
+        assert editor.stdout is not None and all("is connected" in editor.stdout.readline() for _ in range(3))
+        with recette(site, "run", OWN, "--timeout", 3, "--report", tmp_path) as running:
+            code, said, report = ended(running, tmp_path)
+        editor.terminate()
+        made_wrong = re.findall(r"wrong: (.*)", editor.communicate()[0])
+    steps = [each for run in report["runs"] for each in run["steps"]]
+    failed = [each for each in steps if each["verdict"] != "conforme"]
+    # Nobody answers an acknowledgement or an error report, so nothing can be wrong there.
+    assert failed == [
+        each for each in steps if each["id"] == step and not (each["is_answer"] and each["type"] == "receive")
+    ]
+    assert [
+        value["path"] for each in failed for value in each["values"] if value["verdict"] != "conforme"
+    ] == made_wrong
+    assert code == 1 and all(path in said for path in made_wrong)
+
+
+@pytest.mark.covers("ihm/recette", "ihm/robot", "cli/recette.py")
+def test_a_run_goes_on_through_a_restart_of_router_pages_and_broker(site: Site, tmp_path: Path) -> None:
+    book, hub = write_public_book(tmp_path), site.hub
+    with (
+        recette(site, "play", IN_JSON),
+        recette(site, "run", IN_JSON, "--book", book, "--timeout", 30, "--report", tmp_path) as running,
+    ):
+        assert running.stdout is not None
+        next(line for line in running.stdout if "Histoire 02" in line)
+        hub.kill()
+        site.stop("ihm")
+        hub.disconnect()
+        hub.cluster.nodes[0].kill9()
+        site.start("ihm")
+        hub.cluster.up()
+        assert running.stderr is not None
+        next(line for line in running.stderr if "waiting for the hub" in line)
+        with pytest.raises(subprocess.TimeoutExpired):  # the router stays away for longer than a step may take
+            running.wait(35)
+        hub.start()
+        code, said, report = ended(running, tmp_path)
+    assert (code, report["steps"]["conforme"]) == (0, 126), said
+
+
+def step_is(page: Page, heading: str) -> None:
+    expect(page.locator(".step h2")).to_contain_text(heading)
+
+
+def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, browser: Browser) -> None:
+    need(PDF_READER)
+    software, api = site.hub.party(BY_HAND), f"/api/c/{BY_HAND}/recette/runs/current"
+    guest = Guest(site.invite(BY_HAND))
+
+    def acknowledge() -> None:
+        about = json.loads(software.take("message").body)["distributionID"]
+        software.send(software.message(HEALTH_ROBOT, "Ack", about=about))
+
+    def awaited() -> dict[str, Any]:
+        run = json.loads(guest.ask(api))
+        example: dict[str, Any] = run["steps"][run["at"]]["awaited"]["example"]
+        return example
+
+    def send(content: dict[str, Any]) -> None:
+        software.send(stories.wrap(content, PACK, BY_HAND, HEALTH_ROBOT, "Report"))
+
+    with window(browser, bypass_csp=True) as context:
+        page = enter(context, site.invite(BY_HAND, name="Marie"))
+        follow(page, "Recette")
+        expect(page.get_by_text(f"n'est pas connecté au vhost {HEALTH}")).to_be_visible()
+        look(page, "recette-list", "light")
+        page.get_by_role("button", name="Jouer Détresse respiratoire").press("Enter")
+        step_is(page, "01 · Votre logiciel reçoit RS-EDA")
+        acknowledge()
+        expect(page.locator(".events")).to_contain_text("acquitté en")
+        follow(page, "≈")
+        expect(page.locator("input.comment")).to_be_focused()
+        page.keyboard.type("affiché sans accent")
+        page.keyboard.press("Enter")
+        expect(page.locator("input.comment")).to_have_attribute("aria-invalid", "false")
+        look(page, "recette-receive", "light")
+        page.reload()
+        expect(page.locator("input.comment")).to_have_value("affiché sans accent")
+        follow(page, "Tout le reste est juste")
+        step_is(page, "02 ·")
+
+    with window(browser, bypass_csp=True) as context:
+        page = enter(context, site.invite(BY_HAND, name="Karim"))
+        follow(page, "Recette")
+        follow(page, "Reprendre")
+        acknowledge()
+        expect(page.locator(".events")).to_contain_text("acquitté en")
+        follow(page, "Tout le reste est juste")
+        step_is(page, "03 · Votre logiciel envoie RS-RR")
+        answer = awaited()
+        send({"resourcesResponse": answer["resourcesResponse"] | {"response": {}}})
+        send(stories.content("chest-ecg", BY_HAND, answer["resourcesResponse"]["caseId"]))
+        expect(page.locator(".events")).to_contain_text("nous attendons un RS-RR")
+        expect(page.locator(".events")).to_contain_text(re.compile("Refusé par le hub.*answer"))
+        look(page, "recette-awaited", "light")
+        answer["resourcesResponse"]["response"]["answer"] = "PARTIELLE"
+        send(answer)
+        expect(page.locator(".work h3")).to_contain_text("1 différence")
+        look(page, "recette-send", "light")
+        follow(page, "Recommencer")
+        expect(page.locator(".work h3")).to_contain_text("nous attendons")
+        send(answer)
+        follow(page, "≈")
+        expect(page.locator("input.comment")).to_be_focused()
+        page.keyboard.type("seul choix de notre écran")
+        follow(page, "Suivant")
+        for number in ("04", "05", "06", "07"):
+            step_is(page, f"{number} ·")
+            acknowledge() if number == "06" else send(awaited())
+            expect(page.locator(".events")).to_contain_text("acquitté en" if number == "06" else "✓ reçu")
+            follow(page, {"06": "Tout le reste est juste", "07": "Voir le rapport"}.get(number, "Suivant"))
+        expect(page.locator(".verdict")).to_have_text("Verdict : avec réserves")
+        expect(page).to_have_title(re.compile(r"^\d{4}-\d\d-\d\d SAMU 94 Détresse respiratoire renfort annulé$"))
+        look(page, "recette-report", "light")
+        page.pdf(path=(file := ARTEFACTS / "recette.pdf"), prefer_css_page_size=True)
+        report = json.loads(guest.ask(page.url.partition(site.url)[2].replace(".html", ".json")))
+    printed = " ".join(subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split())
+    steps = report["runs"][0]["steps"]
+    for words in ("Marie, Karim", "affiché sans accent", "seul choix de notre écran", "Signature", "essai n° 2"):
+        assert words in printed
+    assert all(f"{step['id']} · Le logiciel" in printed and step["message_ids"][0][-12:] in printed for step in steps)
+    rights = [value for step in steps for value in step["values"] if value["verdict"] == "conforme"]
+    assert (printed.count("✓ juste"), printed.count("≈ approché")) == (len(rights), 2)

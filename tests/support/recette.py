@@ -1,0 +1,89 @@
+"""Acceptance books for tests, and runs without a broker."""
+
+import json
+from collections.abc import Iterator
+from itertools import cycle, islice
+from pathlib import Path
+from typing import Any, Final
+
+from ihm import stories
+from ihm.recette import run as rules
+from ihm.recette.book import Case, Edition, Step
+from ihm.recette.run import Attempt, Run
+from ihm.recette.view import models_in
+from router.settings.pack_folders import shipped_packs
+from validators import load_pack
+
+EDITOR, ROBOT = "fr.health.samu094", "fr.health.robot"
+PACK: Final = load_pack(shipped_packs() / "v3")
+MODELS: Final = models_in(shipped_packs() / "v3")
+NOW: Final = 1_800_000_000.0
+_CHEST: Final = ("case", "request", "answer", "team", "engaged", "arrived", "findings", "ecg", "update")
+
+
+def write_public_book(folder: Path) -> Path:
+    """Write a book of 14 cases and 126 steps as the published one is written: its files lie in a folder for each model
+    and are named without it, empty cells are null, and 14 ignored paths are in no file."""
+    categories: dict[str, list[dict[str, Any]]] = {}
+    for number in range(14):
+        steps = [*_steps(folder, number)]
+        case = {"label": f"Histoire {number + 1:02d}", "description": None, "steps": steps}
+        categories.setdefault("15-15" if number < 7 else "15-SMUR", []).append(case)
+    book = folder / "test_cases.json"
+    book.write_text(json.dumps([{"categoryLabel": name, "testCases": cases} for name, cases in categories.items()]))
+    return book
+
+
+def _steps(folder: Path, number: int) -> Iterator[dict[str, Any]]:
+    sides = islice(cycle(["send"] * (1 + number % 3) + ["receive"] * (1 + number % 2)), number, None)
+    for at, (name, side) in enumerate(zip(_CHEST, sides, strict=False)):
+        model = stories.cards()[f"chest-{name}"]["model"]
+        if number >= 7 and model in ("RS-DR", "RS-RR"):  # 15-SMUR does not carry them
+            name, model = "arrived", "RS-SR"
+        content = stories.content(f"chest-{name}", "fr.health.samu770", f"fr.health.samu770.DRFR{number}")
+        file = folder / "examples" / model / f"{model}_histoire{number}.{at:02d}.json"
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(json.dumps(content, ensure_ascii=False))
+        ignored = [f"$.{next(iter(content))}.caseId", *["$.createCaseHealth.patient[0].idPat"] * (at == 0)]
+        step = {
+            "id": f"{at + 1:02d}a",
+            "type": side,
+            "label": None,
+            "description": f"Étape {at + 1}",
+            "file": file.name,
+        }
+        overridden = {"idOverrideProperties": ["$.createCaseHealth.owner"]} if (at, side) == (0, "receive") else {}
+        yield step | {"model": model, "ignoredProperties": ignored} | overridden
+
+
+def new_run(case: Case, *, is_attended: bool = False, partner: str = ROBOT) -> Run:
+    attempts = [Attempt() for _ in case.steps]
+    edition = Edition("essai", "a" * 64, "b" * 64)
+    return Run("r1", EDITOR, partner, "v", "v3", edition, 0, case, attempts, NOW, 60.0, is_attended, people=["Marie"])
+
+
+def case_of(*steps: tuple[str, str], **more: Any) -> Case:
+    """Return a case of (type, story) steps. `more` goes to each step."""
+    made = [
+        Step(f"{at:02d}", side, "f", model=stories.cards()[name]["model"], content=_content(name), **more)  # type: ignore[arg-type]
+        for at, (side, name) in enumerate(steps, 1)
+    ]
+    return Case("15-15", "Essai", "", tuple(made))
+
+
+def _content(name: str) -> dict[str, Any]:
+    return stories.content(name, "fr.health.samu770", "fr.health.samu770.DRFR1")
+
+
+def send(run: Run, at: int) -> dict[str, Any] | None:
+    """Begin a step, as the runner does. Return what the robot sends in it, under the id `robot_<at>`."""
+    content = rules.begin(run, at, NOW)
+    if content is not None:
+        run.attempts[at].message_ids = [f"robot_{at}"]
+        rules.confirm(run, at, NOW)
+    return content
+
+
+def acknowledge(run: Run, about: str, **more: Any) -> None:
+    reference = {"distributionID": about, "step": "RECU"} | more
+    rules.take(run, f"ack_{about}_{reference['step']}", "Actual", {"reference": reference}, NOW + 1)

@@ -1,0 +1,165 @@
+"""A run's steps end on evidence, and its verdict is the same in every report."""
+
+from copy import deepcopy
+from typing import Any
+
+import pytest
+from junitparser import JUnitXml
+
+from ihm.recette import report, view
+from ihm.recette import run as rules
+from ihm.recette.book import Case, own_book
+from ihm.recette.play import mutate
+from ihm.recette.run import Run, Verdict
+from ihm.recette.values import Kind, Mark, latest_moment
+from ihm.recette.values import case_of as case_id_of
+from tests.support.recette import EDITOR, MODELS, NOW, PACK, ROBOT, acknowledge, case_of, new_run, send
+
+BOOK = own_book(PACK)
+assert BOOK is not None
+
+
+def wrong_paths(run: Run) -> dict[int, list[str]]:
+    return {
+        at: [value.path for value in attempt.values if rules.verdict_of_value(value, False) is Verdict.WRONG]
+        for at, attempt in enumerate(run.attempts)
+        if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT
+    }
+
+
+def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
+    """Play the editor's side. Return the run, and the path that was made wrong."""
+    run, path = new_run(case), ""
+    for at, step in enumerate(case.steps):
+        if (content := send(run, at)) is None:
+            seen = view.describe(run, MODELS, "fr")["steps"][at]
+            content = seen["awaited"]["example"]
+            if at == wrong_at:
+                content, path = mutate(seen, PACK, MODELS, seed) or (content, "")
+            assert rules.take(run, f"editor_{at}", step.status, content, NOW) == at
+        elif not step.is_answer:
+            acknowledge(run, f"robot_{at}" + "x" * (at == wrong_at))
+            path = "$.reference.distributionID" if at == wrong_at else path
+        assert PACK.check_case(step.root, content[step.root], "$") == ()
+        rules.expire(run, NOW + 61, 0)
+    return run, path
+
+
+@pytest.mark.parametrize("case", BOOK.cases, ids=lambda case: case.label)
+def test_a_case_of_our_book_passes_and_one_wrong_value_fails_exactly_its_step(case: Case) -> None:
+    assert rules.verdict_of(play(case)[0]) is Verdict.RIGHT
+    for at, step in enumerate(case.steps):
+        for seed in range(2 if step.type == "send" else not step.is_answer):
+            run, path = play(case, at, seed)
+            assert wrong_paths(run) == {at: [path]}
+
+
+def test_the_robot_makes_ids_and_dates_new_and_uses_those_of_the_editor() -> None:
+    case = case_of(("send", "chest-request"), ("receive", "chest-answer"), ("receive", "chest-engaged"))
+    run, request = new_run(case), deepcopy(case.steps[0].content)
+    request["resourcesRequest"]["caseId"] = "fr.health.samu094.D7"
+    request["resourcesRequest"]["request"]["requestId"] = "fr.health.samu094.request.9"
+    send(run, 0)
+    rules.take(run, "e", "Actual", request, NOW)
+    answer, vehicles = send(run, 1), send(run, 2)
+    assert answer and vehicles and {case_id_of(answer), case_id_of(vehicles)} == {"fr.health.samu094.D7"}
+    assert answer["resourcesResponse"]["requestId"] == "fr.health.samu094.request.9"
+    made, book = (each["resourcesInfo"]["resource"][0]["resourceId"] for each in (vehicles, case.steps[2].content))
+    assert made != book and NOW - 600 < latest_moment(vehicles) <= NOW + 1
+
+
+@pytest.mark.parametrize("side", ["send", "receive"])
+def test_overridden_values_are_the_partners_id(side: str) -> None:
+    run = new_run(case := case_of((side, "chest-case"), overridden=("$.createCaseHealth.owner",)))
+    if (content := send(run, 0)) is not None:
+        assert content["createCaseHealth"]["owner"] == ROBOT
+    else:
+        rules.take(run, "e", "Actual", case.steps[0].content, NOW)
+        assert wrong_paths(run) == {0: ["$.createCaseHealth.owner"]}
+
+
+@pytest.mark.parametrize(
+    ("answer", "path"),
+    [
+        (None, ""),
+        ({"about": "robot_9"}, "$.reference.distributionID"),
+        ({"about": "robot_0", "refused": True}, "$.reference.refused"),
+        ({"about": "robot_0", "step": "ERREUR"}, "$.reference.step"),
+    ],
+)
+def test_a_missing_or_wrong_acknowledgement_fails_its_step(answer: dict[str, Any] | None, path: str) -> None:
+    run = new_run(case_of(("receive", "chest-case")))
+    send(run, 0)
+    if answer is not None:
+        acknowledge(run, **answer)
+    assert not rules.expire(run, NOW + 100, hub_back_at=NOW + 50)
+    rules.expire(run, NOW + 110, hub_back_at=NOW + 50)
+    acknowledge(run, "robot_0", step="INTEGRE")  # too late
+    assert wrong_paths(run) == {0: [path]}
+    rules.reopen(run, 0, NOW + 200)
+    acknowledge(run, "robot_0", step="CONSULTE")
+    assert wrong_paths(run) == {}
+
+
+def test_a_copy_another_model_and_another_case_do_not_end_a_step() -> None:
+    case = case_of(("send", "chest-arrived"), ("send", "chest-arrived"))
+    run, status = new_run(case), case.steps[0].content
+    elsewhere = {"resourcesStatus": status["resourcesStatus"] | {"caseId": "fr.health.other.1"}}
+    send(run, 0)
+    for name, content in (("a", case_of(("send", "chest-case")).steps[0].content), ("b", status), ("b", status)):
+        rules.take(run, name, "Actual", content, NOW)
+    rules.take(run, "c", "Actual", elsewhere, NOW)
+    assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
+
+
+def test_software_may_be_ahead_of_the_person_but_not_of_the_robot() -> None:
+    case = case_of(
+        ("receive", "chest-request"), ("send", "chest-answer"), ("receive", "chest-ecg"), ("send", "chest-team")
+    )
+    run = new_run(case, is_attended=True)
+    send(run, 0)
+    taken = [rules.take(run, f"e{at}", "Actual", rules.write(run, at)[0], NOW) for at in (1, 3)]
+    assert taken == [1, None] and run.at == 0
+
+
+@pytest.mark.parametrize(
+    ("is_attended", "mark", "comment", "verdict", "failures", "errors"),
+    [
+        (False, Mark.NONE, "", Verdict.RIGHT, 0, 0),
+        (True, Mark.NONE, "", Verdict.INCOMPLETE, 0, 1),
+        (True, Mark.RIGHT, "", Verdict.RIGHT, 0, 0),
+        (True, Mark.CLOSE, " ", Verdict.INCOMPLETE, 0, 1),
+        (True, Mark.CLOSE, "sans <b>accent\x01\uffff", Verdict.CLOSE, 0, 0),
+        (True, Mark.WRONG, "sans <b>accent\x01\uffff", Verdict.WRONG, 1, 0),
+    ],
+)
+def test_html_json_and_junit_give_one_verdict(
+    is_attended: bool, mark: Mark, comment: str, verdict: Verdict, failures: int, errors: int
+) -> None:
+    run = new_run(case_of(("receive", "chest-case")), is_attended=is_attended)
+    send(run, 0)
+    acknowledge(run, "robot_0")
+    first, *others = run.attempts[0].values
+    first.mark, first.comment = mark, comment
+    for value in others if is_attended else ():
+        value.mark = Mark.RIGHT
+    summary = view.summarise([view.describe(run, MODELS, "fr")], 1)
+    html, junit = report.as_html(summary, "fr"), JUnitXml.fromstring(report.as_junit(summary))
+    assert summary["verdict"] is verdict and summary["values_unseen"] == (mark is Mark.NONE) + len(others) * (
+        not is_attended
+    )
+    assert f'">{verdict}</b></p>' in html and "<b>accent" not in html and EDITOR in html
+    assert (junit.tests, junit.failures, junit.errors) == (1, failures, errors) and junit.name.endswith(f": {verdict}")
+    assert report.title_of(summary).endswith(" SAMU 94 Essai")
+
+
+def test_a_difference_passes_only_with_a_reason() -> None:
+    case = case_of(("send", "chest-answer"))
+    run, content = new_run(case, is_attended=True), deepcopy(case.steps[0].content)
+    content["resourcesResponse"]["response"]["freetext"] = "autre"
+    rules.take(run, "e", "Actual", content, NOW)
+    (value,) = (value for value in run.attempts[0].values if value.kind is Kind.DIFFERENT)
+    value.mark = Mark.CLOSE
+    assert rules.verdict_of(run) is Verdict.WRONG
+    value.comment = "texte libre de l'opérateur"
+    assert rules.verdict_of(run) is Verdict.CLOSE
