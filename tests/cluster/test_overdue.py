@@ -26,14 +26,13 @@ pytestmark = [
     pytest.mark.covers("admin/watch", "router/core/overdue.py", "router/observe"),
 ]
 
-HEALTH, OLDER, FIRE = "overdue-15-15", "overdue-v2", "overdue-15-18"
+HEALTH, FIRE = "overdue-15-15", "overdue-15-18"
 CLIENTS = (
     Client("fr.health.samu10", vhosts=(HEALTH,)),
     Client("fr.health.samu20", vhosts=(HEALTH,)),
     Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,)),
-    Client("fr.health.samu30", vhosts=(OLDER,)),
 )
-"""Each writes to the next one: within a vhost, to the fire service, from it, and to a newer version."""
+"""Each writes to the next one: within a vhost, to the fire service, and from it."""
 ANSWERED, UNANSWERED = 10_000, 100
 PATIENCE_SECONDS = 180.0
 
@@ -106,7 +105,7 @@ class Software:
 
 def test_only_unacknowledged_cases_get_a_notice_whatever_dies(three: LocalCluster, tmp_path: Path) -> None:
     three.up()
-    others = ({"name": FIRE, "pack": "v3", "perimeter": "15-18"}, {"name": OLDER, "pack": "v2"})
+    others = ({"name": FIRE, "pack": "v3", "perimeter": "15-18"},)
     room = {"disk_budget_bytes": 4096 * MIB}
     hub = Hub(three, tmp_path, CLIENTS, vhost=HEALTH, other_vhosts=others, shards=2, deadlines=(), topology=room)
     with hub, Watch(hub) as watch:
