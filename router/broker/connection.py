@@ -23,7 +23,7 @@ from yarl import URL
 
 from router.amqp.reader import OFFERED_FRAME_BYTES, Event, Inbound
 from router.broker.backoff import MOST_SECONDS, Backoff
-from router.broker.transport import FrameTransport
+from router.broker.transport import FrameTransport, cut
 from router.errors import BrokerError
 from router.settings.sections import BrokerConfig, host_and_port
 from router.settings.tls import handshake_failure
@@ -207,7 +207,7 @@ class Link:
     def abort(self) -> None:
         """Cut the socket now; the broker redelivers what was unsettled."""
         if self._transport.transport is not None:
-            self._transport.transport.abort()
+            cut(self._transport.transport)
 
     async def close(self) -> None:
         """Close gracefully for at most 2 s, then cut the socket. A cancel cuts it at once."""

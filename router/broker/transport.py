@@ -5,6 +5,7 @@ The events are handled in the same call that received their bytes, before the ev
 """
 
 import asyncio
+import contextlib
 import ssl as tls
 import time
 from collections.abc import Callable
@@ -27,6 +28,13 @@ def raw_properties(message: DeliveredMessage) -> bytes:
     value = (message.header.properties.headers or {})[RAW_HEADER]
     assert isinstance(value, bytearray)
     return bytes(value)
+
+
+def cut(transport: asyncio.Transport) -> None:
+    """Abort a transport, also one that is closed already."""
+    # Debian 12's Python (3.11.2) raises this for a TLS transport that was closed twice, as after a refused handshake.
+    with contextlib.suppress(AttributeError):
+        transport.abort()
 
 
 class FrameProtocol(asyncio.StreamReaderProtocol):
@@ -92,7 +100,7 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         """Cut the connection and call `on_lost(why)`."""
         on_lost, self._on_lost = self._on_lost, _nothing
         if self._transport is not None:
-            self._transport.abort()
+            cut(self._transport)
         on_lost(why)
 
 

@@ -1,6 +1,8 @@
 """The protocol under aiormq's reader: hot frames are told in the very call, the rest is passed on, garbage ends it."""
 
 import asyncio
+import ssl
+from asyncio.sslproto import SSLProtocol
 from collections.abc import Callable
 from typing import Any
 
@@ -9,7 +11,7 @@ from pamqp import frame
 from pamqp.commands import Basic
 
 from router.amqp.reader import HEARTBEAT_FRAME
-from router.broker.transport import KEEPALIVE_SECONDS, FrameProtocol
+from router.broker.transport import KEEPALIVE_SECONDS, FrameProtocol, cut
 from tests.unit.router.amqp import wire
 
 
@@ -144,3 +146,13 @@ def test_events_are_handled_before_the_loop_does_anything_else() -> None:
         protocol.connection_lost(None)
 
     asyncio.run(run())
+
+
+def test_a_tls_transport_that_was_closed_twice_is_cut_without_an_error() -> None:
+    loop = asyncio.new_event_loop()
+    transport: Any = SSLProtocol(loop, asyncio.Protocol(), ssl.create_default_context(), None)._get_app_transport()
+    transport.close()
+    transport.close()
+    cut(transport)
+    loop.close()
+    assert transport.is_closing()
