@@ -3,22 +3,15 @@
 
 FROM python:3.11-slim-bookworm AS build
 WORKDIR /src
-COPY requirements.lock requirements-build.lock ./
+COPY requirements.lock requirements-otel.lock requirements-build.lock ./
 # What runs, and apart from it what builds: only the first goes into the image.
 RUN python -m venv /opt/hubex \
  && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements.lock \
+ && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements-otel.lock \
  && python -m venv /opt/build \
  && /opt/build/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements-build.lock
-COPY pyproject.toml README.md LICENSE ./
-COPY cli cli
-COPY ihm ihm
-COPY bench bench
-COPY admin admin
-COPY client client
-COPY deploy deploy
-COPY router router
-COPY validators validators
-COPY schemas schemas
+# What .dockerignore lets through.
+COPY . .
 RUN /opt/build/bin/python -m hatchling build -t wheel -d /dist \
  && /opt/hubex/bin/pip install --no-cache-dir --no-deps --no-index /dist/*.whl \
  && /opt/hubex/bin/hubex schemas check

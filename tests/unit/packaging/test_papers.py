@@ -81,10 +81,9 @@ def test_the_changelog_has_a_place_for_what_is_new_and_then_this_version() -> No
 
 def test_the_image_copies_what_there_is_and_runs_as_nobody_special() -> None:
     lines = (ROOT / "Dockerfile").read_text().splitlines()
-    copied = [word for line in lines if re.match(r"COPY (?!--from)", line) for word in line.split()[1:-1]]
-    assert {"router", "validators", "schemas", "bench", "deploy", "ihm"} <= set(copied)
-    kept = (ROOT / ".dockerignore").read_text().splitlines()
-    for name in copied:
-        assert (ROOT / name).exists() and f"!{name}" in kept, name
+    ignored = (ROOT / ".dockerignore").read_text().splitlines()
+    copied = {line[1:] for line in ignored if line.startswith("!")}
+    assert ignored[0] == "*" and {"router", "validators", "schemas", "bench", "deploy", "ihm"} <= copied
+    assert [name for name in copied if not (ROOT / name).exists()] == []
     assert [line for line in lines if line.startswith("USER ")] == ["USER 10001"]
     assert lines[-2:] == ['ENTRYPOINT ["hubex"]', 'CMD ["run"]']
