@@ -12,6 +12,7 @@ systemd)
         case $1 in
         router) echo hubex ;;
         watch) echo hubex-watch ;;
+        ihm) echo hubex-ihm ;;
         broker) echo rabbitmq-server ;;
         alertmanager) echo prometheus-alertmanager ;;
         lists) echo hubex-revocation-lists ;;
