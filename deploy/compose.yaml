@@ -34,7 +34,8 @@ x-hubex: &hubex
     # `docker compose logs` has the audit lines, also those of `docker compose exec -e HUBEX_OPERATOR=NAME …`.
     HUBEX_LOG__AUDIT_TARGET: /proc/1/fd/1
     HUBEX_PACKS__FOLDER: /packs
-  volumes: ["site:/etc/hubex", "packs:/packs"]
+  # The broker reads the revocation lists where `hubex pki revoke` writes them.
+  volumes: ["site:/etc/hubex", "revocation-lists:/etc/hubex/tls/crl", "packs:/packs"]
 
 services:
   # Passwords, certificates and the first directory, once. The certificates last a year.
@@ -48,6 +49,7 @@ services:
       - ./pki/pilot.sh:/pilot.sh:ro
       - ./kubernetes/example/clients.toml:/first-directory.toml:ro
       - site:/etc/hubex
+      - revocation-lists:/etc/hubex/tls/crl
       - broker-tls:/broker
       - router:/router
       - packs:/packs
@@ -56,7 +58,9 @@ services:
       - -euc
       - |
         sh /pilot.sh . broker localhost
-        cp -r tls/ca.pem tls/crl admin.password /broker
+        chmod a+r tls/crl/*
+        mkdir -p /broker/crl
+        cp tls/ca.pem admin.password /broker
         cp tls/servers/broker.pem /broker/server.pem
         [ -s clients.toml ] || cat /first-directory.toml >clients.toml
         cp --parents tls/ca.pem tls/hubex-router.pem monitor.password /router
@@ -70,8 +74,10 @@ services:
     networks: {default: {aliases: [broker-nodes]}}
     depends_on:
       certificates: {condition: service_completed_successfully}
-    # The administrator is made at the first start.
-    environment: {RABBITMQ_DEFAULT_USER: hubex-admin}
+    mem_limit: &memory "4294967296" # 4 GiB, as a node of deploy/kubernetes
+    environment:
+      MEMORY_LIMIT_BYTES: *memory # containers.conf
+      RABBITMQ_DEFAULT_USER: hubex-admin # made at the first start
     entrypoint:
       - sh
       - -ec
@@ -87,6 +93,7 @@ services:
       - ./rabbitmq/enabled_plugins:/etc/rabbitmq/enabled_plugins:ro
       - ./rabbitmq/containers.conf:/etc/rabbitmq/conf.d/20-containers.conf:ro
       - broker-tls:/etc/rabbitmq/tls:ro
+      - revocation-lists:/etc/rabbitmq/tls/crl:ro
       - broker:/var/lib/rabbitmq
     ports: ["127.0.0.1:5671:5671", "127.0.0.1:15671:15671"]
     healthcheck:
@@ -96,6 +103,7 @@ services:
       interval: 30s
     # Longer than a node needs to write what it has in memory.
     stop_grace_period: 60s
+    restart: unless-stopped
 
   # Vhosts, queues, users and rights; then it ends.
   setup:
@@ -155,6 +163,7 @@ services:
     profiles: [monitoring]
     volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus"]
     ports: ["127.0.0.1:9090:9090", "127.0.0.1:9093:9093"]
+    restart: unless-stopped
 
   alertmanager:
     image: prom/alertmanager:v0.28.1
@@ -162,11 +171,13 @@ services:
     # Prometheus finds it at 127.0.0.1, as on a plain machine.
     network_mode: service:prometheus
     volumes: ["./alertmanager:/etc/alertmanager:ro"]
+    restart: unless-stopped
 
 volumes:
   site:
   router:
   packs:
+  revocation-lists:
   broker-tls:
   broker:
   prometheus:

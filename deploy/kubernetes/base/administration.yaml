@@ -39,6 +39,8 @@ spec:
             # The container's log, also for a command that `kubectl exec` starts.
             - {name: HUBEX_LOG__AUDIT_TARGET, value: /proc/1/fd/1}
             - {name: HUBEX_WATCH__HOST, value: 0.0.0.0}
+            - {name: HUBEX_HTTP__HOST, value: router} # whom `hubex health` asks
+            - {name: HUBEX_DIRECTORY__CLIENTS_CERTIFICATES, value: /run/secrets/test-clients}
             - {name: HUBEX_IHM__FILE, value: /var/lib/hubex/ihm.sqlite}
           # The watch needs 50 MB, and each command that somebody starts beside it 60 MB.
           resources: &commands
@@ -51,6 +53,7 @@ spec:
           volumeMounts: &mounts
             - {name: site, mountPath: /etc/hubex, readOnly: true}
             - {name: data, mountPath: /var/lib/hubex}
+            - {name: test-clients, mountPath: /run/secrets/test-clients, readOnly: true}
       containers:
         - name: watch
           image: hubex
@@ -67,6 +70,8 @@ spec:
           securityContext: *closed
           volumeMounts: *mounts
       volumes:
+        # `<client>.pem` of each test client that `hubex send`, `hubex recv` and the test interface may be.
+        - {name: test-clients, secret: {secretName: test-clients, defaultMode: 0440, optional: true}}
         - name: site
           projected:
             defaultMode: 0440

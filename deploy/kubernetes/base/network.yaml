@@ -34,3 +34,28 @@ spec:
   policyTypes: [Egress]
   egress:
     - ports: [{port: 5671}, {port: 15671}]
+---
+# `hubex health` and the overview show a router's /health.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: administration-to-router
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: administration}
+  policyTypes: [Egress]
+  egress:
+    - to: [{podSelector: {matchLabels: {app.kubernetes.io/name: router}}}]
+      ports: [{port: 9419}]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: router-from-administration
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: router}
+  policyTypes: [Ingress]
+  ingress:
+    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: administration}}}]
+      ports: [{port: 9419}]

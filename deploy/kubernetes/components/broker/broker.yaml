@@ -12,6 +12,7 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: broker}
+      annotations: {kubectl.kubernetes.io/default-container: rabbitmq}
     spec:
       automountServiceAccountToken: false
       securityContext:
@@ -37,8 +38,8 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: broker}}
       initContainers:
         # Erlang wants its cookie for its owner alone, which a Secret's volume cannot give. The links lead to Secrets,
-        # so that renewed certificates and lists are seen.
-        - name: files
+        # so that renewed certificates and lists are seen. With an empty volume, join.escript makes way for the node.
+        - name: prepare
           image: &image rabbitmq:4.2.5-management
           command:
             - sh
@@ -48,11 +49,18 @@ spec:
               ln -sfn /run/secrets/tls/tls-combined.pem /etc/rabbitmq/tls/server.pem
               ln -sfn /run/secrets/tls/ca.crt /etc/rabbitmq/tls/ca.pem
               ln -sfn /run/revocation-lists /etc/rabbitmq/tls/crl
-          resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 64Mi}}
+              exec escript /nodes/join.escript /nodes/nodes.conf /var/lib/rabbitmq/mnesia
+          env:
+            - &pod {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - &node {name: RABBITMQ_NODENAME, value: rabbit@$(POD).broker-nodes}
+            - &long {name: RABBITMQ_USE_LONGNAME, value: "true"}
+          # Two Erlang machines: the script, and a tool of RabbitMQ.
+          resources: {requests: {cpu: 100m, memory: 512Mi}, limits: {memory: 512Mi}}
           securityContext: &closed
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
           volumeMounts:
+            - {name: nodes, mountPath: /nodes}
             - {name: cookie, mountPath: /run/secrets/cookie, readOnly: true}
             - {name: tls, mountPath: /etc/rabbitmq/tls}
             - {name: data, mountPath: /var/lib/rabbitmq}
@@ -60,9 +68,10 @@ spec:
         - name: rabbitmq
           image: *image
           env:
-            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: RABBITMQ_NODENAME, value: rabbit@$(POD).broker-nodes}
-            - {name: RABBITMQ_USE_LONGNAME, value: "true"}
+            - *pod
+            - *node
+            - *long
+            - {name: MEMORY_LIMIT_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}} # containers.conf
             # Made at the first start; `hubex topology apply` makes all others.
             - {name: RABBITMQ_DEFAULT_USER, value: hubex-admin}
             - {name: RABBITMQ_DEFAULT_PASS, valueFrom: {secretKeyRef: {name: hubex-passwords, key: admin}}}
@@ -109,6 +118,7 @@ spec:
             - {name: configuration, mountPath: /etc/rabbitmq/conf.d/20-containers.conf, subPath: containers.conf}
             - {name: nodes, mountPath: /etc/rabbitmq/conf.d/30-nodes.conf, subPath: nodes.conf}
             - {name: tls, mountPath: /etc/rabbitmq/tls}
+            - {name: links, mountPath: /etc/rabbitmq/links, readOnly: true}
             - {name: certificates, mountPath: /run/secrets/tls, readOnly: true}
             - {name: revocation-lists, mountPath: /run/revocation-lists, readOnly: true}
             - {name: data, mountPath: /var/lib/rabbitmq}
@@ -117,6 +127,8 @@ spec:
         - {name: nodes, configMap: {name: rabbitmq-nodes}}
         - {name: tls, emptyDir: {}}
         - {name: certificates, secret: {secretName: broker, defaultMode: 0440}}
+        # For links to other hubs (docs/mesh.md): their authorities, and this hub's certificates there.
+        - {name: links, secret: {secretName: links, defaultMode: 0440, optional: true}}
         # Files as `openssl rehash` names them. A client whose authority has none is refused.
         - {name: revocation-lists, configMap: {name: revocation-lists}}
         - name: cookie

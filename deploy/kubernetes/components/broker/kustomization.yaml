@@ -4,4 +4,4 @@ kind: Component
 resources: [../../../rabbitmq, ../../../haproxy, broker.yaml, balancer.yaml, services.yaml, network.yaml]
 configMapGenerator:
   - name: rabbitmq-nodes
-    files: [nodes.conf]
+    files: [nodes.conf, join.escript]

@@ -16,6 +16,8 @@ spec:
   egress:
     - to: [{podSelector: *broker}]
       ports: [{port: 4369}, {port: 25672}, {port: 35672, endPort: 35682}]
+    # The shovels of links to other hubs, wherever those are.
+    - ports: [{port: 5671}]
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -35,7 +35,5 @@ spec:
             - {name: test-clients, mountPath: /run/secrets/test-clients, readOnly: true}
             - {name: login, mountPath: /run/secrets/login, readOnly: true}
       volumes:
-        # `<client>.pem` of each test client that people may be.
-        - {name: test-clients, secret: {secretName: test-clients, defaultMode: 0440, optional: true}}
         # The hub's secret at the identity provider (docs/login.md).
         - {name: login, secret: {secretName: hubex-login, defaultMode: 0440, optional: true}}
