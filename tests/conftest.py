@@ -23,6 +23,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--full", action="store_true", help="the tests that a change must pass")
     parser.addoption("--since", metavar="COMMIT", help="the long tests of what has changed since this commit")
     parser.addoption("--nightly", action="store_true", help="all tests, with bigger numbers")
+    parser.addoption("--deployed", action="store_true", help="deploy/ on real Kubernetes, Docker and Elasticsearch")
     parser.addoption("--install", action="store_true", help="install what a test needs and the machine lacks")
     parser.addoption("--model-minutes", type=float, help="how long the model test tries new seeds")
     parser.addoption("--model-seed", type=int, help="the one seed that it tries instead")
@@ -48,6 +49,13 @@ def pytest_configure(config: pytest.Config) -> None:
     hypothesis.settings.load_profile("hubex")
 
 
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Keep the tests of tests/deployed and all others apart. A path on the command line is taken all the same."""
+    if collection_path.parent == selection.DEPLOYED.parent and collection_path.is_dir():
+        return (collection_path == selection.DEPLOYED) != config.option.deployed or None
+    return None
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     for item in items:
         if selection.UNIT in item.path.parents and {"cluster", "tls_cluster", "make_hub"} & set(
@@ -58,7 +66,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if option.since:
         changed = selection.changed_since(option.since)
         items[:] = [item for item in items if selection.covers_any(item, changed)]
-    elif not (option.file_or_dir or option.nightly):
+    elif not (option.file_or_dir or option.nightly or option.deployed):
         items[:] = filter(selection.is_for_landing if option.full else selection.is_quick, items)
 
 
@@ -71,7 +79,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 
 def _is_quick_run(config: pytest.Config) -> bool:
     option = config.option
-    return not (option.file_or_dir or option.nightly or option.since or option.full)
+    return not (option.file_or_dir or option.nightly or option.since or option.full or option.deployed)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -51,19 +51,11 @@ MONITORING: Final = Need(
 )
 BROWSER: Final = Need("the browser Chromium", "chromium", lambda: _has("chromium"))
 PDF_READER: Final = Need("the commands pdfinfo and pdftotext", "poppler-utils", lambda: _has("pdfinfo", "pdftotext"))
-RSYSLOG: Final = Need(
-    "rsyslog or its module for Elasticsearch",
-    "rsyslog rsyslog-elasticsearch",
-    lambda: _has("rsyslogd") and any(Path("/usr/lib").glob("*/rsyslog/omelasticsearch.so")),
-)
 KUSTOMIZE: Final = Need(
     "kustomize 5",
     # Debian's kubectl has an older one. 5.8.3 needs Go 1.27.
     "sigs.k8s.io/kustomize/kustomize/v5@v5.8.1",
     lambda: _has(f"{sys.prefix}/bin/kustomize"),
-)
-IMAGES: Final = Need(
-    "debootstrap, buildah or runc", "debootstrap buildah runc", lambda: _has("debootstrap", "buildah", "runc")
 )
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))
 FUZZER: Final = Need("the fuzzer atheris", "requirements-fuzz.lock", lambda: find_spec("atheris") is not None)

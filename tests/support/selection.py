@@ -7,6 +7,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 UNIT = ROOT / "tests" / "unit"
+DEPLOYED = ROOT / "tests" / "deployed"
 
 
 def is_quick(item: pytest.Item) -> bool:

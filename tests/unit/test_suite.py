@@ -16,7 +16,7 @@ TESTS = Path(__file__).parents[1]
 
 def test_every_test_lies_in_the_folder_of_what_it_needs() -> None:
     folders = {file.relative_to(TESTS).parts[0] for file in TESTS.rglob("test_*.py")}
-    assert folders == {"unit", "broker", "cluster", "browser"}
+    assert folders == {"unit", "broker", "cluster", "browser", "deployed"}
 
 
 def test_no_file_imports_a_test_file_or_a_conftest() -> None:

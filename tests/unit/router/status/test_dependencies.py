@@ -3,7 +3,6 @@
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from router.core.vhosts import Vhost
@@ -11,7 +10,6 @@ from router.settings.config import Config, load_config
 from router.status import dependencies
 from router.status.dependencies import file_parts
 from router.status.health import Health, Layout, Part
-from tests.support.elasticsearch import Elasticsearch
 
 LAYOUT = Layout(1, (Vhost("a", "v3"),))
 
@@ -21,25 +19,22 @@ def said(part: Part) -> tuple[str, Health, str]:
 
 
 @pytest.mark.parametrize("target", ["-", "hub.log"])
-def test_the_log_and_how_far_its_shipping_is(target: str) -> None:
-    store = Elasticsearch()
-    store.start()
-    try:
-        config = load_config(None, {"HUBEX_LOG__TARGET": target, "HUBEX_ELASTICSEARCH__URL": store.url})
-        host, now = "hub-1", datetime.now(UTC)
-        written_at = now.timestamp()
+def test_the_log_and_how_far_its_shipping_is(target: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    config = load_config(None, {"HUBEX_LOG__TARGET": target, "HUBEX_ELASTICSEARCH__URL": "http://127.0.0.1:1"})
+    host, now = "hub-1", datetime.now(UTC)
+    written_at = now.timestamp()
+    with monkeypatch.context() as answering:
+        newest: dict[str, datetime] = {}
+        answering.setattr(dependencies, "newest_shipped", lambda _, host, __: newest.get(host))
         assert "no line of this machine" in dependencies.log_part(config, 0, written_at, host).why
         for late_seconds, health in ((0, Health.UP), (3600, Health.DEGRADED)):
-            at = msgspec.to_builtins(now - timedelta(seconds=late_seconds))
-            store.documents[:] = [("hubex-logs-1", {"@timestamp": at, "host.name": host})]
+            newest[host] = now - timedelta(seconds=late_seconds)
             part = dependencies.log_part(config, 0, written_at, host)
             assert part.health is health, part
         assert "behind" in part.why
         quiet = dependencies.log_part(config, 0, written_at - 3600, host)
         assert quiet.health is Health.UP, "nothing was written since"
         assert said(dependencies.log_part(config, 7, written_at, host))[2] == "7 lines were lost in the last minutes"
-    finally:
-        store.stop()
     assert dependencies.log_part(config, 0, written_at, host).why.startswith("elasticsearch: no answer")
     assert dependencies.log_part(Config(), 0, written_at, host).health is Health.UP
 

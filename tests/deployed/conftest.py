@@ -1,0 +1,52 @@
+"""The real programs for `./hubex test --deployed`. deploy/README.md says what they show and what they cannot."""
+
+import re
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from deploy.local.broker_command import COMPLETE, pinned_folder
+from tests.deployed import images
+from tests.deployed.box import RIG, ROOT, obstacle, outside, own_cache
+from tests.deployed.documents import NEWER, SECRET, VERSION
+
+SECRETS = ("hubex.toml", "admin.password", "deploy/kubernetes/components/pilot/made/admin.password")
+"""Where an operator may have some beside the sources."""
+
+
+@pytest.fixture(scope="session")
+def programs() -> Iterator[None]:
+    """Fill the cache, or end the run: tests that are all skipped would look like a success."""
+    if why := obstacle():
+        pytest.exit(f"these tests cannot run here: {why}", 2)
+    if not (pinned_folder() / COMPLETE).exists():
+        pytest.exit("these tests cannot run here: the shipped version of RabbitMQ could not be installed", 2)
+    with own_cache():
+        outside(f'"{RIG}/install.sh" unpack conda base')
+        yield
+
+
+@pytest.fixture(scope="session")
+def sources(programs: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("image") / "sources"
+    shutil.copytree(ROOT, folder, ignore=lambda _, names: [n for n in names if n[0] == "." and n != ".dockerignore"])
+    for name in SECRETS:
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text(SECRET)
+    return folder
+
+
+@pytest.fixture(scope="session")
+def image(sources: Path) -> Path:
+    """Build the hub's image by its Dockerfile."""
+    return images.build("hubex", sources)
+
+
+@pytest.fixture(scope="session")
+def newer_image(sources: Path, image: Path) -> Path:
+    """Build the same sources as the next version."""
+    project = sources / "pyproject.toml"
+    project.write_text(re.sub(f'(?m)^version = "{VERSION}"', f'version = "{NEWER}"', project.read_text()))
+    return images.build("newer", sources)

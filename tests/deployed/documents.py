@@ -1,0 +1,29 @@
+"""What the documents tell an operator to type."""
+
+import re
+import tomllib
+from typing import Final
+
+from tests.deployed.box import ROOT
+
+VERSION: Final[str] = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+NEWER: Final = re.sub(r"\d+$", lambda last: str(int(last[0]) + 1), VERSION)
+SECRET: Final = "9d1c1fe0a7f04c1fb0b7"
+"""It lies beside the sources of the image."""
+VHOST: Final = "15-nexsis_v1.9"
+SENDER, RECIPIENT = "fr.health.hub.samu050", "fr.fire.nexsis.sdis-50"
+
+
+def commands(words: str, document: str = "deploy/README.md") -> str:
+    """Return the document's one block of commands that has these words."""
+    blocks = re.findall(r"(?ms)^ *```sh\n(.*?)^ *```$", (ROOT / document).read_text())
+    (found,) = (block for block in blocks if words in block)
+    return str(found)
+
+
+def first_looks() -> list[str]:
+    """Return the runbooks' first looks, without their filters, and without those that need a file of the case."""
+    looks = "; ".join(re.findall(r"\*\*Look:\*\* `([^`]+)`", (ROOT / "docs" / "alerts.md").read_text()))
+    found = {each.partition(" | ")[0] for each in looks.split("; ") if not re.search(r"\b(ID|FILE)\b", each)}
+    assert len(found) > 20
+    return sorted(each.replace("VHOST", VHOST).replace("QUEUE", "dispatch.00") for each in found)

@@ -1,0 +1,98 @@
+"""A site on the box's Kubernetes, as deploy/README.md makes one."""
+
+import json
+import re
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final, TypeVar
+
+import msgspec
+
+from tests.deployed.box import ROOT, Box
+from tests.deployed.documents import commands
+from tests.deployed.traffic import Outcome
+from tests.support.waiting import wait_until
+
+PATIENCE_SECONDS: Final = 420.0
+ADDRESS: Final = "mq.example.org"
+MESSAGES: Final = 20
+_T = TypeVar("_T")
+
+
+def eventually(what: str, test: Callable[[], _T | None]) -> _T:
+    """Wait as `wait_until` does, with a pause: each look starts a program in a pod."""
+
+    def look() -> _T | None:
+        if not (found := test()):
+            time.sleep(3)
+        return found
+
+    return wait_until(what, look, PATIENCE_SECONDS)
+
+
+class Site:
+    def __init__(self, box: Box) -> None:
+        self.box = box
+        self.folder = box.checkout / "deploy" / "kubernetes" / "site"
+
+    def run(self, script: str) -> str:
+        """Run commands in the site's folder, in a shell that has read commands.sh."""
+        return self.box.run(f'cd "{self.folder}"; . ../../commands.sh kubernetes\n{script}')
+
+    def install(self) -> None:
+        """Follow "Monday" as a pilot, on a platform that collects logs itself."""
+        self.box.run(commands("cp -r"))
+        self.edit("kustomization.yaml", "components/logs", "components/pilot")
+        self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")
+        self.box.run(f'cd "{self.folder}"\n{commands("pilot.sh")}')
+        self.run(commands("create secret"))
+        self.run("kubectl label namespace hubex pod-security.kubernetes.io/enforce=restricted")
+        self.run(commands("# the first start"))
+
+    def edit(self, file: str, pattern: str, replacement: str) -> None:
+        text, count = re.subn(pattern, replacement, (self.folder / file).read_text())
+        assert count == 1, pattern
+        (self.folder / file).write_text(text)
+
+    def health(self) -> dict[str, Any]:
+        """Return the report of `hubex health`, or nothing while its pod is away."""
+        found: dict[str, Any] = json.loads(self.run("hubex health --json || true") or "{}")
+        return found
+
+    def wait_whole(self) -> None:
+        """Wait until health says UP. The broker must then agree: each queue has its three members, and all run."""
+        report: dict[str, Any] = {}
+        try:
+            eventually("health says UP", lambda: report.update(self.health()) or report.get("health") == "UP")
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {[e for e in report.get('parts', ()) if e['health'] != 'UP']}") from None
+        for vhost in self.run("rabbitmqctl -s list_vhosts").split():
+            listed = self.run(f"rabbitmqctl -q list_queues -p {vhost} name type online --formatter json")
+            short = [each for each in json.loads(listed) if each["type"] != "classic" and len(each["online"]) != 3]
+            assert short == [], "health says UP"
+
+    @contextmanager
+    def traffic(self) -> Iterator[Callable[[], None]]:
+        """Send under the ledger during the block. Yield a function that waits for more messages to arrive."""
+        self.run(f"""address=$(kubectl get service broker-clients --output 'jsonpath={{.spec.clusterIP}}')
+            rm /etc/hosts; printf '127.0.0.1 localhost\\n%s {ADDRESS}\\n' $address >/etc/hosts""")
+        tls = self.folder.parent / "components" / "pilot" / "made" / "tls"
+        with self.box.start(f'cd "{ROOT}"; exec python -m tests.deployed.traffic {ADDRESS} "{tls}"') as process:
+
+            def arrived() -> int:
+                assert process.stdin and process.stdout
+                print(file=process.stdin, flush=True)
+                return int(process.stdout.readline())
+
+            def passes() -> None:
+                wanted = arrived() + MESSAGES
+                wait_until("messages pass", lambda: arrived() >= wanted, PATIENCE_SECONDS)
+
+            passes()
+            yield passes
+            passes()
+            outcome = msgspec.json.decode(process.communicate()[0], type=Outcome)
+        verdict = outcome.verdict
+        print(f"{verdict.confirmed} confirmed, {verdict.lost} lost, longest gap {outcome.longest_gap_seconds:.0f} s")
+        assert verdict.ok, verdict

@@ -1,0 +1,64 @@
+"""deploy/compose.yaml on a real Docker engine."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.deployed import images
+from tests.deployed.box import RIG, Box, fresh_box
+from tests.deployed.documents import VERSION, VHOST, first_looks
+from tests.deployed.site import eventually
+
+EXEC = "docker compose exec -T administration"
+CLIENT = "fr.health.hub.samu052"
+
+
+def is_up(box: Box) -> bool:
+    return box.run(f"{EXEC} hubex health || true").startswith("UP\n")
+
+
+@pytest.fixture(scope="module")
+def box(image: Path) -> Iterator[Box]:
+    hub, others = images.archive("hub", {f"hubex:{VERSION}": image}), images.stand_ins()
+    with fresh_box() as made:
+        made.environment["COMPOSE_FILE"] = "deploy/compose.yaml"
+        made.run(f'"{RIG}/docker.sh" "{others}" "{hub}"; docker compose --profile monitoring up --detach')
+        eventually("health says UP", lambda: is_up(made))
+        yield made
+
+
+def test_the_pages_answer_and_prometheus_reads_everything(box: Box) -> None:
+    def jobs() -> set[tuple[str, str]]:
+        targets = json.loads(box.run("curl -fsS 127.0.0.1:9090/api/v1/targets"))["data"]["activeTargets"]
+        return {(each["labels"]["job"], each["health"]) for each in targets}
+
+    box.run("curl -fsS --retry 20 --retry-all-errors 127.0.0.1:9449/ 127.0.0.1:9419/readyz")
+    eventually("all are read", lambda: {(job, "up") for job in ("hubex", "hubex-watch", "rabbitmq")} <= jobs())
+
+
+def test_the_runbooks_first_looks_work(box: Box) -> None:
+    for command in first_looks():
+        box.run(f". deploy/commands.sh compose; {command}")
+
+
+def test_a_revoked_certificate_is_refused_also_when_its_client_is_not_blocked(box: Box) -> None:
+    send = f"{EXEC} env HUBEX_DIRECTORY__CLIENTS_CERTIFICATES=old hubex send - --as {CLIENT} --fresh <sample.json"
+    box.run(f"""{EXEC} hubex clients add {CLIENT} --editor X --format json --naming in-out --vhost {VHOST} --test |
+            grep '^{{' >sample.json
+        {EXEC} sh -ec 'hubex pki issue {CLIENT}; mkdir old; cp tls/clients/{CLIENT}.pem old'
+        {send}
+        {EXEC} sh -ec 'hubex pki revoke {CLIENT}; hubex clients unblock {CLIENT}'""")
+    assert "revoked" in box.run(f"! {send} 2>&1").lower()
+
+
+def test_a_broker_that_ends_is_started_again_and_knows_its_memory(box: Box) -> None:
+    started = "docker inspect --format '{{.State.StartedAt}}' hubex-broker-1"
+    before = box.run(started)
+    box.run("kill -KILL $(docker inspect --format '{{.State.Pid}}' hubex-broker-1)")
+    eventually("it is started again", lambda: box.run(started) != before)
+    box.run("until docker compose exec -T broker rabbitmqctl await_startup; do sleep 2; done")
+    eventually("health says UP", lambda: is_up(box))
+    status = json.loads(box.run("docker compose exec -T broker rabbitmq-diagnostics status --formatter json"))
+    assert status["vm_memory_high_watermark_limit"] == int(0.6 * 4 * 2**30)

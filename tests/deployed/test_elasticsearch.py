@@ -1,0 +1,211 @@
+"""The log in a real Elasticsearch: the index template, rsyslog as deploy/elk configures it, and what health asks."""
+
+import json
+import signal
+import socket
+import subprocess
+from collections.abc import Iterator
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from router.observe.audit import Audit
+from router.observe.logs import EventLog
+from router.observe.person import Person, Source
+from router.observe.shipping import newest_shipped
+from router.settings.sections import ElasticsearchConfig
+from tests.deployed.box import CACHE, IN_RIG, outside
+from tests.deployed.elasticsearch import ELK, Elasticsearch, running
+from tests.support.relay import Relay
+from tests.support.waiting import wait_until
+from tests.unit.admin.trace.making import passed
+
+PATIENCE_SECONDS = 120.0
+RSYSLOGD = 'rsyslogd -M "$LD_LIBRARY_PATH/rsyslog"'
+
+
+class Rsyslog:
+    """rsyslogd of our own with the deployed configuration: other places, another port, in a hurry."""
+
+    def __init__(self, folder: Path, log: Path, port: int) -> None:
+        self._folder = folder
+        text = (ELK / "rsyslog.conf").read_text(encoding="utf-8")
+        for deployed, ours in (
+            ("/var/log/hubex/hub.log", str(log)),
+            ("/var/log/hubex-audit.log", str(log.with_name("hubex-audit.log"))),
+            ("/var/spool/rsyslog", str(folder)),
+            ('serverport="9200"', f'serverport="{port}"'),
+            ('action.resumeInterval="5"', 'action.resumeInterval="1"'),
+            ('action.resumeIntervalMax="5"', 'action.resumeIntervalMax="1"'),
+        ):
+            assert deployed in text, deployed
+            text = text.replace(deployed, ours)
+        self._config = folder / "rsyslog.conf"
+        self._config.write_text(f'global(workDirectory="{folder}")\n{text}', encoding="utf-8")
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def check(self) -> None:
+        outside(f"{RSYSLOGD} -N1 -f {self._config}")
+
+    def start(self) -> None:
+        with (self._folder / "rsyslogd.txt").open("ab") as output:
+            script = f"{IN_RIG}exec {RSYSLOGD} -n -f {self._config} -i {self._folder / 'pid'}"
+            command = ["env", f"CACHE={CACHE}", "bash", "-c", script]
+            self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+
+    def stop(self) -> None:
+        if self._process is not None:
+            self._process.send_signal(signal.SIGTERM)
+            try:
+                self._process.wait(30)
+            except subprocess.TimeoutExpired:
+                self._process.kill()
+                self._process.wait()
+            self._process = None
+
+    def wait_queued(self, lines: int) -> None:
+        """Until so many lines wait on disk."""
+        wait_until(
+            f"{lines} lines on disk",
+            lambda: sum(file.read_bytes().count(b"@timestamp") for file in self._folder.glob("hubex-elk.0*")) >= lines,
+            PATIENCE_SECONDS,
+        )
+
+    def said(self) -> str:
+        return (self._folder / "rsyslogd.txt").read_text()
+
+
+@pytest.fixture(scope="module")
+def server(programs: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Elasticsearch]:
+    with running(tmp_path_factory.mktemp("elasticsearch")) as started:
+        yield started
+
+
+@pytest.fixture
+def store(server: Elasticsearch) -> Elasticsearch:
+    server.ask("DELETE", "hubex-logs-*")
+    return server
+
+
+@pytest.fixture
+def line(store: Elasticsearch) -> Iterator[Relay]:
+    """The way from rsyslog to the store."""
+    with Relay() as relay:
+        relay.target = store.port
+        yield relay
+
+
+@pytest.fixture
+def rsyslog(tmp_path: Path, line: Relay) -> Iterator[Rsyslog]:
+    (tmp_path / "spool").mkdir()
+    made = Rsyslog(tmp_path / "spool", tmp_path / "hub.log", line.port)
+    yield made
+    made.stop()
+    refused = tmp_path / "spool" / "hubex-elk-refused.json"
+    assert not refused.exists() or refused.read_text() == ""
+
+
+def write(log: Path, first: int, count: int) -> None:
+    """Write the lines of `count` messages, numbered from `first`."""
+    lines = EventLog(str(log), worker=0)
+    for number in range(first, first + count):
+        for event in passed(f"a_{number}"):
+            lines.event(event)
+        lines.flush()
+    assert lines.close(30.0) and lines.lost_lines == 0
+
+
+def rotate(log: Path) -> None:
+    """As logrotate does."""
+    for number in (8, 7, 6, 5, 4, 3, 2, 1):
+        old = log.with_name(f"{log.name}.{number}")
+        if old.exists():
+            old.rename(log.with_name(f"{log.name}.{number + 1}"))
+    log.rename(log.with_name(f"{log.name}.1"))
+
+
+def wait_for(store: Elasticsearch, rsyslog: Rsyslog, count: int) -> None:
+    wanted = {(f"a_{number}", action) for number in range(count) for action in ("received", "forwarded")}
+
+    def here() -> bool:
+        return wanted <= {(found["hubex.distribution_id"], found["event.action"]) for found in store.documents()}
+
+    try:
+        wait_until(f"{len(wanted)} lines in the store", here, PATIENCE_SECONDS)
+    except AssertionError as error:
+        raise AssertionError(f"{error}: {len(store.documents())} came\n{rsyslog.said()}") from None
+
+
+def nested(flat: dict[str, Any]) -> dict[str, Any]:
+    """Return a line as Filebeat's `expand_keys` stores it."""
+    document: dict[str, Any] = {}
+    for key, value in flat.items():
+        *above, name = key.split(".")
+        place = document
+        for each in above:
+            place = place.setdefault(each, {})
+        place[name] = value
+    return document
+
+
+@pytest.mark.parametrize("form", [dict, nested])
+def test_flat_and_nested_lines_are_found_alike(store: Elasticsearch, tmp_path: Path, form: Any) -> None:
+    settings, host = ElasticsearchConfig(url=store.url), socket.gethostname()
+    assert newest_shipped(settings, host) is None
+    write(log := tmp_path / "hub.log", 0, 2)
+    Audit(tmp_path / "audit.log", Person("jo", Source.LOGIN), str(log)).note("clients add", changes=["one", "two"])
+    lines = [json.loads(text) for text in log.read_text().splitlines()]
+    later = lines[0] | {"@timestamp": "2999-01-01T00:00:00Z", "host.name": "another", "hubex.distribution_id": "b"}
+    for each in (*lines, later):
+        store.ask("POST", "hubex-logs-2026.01.02/_doc?refresh", form(each))
+    assert store.documents({"term": {"hubex.distribution_id": "a_1"}}) == list(map(form, lines[2:4]))
+    assert store.documents({"term": {"user.name": "jo"}}) == [form(lines[-1])]
+    newest = max(datetime.fromisoformat(each["@timestamp"]) for each in lines)
+    assert newest_shipped(settings, host) == newest
+
+
+def test_every_line_arrives_as_it_is_and_others_do_not(tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch) -> None:
+    rsyslog.check()
+    log = tmp_path / "hub.log"
+    write(log, 0, 5)
+    with log.open("ab") as file:
+        file.write(b'a line of another program\n{"at":1}\n')
+    rsyslog.start()
+    wait_for(store, rsyslog, 5)
+    rotate(log)
+    write(log, 5, 5)
+    wait_for(store, rsyslog, 10)
+    written = [json.loads(text) for text in (tmp_path / "hub.log.1").read_bytes().splitlines() if b"@timestamp" in text]
+    assert store.documents()[:10] == written and len(store.documents()) == 20
+    assert list(store.ask("GET", "hubex-logs-*")) == ["hubex-logs-2026.01.02"]
+
+
+def test_a_long_audit_entry_arrives_whole(tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch) -> None:
+    changes = [f"{number} {'x' * 150}" for number in range(160)]
+    audit = Audit(tmp_path / "audit.log", Person("jo", Source.LOGIN), str(tmp_path / "hubex-audit.log"))
+    audit.note("topology apply", changes=changes, directory=changes)
+    rsyslog.start()
+    wait_until("ten lines in the store", lambda: len(store.documents()) == 10, PATIENCE_SECONDS)
+    assert [change for found in store.documents() for change in found["labels"]["changes"]] == changes
+
+
+def test_a_store_that_is_away_holds_nothing_up_and_loses_nothing(
+    tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch, line: Relay
+) -> None:
+    """Away from the start, while the log is rotated twice; then away once more."""
+    log = tmp_path / "hub.log"
+    line.target = 0
+    rsyslog.start()
+    for rotation in range(3):
+        write(log, 800 * rotation, 800)
+        rsyslog.wait_queued(1600 * (rotation + 1))
+        rotate(log)
+    line.target = store.port
+    wait_for(store, rsyslog, 2400)
+    line.target = 0
+    line.cut()
+    write(log, 2400, 500)
+    line.target = store.port
+    wait_for(store, rsyslog, 2900)

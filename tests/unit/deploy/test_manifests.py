@@ -1,0 +1,166 @@
+"""Quick checks of deploy/kubernetes and deploy/compose.yaml, above all of what tests/deployed cannot show: limits,
+network policies, and the components whose programs it lacks."""
+
+import re
+import tomllib
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+from urllib.parse import urlsplit
+
+import kubernetes_validate
+import pytest
+
+from router.process.machine import UNSETTLED_MAX_BYTES, needed_bytes
+from router.settings.config import Config, load_config
+from router.settings.directory_file import read_directory_file
+from tests.support.deployment import DEPLOY, RUNBOOKS, Cluster, Object, built
+from tests.support.needs import KUSTOMIZE, need
+from tests.support.network_policies import may_reach
+from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load
+
+pytestmark = pytest.mark.covers(
+    "deploy/kubernetes", "deploy/compose.yaml", "deploy/rabbitmq", "deploy/prometheus", "router/settings"
+)
+
+VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["project"]["version"]
+KUBERNETES: Final = "1.37"
+EXAMPLE: Final = DEPLOY / "kubernetes" / "example"
+COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", "revocation-lists", "prometheus-operator", "grafana")
+NAME: Final = "app.kubernetes.io/name"
+JOBS: Final = [job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job]
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Cluster:
+    need(KUSTOMIZE)
+    return built(tmp_path_factory.mktemp("kubernetes"), "example", "revocation-lists", "prometheus-operator", "grafana")
+
+
+def environment(container: Object) -> dict[str, str]:
+    return {each["name"]: each["value"] for each in container.get("env", ()) if "value" in each}
+
+
+def configuration(container: Object) -> Config:
+    variables = {name: value for name, value in environment(container).items() if "__" in name}
+    return load_config(EXAMPLE / "hubex.toml", variables)
+
+
+def ports(site: Cluster, pod: str) -> dict[str, int]:
+    listed = (port for name, each in site.containers() if name == pod for port in each.get("ports", ()))
+    return {port["name"]: port["containerPort"] for port in listed}
+
+
+def test_each_object_is_one_that_kubernetes_takes(site: Cluster) -> None:
+    assert len(site.objects) > 40
+    for each in site.objects:
+        if not each["apiVersion"].startswith("monitoring.coreos.com/"):
+            kubernetes_validate.validate(each, KUBERNETES, strict=True)
+
+
+@pytest.mark.parametrize("component", COMPONENTS)
+def test_a_component_needs_no_other(component: str, tmp_path: Path) -> None:
+    need(KUSTOMIZE)
+    assert built(tmp_path, "base", component).objects
+
+
+def test_images_are_pinned_and_the_same_in_both(site: Cluster) -> None:
+    versions: dict[str, set[str]] = {}
+    for each in (*dict(load(DEPLOY / "compose.yaml")["services"]).values(), *(e for _, e in site.containers())):
+        program, _, version = each["image"].rpartition("/")[2].partition(":")
+        versions.setdefault(program, set()).add(version)
+    assert versions["hubex"] == {VERSION}
+    for program, (version,) in versions.items():
+        assert re.match(r"v?\d+\.\d+\.\d+", version), program
+
+
+def test_a_router_has_no_secret_but_its_own(site: Cluster) -> None:
+    (volume,) = dict(site.pods())["router"]["spec"]["volumes"]
+    secrets = [source["secret"] for source in volume["projected"]["sources"] if "secret" in source]
+    files = {item["path"] for secret in secrets for item in secret["items"]}
+    assert files == {"tls/ca.pem", "tls/hubex-router.pem", "monitor.password"}
+    services = load(DEPLOY / "compose.yaml")["services"]
+    assert services["router"]["volumes"] == ["router:/etc/hubex:ro", "packs:/packs:ro"]
+    (copied,) = re.findall(r"cp (?:--parents )?(.*) /router\n", services["certificates"]["entrypoint"][-1])
+    assert set(copied.split()) == files
+
+
+def test_a_router_has_the_memory_and_the_time_that_it_asks_for(site: Cluster) -> None:
+    pod = dict(site.pods())["router"]["spec"]
+    (router,) = pod["containers"]
+    config, directory = configuration(router), read_directory_file(EXAMPLE / "clients.toml").content
+    workers, in_hand = config.workers.count, config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
+    limit_bytes = int(router["resources"]["limits"]["memory"].removesuffix("Mi")) * 2**20
+    assert workers and needed_bytes(workers, len(directory.vhosts), in_hand) <= limit_bytes
+    assert pod["terminationGracePeriodSeconds"] > config.workers.drain_seconds + 5
+    scaler = site.get("HorizontalPodAutoscaler", "router")["spec"]
+    assert 2 <= scaler["minReplicas"] < scaler["maxReplicas"] * workers <= directory.shards
+
+
+def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
+    """Yield the pod, host and port of all that the configurations name."""
+    for pod, container in site.containers():
+        urls = [value for name, value in environment(container).items() if name.startswith("ELASTICSEARCH_")]
+        if "/hubex:" in container["image"]:
+            config = configuration(container)
+            urls += [config.management.url, config.elasticsearch.url]
+            yield pod, config.broker.host, config.broker.port
+            if pod == "administration":
+                yield pod, config.http.host, config.http.port
+        yield from ((pod, urlsplit(url).hostname, urlsplit(url).port) for url in urls)
+    for job in JOBS:
+        for target in job["dns_sd_configs"]:
+            yield from (("monitoring", name, target["port"]) for name in target["names"])
+
+
+def test_whoever_is_asked_is_there_and_may_be_reached_and_nobody_else(site: Cluster) -> None:
+    pods = {name: template["metadata"]["labels"] for name, template in site.pods()}
+    questions = set(asked(site))
+    assert len(questions) > 10
+    for pod, host, port in questions:
+        assert host and port
+        service = site.get("Service", host)["spec"]
+        (name,) = (name for name, labels in pods.items() if service["selector"].items() <= labels.items())
+        assert port in ports(site, name).values() and port in {each["port"] for each in service["ports"]}, host
+        assert may_reach(site, pods[pod], pods[name], port), (pod, host, port)
+        assert port == 5671 or not may_reach(site, {NAME: "stranger"}, pods[name], port), (host, port)
+    assert all(may_reach(site, pods["broker"], pods["broker"], port) for port in (4369, 25672, 35682))
+    for port in (5671, 15671, 15690):
+        assert may_reach(site, pods["balancer"], pods["broker"], port)
+        assert not may_reach(site, {NAME: "stranger"}, pods["broker"], port), "nobody passes by the balancer"
+
+
+def test_every_page_of_an_ingress_has_a_service_and_a_login(site: Cluster) -> None:
+    for ingress in site.all("Ingress"):
+        (rule,) = ingress["spec"]["rules"]
+        (path,) = rule["http"]["paths"]
+        service = path["backend"]["service"]
+        named = {port["name"] for port in site.get("Service", service["name"])["spec"]["ports"]}
+        assert service["port"]["name"] in named and ingress["spec"]["tls"][0]["hosts"] == [rule["host"]]
+        assert service["name"] == "test-interface", "it has a login of its own"
+
+
+def test_the_operator_reads_what_prometheus_reads(site: Cluster) -> None:
+    monitored = {
+        each["relabelings"][0]["replacement"]: (
+            ports(site, monitor["spec"]["selector"]["matchLabels"][NAME])[each["port"]],
+            each.get("path"),
+            each.get("params"),
+        )
+        for monitor in site.all("PodMonitor")
+        for each in monitor["spec"]["podMetricsEndpoints"]
+    }
+    assert monitored == {
+        job["job_name"]: (job["dns_sd_configs"][0]["port"], job.get("metrics_path"), job.get("params")) for job in JOBS
+    }
+
+
+def test_the_operator_has_the_same_rules_and_grafana_the_same_dashboards(site: Cluster) -> None:
+    for file in {PROMETHEUS / "recording.yml", *PROMETHEUS.glob("alerts/*")} - {PROMETHEUS / "alerts/monitoring.yml"}:
+        wanted = load(file)
+        for rule in (rule for group in wanted["groups"] for rule in group["rules"] if "alert" in rule):
+            told = rule["annotations"]
+            told["runbook_url"] = told["runbook_url"].replace("{{ $externalLabels.runbooks }}", RUNBOOKS)
+        assert site.get("PrometheusRule", f"hubex-{file.stem}")["spec"] == wanted
+    dashboards = {file.name: file.read_text() for file in (DEPLOY / "grafana").glob("*.json")}
+    assert site.get("ConfigMap", "hubex-dashboards")["data"] == dashboards
