@@ -26,4 +26,6 @@ def first_looks() -> list[str]:
     looks = "; ".join(re.findall(r"\*\*Look:\*\* `([^`]+)`", (ROOT / "docs" / "alerts.md").read_text()))
     found = {each.partition(" | ")[0] for each in looks.split("; ") if not re.search(r"\b(ID|FILE)\b", each)}
     assert len(found) > 20
+    # Finding nothing is exit code 1.
+    found = {f"{each} || [ $? = 1 ]" if each.startswith("hubex trace") else each for each in found}
     return sorted(each.replace("VHOST", VHOST).replace("QUEUE", "dispatch.00") for each in found)

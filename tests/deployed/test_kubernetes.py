@@ -80,7 +80,8 @@ def test_the_cron_job_brings_a_revocation_to_the_broker(site: Site) -> None:
     made = "../components/pilot/made"
     site.edit("kustomization.yaml", "components/pilot", "components/pilot, ../components/revocation-lists")
     site.run("kubectl apply -k .")
-    site.run(f"cd {made}; command hubex pki issue {GONE} --folder tls; command hubex pki revoke {GONE} --folder tls")
+    # Outside the cluster `revoke` cannot block the client, and fails for that: only the list can shut it out.
+    site.run(f"cd {made}; command hubex pki issue {GONE} --folder tls; ! command hubex pki revoke {GONE} --folder tls")
     login = f"""address=$(kubectl get service broker --output 'jsonpath={{.spec.clusterIP}}')
         timeout 5 openssl s_client -quiet -connect $address:5671 -cert {made}/tls/clients/{GONE}.pem 2>&1 || true"""
     assert "revoked" not in site.run(login)
