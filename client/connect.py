@@ -40,6 +40,8 @@ from router.settings.tls import HUNG_UP, Tell, TlsFiles, broker_tls, client_tls,
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
 RPC_TIMEOUT_SECONDS: Final = 10.0
 CLOSE_TIMEOUT_SECONDS: Final = 2.0
+CLIENT_NAME_PREFIX: Final = "hubex client "
+"""Begins the name of each connection that hubex opens as a client."""
 _NOT_ALLOWED: Final = 530
 _REFUSED: Final = 403
 _MISSING: Final = 404
@@ -131,7 +133,7 @@ def client_login(config: Config, client_id: str, vhost: str) -> Login:
 
     Raises SettingsError, or ClientError if this machine has neither.
     """
-    name = f"hubex client {client_id}"
+    name = CLIENT_NAME_PREFIX + client_id
     if (tls := client_tls(config, client_id)) is not None:
         return _login(config, vhost, client_id, "", name, tls)
     password = config.directory.clients_password()

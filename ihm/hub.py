@@ -8,7 +8,6 @@ from ihm.history import History
 from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
-from ihm.recette.runner import Runner
 from ihm.robot.partner import Robots
 from validators import Pack
 
@@ -21,7 +20,6 @@ class Hub(Struct):
     access: Access
     mailboxes: Mailboxes
     robots: Robots
-    recette: Runner
     following: Following
     overview: Overview
     packs: dict[str, Pack]

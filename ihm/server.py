@@ -22,7 +22,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from client.connect import ClientError
-from ihm import api
+from ihm import api, robot_api
 from ihm.access import Access
 from ihm.body_limit import BodyLimit
 from ihm.following import Following
@@ -37,7 +37,6 @@ from ihm.recette import api as recette_api
 from ihm.recette.runner import Runner
 from ihm.recette.store import Store
 from ihm.requests import ApiError
-from ihm.robot import api as robot_api
 from ihm.robot.partner import Robots
 from ihm.specs import serving
 from ihm.specs.site import Site
@@ -149,9 +148,10 @@ def application(config: Config) -> Starlette:
         exception_handlers={HTTPException: _wrong, ClientError: _broker_away},
         lifespan=living,
     )
+    app.state.recette = recette
     app.state.specifications = Site(config, parties.vhosts)
     app.state.hub = Hub(
-        parties, history, access, mailboxes, robots, recette, following, Overview(config, monitor_of(config)), by_name
+        parties, history, access, mailboxes, robots, following, Overview(config, monitor_of(config)), by_name
     )
     return app
 

@@ -1,10 +1,10 @@
 """A client's connection sheet: the values that its editor must configure, and which first steps already work."""
 
 from contextlib import suppress
-from typing import Final
 
 from msgspec import Struct
 
+from client.connect import CLIENT_NAME_PREFIX
 from client.send import publish_key
 from ihm.history import Software
 from ihm.parties import Party
@@ -14,9 +14,6 @@ from router.core.clients import Format
 from router.core.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
 from router.settings.sections import host_and_port
-
-OUR_CONNECTIONS: Final = "hubex client "
-"""What the names of `client.connect.client_login` begin with."""
 
 
 def facts(config: Config, party: Party, robot: str) -> list[tuple[str, str]]:
@@ -57,7 +54,7 @@ def software_connection(config: Config, party: Party) -> tuple[str, int]:
         own = set()
         for connection in api.get("connections"):
             properties = connection.get("client_properties") or {}
-            is_ours = str(properties.get("connection_name")).startswith(OUR_CONNECTIONS)
+            is_ours = str(properties.get("connection_name")).startswith(CLIENT_NAME_PREFIX)
             if connection.get("user") == party.client.id and connection.get("vhost") == party.vhost and not is_ours:
                 secured = "TLS" if connection.get("ssl") else "sans TLS / no TLS"
                 by = " ".join(filter(None, (properties.get("product"), properties.get("version"), f"({secured})")))

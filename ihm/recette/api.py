@@ -26,6 +26,7 @@ from ihm.recette import run as rules
 from ihm.recette.book import Book, own_book, read_book
 from ihm.recette.offer import connected_software, offer, stages_of
 from ihm.recette.run import Attempt, Run
+from ihm.recette.runner import Runner
 from ihm.recette.values import Kind, Mark
 from ihm.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, playable_of
 from router.observe.audit import Audit
@@ -72,9 +73,14 @@ def _lang(request: Request) -> Lang:
     return "en" if request.query_params.get("lang") == "en" else "fr"
 
 
-def _books(hub: Hub, party: Party) -> list[Book]:
-    own = own_book(hub.packs["v3"])
-    books = [*([own] if own else []), *hub.recette.store.books(party.client.id)]
+def _runner(request: Request) -> Runner:
+    runner: Runner = request.app.state.recette
+    return runner
+
+
+def _books(request: Request, party: Party) -> list[Book]:
+    own = own_book(hub_of(request).packs["v3"])
+    books = [*([own] if own else []), *_runner(request).store.books(party.client.id)]
     return list({book.edition.key: book for book in reversed(books)}.values())[::-1]
 
 
@@ -83,8 +89,8 @@ def _described(request: Request, hub: Hub, run: Run) -> view.View:
     return view.describe(run, models, _lang(request))
 
 
-def _run(hub: Hub, party: Party, identifier: str) -> Run:
-    if (run := hub.recette.store.run(party.client.id, identifier)) is None:
+def _run(request: Request, party: Party, identifier: str) -> Run:
+    if (run := _runner(request).store.run(party.client.id, identifier)) is None:
         raise ApiError(404, "Ce client n'a pas ce passage.", "This client has no such run.")
     return run
 
@@ -95,7 +101,7 @@ async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
 
 async def cases(request: Request, hub: Hub, party: Party) -> Response:
     """List the books, with where each case is played and how it ended last."""
-    stages, last = await stages_of(hub, party), hub.recette.store.last_runs(party.client.id)
+    stages, last = await stages_of(party, hub.parties, hub.robots), _runner(request).store.last_runs(party.client.id)
 
     def listed(book: Book, number: int) -> view.View:
         case, where = book.cases[number], offer(book.cases[number], stages)
@@ -106,7 +112,7 @@ async def cases(request: Request, hub: Hub, party: Party) -> Response:
     books = [
         {"key": book.edition.key, **msgspec.structs.asdict(book.edition)}
         | {"cases": [listed(book, number) for number in range(len(book.cases))]}
-        for book in _books(hub, party)
+        for book in _books(request, party)
     ]
     return answer({"books": books})
 
@@ -122,23 +128,23 @@ async def upload(request: Request, hub: Hub, party: Party) -> Response:
     if book is None:
         said = "\n".join([f"{each.place}: {each.text}" for each in findings if each.is_error][:50])
         raise ApiError(422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}")
-    hub.recette.store.add_book(book, party.client.id)
+    _runner(request).store.add_book(book, party.client.id)
     return answer({"key": book.edition.key})
 
 
 async def start(request: Request, hub: Hub, party: Party) -> Response:
     """Begin a run of a case. From now on software plays the client."""
     asked, guest = await body_of(request, _Start), guest_of(request)
-    book = next((each for each in _books(hub, party) if each.edition.key == asked.book), None)
+    book = next((each for each in _books(request, party) if each.edition.key == asked.book), None)
     if book is None or asked.number >= len(book.cases):
         raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
     case = book.cases[asked.number]
-    if not (where := offer(case, await stages_of(hub, party))).partner:
+    if not (where := offer(case, await stages_of(party, hub.parties, hub.robots))).partner:
         raise ApiError(409, *where.why)
     connected_as = (await _software(hub, party) or {}).get(where.vhost, "")
     if hub.mailboxes.player(party) is not Player.SOFTWARE:
         await hub.mailboxes.set_player(party, Player.SOFTWARE)
-    earlier = (run.software for run in hub.recette.store.latest(party.client.id, 1) if run.is_attended)
+    earlier = (run.software for run in _runner(request).store.latest(party.client.id, 1) if run.is_attended)
     run = Run(
         *(secrets.token_hex(8), party.client.id, where.partner, where.vhost, where.pack, book.edition, asked.number),
         *(case, [Attempt() for _ in case.steps], time.time(), asked.timeout_seconds, asked.is_attended),
@@ -148,7 +154,7 @@ async def start(request: Request, hub: Hub, party: Party) -> Response:
         people=[guest.name],
     )
     Audit.of(hub.parties.config, guest.person).note("ihm recette", guest=guest.name, client=run.client, id=run.id)
-    hub.recette.start(run)
+    _runner(request).start(run)
     return answer(_described(request, hub, run))
 
 
@@ -160,28 +166,30 @@ async def follow(request: Request, hub: Hub, party: Party) -> Response:
 
     def find() -> Run | None:
         if identifier == "current":
-            return next(iter(hub.recette.store.open_runs(party.client.id)), None)
-        return _run(hub, party, identifier)
+            return next(iter(_runner(request).store.open_runs(party.client.id)), None)
+        return _run(request, party, identifier)
 
-    why_away = hub.recette.why_away
+    why_away = _runner(request).why_away
     with suppress(TimeoutError):
         async with asyncio.timeout(WAIT_SECONDS):
-            while (0.0 if (run := find()) is None else run.changed_at) <= after and why_away == hub.recette.why_away:
-                await hub.recette.more.wait()
+            while (0.0 if (run := find()) is None else run.changed_at) <= after and why_away == _runner(
+                request
+            ).why_away:
+                await _runner(request).more.wait()
     guest_of(request)  # the invitation may have ended meanwhile
     if (run := find()) is None:
         return answer(None)
     if identifier != "current":
-        hub.recette.keep_alive(run)
-    return answer(_described(request, hub, run) | {"hub_away": hub.recette.why_waiting(run)})
+        _runner(request).keep_alive(run)
+    return answer(_described(request, hub, run) | {"hub_away": _runner(request).why_waiting(run)})
 
 
 async def act(request: Request, hub: Hub, party: Party) -> Response:
     """Change a run as a person asks."""
     asked, name, identifier = await body_of(request, _Action), guest_of(request).name, request.path_params["run"]
-    is_unknown = asked.action == "go" and not _run(hub, party, identifier).connected_as
+    is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
     connected = (await _software(hub, party) if is_unknown else None) or {}
-    run = _run(hub, party, identifier)
+    run = _run(request, party, identifier)
     if asked.action != "close" and (run.is_closed or not run.is_attended):
         raise ApiError(409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed.")
     if asked.step >= len(run.attempts):
@@ -194,15 +202,15 @@ async def act(request: Request, hub: Hub, party: Party) -> Response:
     elif asked.action == "close":
         run.is_closed = True
     elif asked.action == "resend" and step.type == "receive" and attempt.began_at:
-        hub.recette.send_again(run, asked.step)
+        _runner(request).send_again(run, asked.step)
     else:
         if asked.action == "redo":
             rules.reset(run, asked.step)
-        hub.recette.go_to(run, asked.step)
+        _runner(request).go_to(run, asked.step)
     run.connected_as = run.connected_as or connected.get(run.vhost, "")
     run.people = list(dict.fromkeys((*run.people, name)))
-    hub.recette.save(run)
-    return answer(_described(request, hub, run) | {"hub_away": hub.recette.why_waiting(run)})
+    _runner(request).save(run)
+    return answer(_described(request, hub, run) | {"hub_away": _runner(request).why_waiting(run)})
 
 
 def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
@@ -221,10 +229,10 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
 async def write_report(request: Request, hub: Hub, party: Party) -> Response:
     """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
     names = dict.fromkeys(name for each in request.query_params.getlist("run") for name in each.split(","))
-    runs = [_run(hub, party, identifier) for identifier in list(names)[:MOST_RUNS]]
+    runs = [_run(request, party, identifier) for identifier in list(names)[:MOST_RUNS]]
     if len(names) > MOST_RUNS or len({run.edition.key for run in runs}) != 1:
         raise ApiError(400, "Un rapport porte sur des passages d'un cahier.", "A report is about runs of one book.")
-    size = next((len(book.cases) for book in _books(hub, party) if book.edition.key == runs[0].edition.key), None)
+    size = next((len(book.cases) for book in _books(request, party) if book.edition.key == runs[0].edition.key), None)
     summary = await asyncio.to_thread(lambda: view.summarise([_described(request, hub, run) for run in runs], size))
     match request.path_params["form"]:
         case "json":

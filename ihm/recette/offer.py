@@ -6,11 +6,11 @@ from typing import Final
 
 from msgspec import Struct
 
-from ihm.hub import Hub
-from ihm.parties import Party
+from client.connect import CLIENT_NAME_PREFIX
+from ihm.parties import Parties, Party
 from ihm.players import Player
 from ihm.recette.book import Case
-from ihm.sheet import OUR_CONNECTIONS
+from ihm.robot.partner import Robots
 from router.broker.management import ManagementError, monitor_api
 from router.core.perimeter import MAY_LEAVE
 from router.core.vhosts import FIRE, Perimeter
@@ -38,13 +38,12 @@ class Offer(Struct, frozen=True):
     why: tuple[str, str] = ("", "")
 
 
-async def stages_of(hub: Hub, party: Party) -> list[Stage]:
+async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:
     """Return the client's stages, that of `party` first. Raises ClientError, SettingsError."""
-    parties = sorted(await hub.parties.of(party.client.id), key=lambda each: each.vhost != party.vhost)
     return [
-        Stage(each, (await hub.parties.directory(each.vhost)).perimeter, hub.parties.packs[each.vhost], robots)
-        for each in parties
-        if each.playable and each.client.receives_on(each.vhost) and (robots := await hub.robots.partners_of(each))
+        Stage(each, (await parties.directory(each.vhost)).perimeter, parties.packs[each.vhost], partners)
+        for each in sorted(await parties.of(party.client.id), key=lambda each: each.vhost != party.vhost)
+        if each.playable and each.client.receives_on(each.vhost) and (partners := await robots.partners_of(each))
     ]
 
 
@@ -87,7 +86,7 @@ def connected_software(config: Config, client_id: str, player: Player) -> dict[s
         return None
     for connection in (each for each in connections or () if each.get("user") == client_id):
         said = connection.get("client_properties") or {}
-        if player is Player.SOFTWARE or not str(said.get("connection_name")).startswith(OUR_CONNECTIONS):
+        if player is Player.SOFTWARE or not str(said.get("connection_name")).startswith(CLIENT_NAME_PREFIX):
             words = (str(said[name])[:80] for name in ("connection_name", "product", "version") if said.get(name))
             found[connection.get("vhost", "")] = " ".join(words) or "?"
     return None if connections is None else found
