@@ -184,7 +184,7 @@ class Runner:
             attempt = run.attempts[run.at if run.awaited is None else run.awaited]
             before = attempt.remarks
             for message in self._history.changed_since(heard, run.vhost, run.client):
-                is_refused = message.publisher == run.client and message.state is State.REFUSED
+                is_refused = message.publisher == run.client and message.state == State.REFUSED
                 if is_refused and message.at >= run.started_at and (status := self._history.status(message)):
                     french, _, english = (describe(status).cause or message.reason).partition(" / ")
                     texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
