@@ -69,7 +69,7 @@ export async function showRun(main, { api, home, runId, start }) {
   const different = (value) => html`<span>${value.label}</span>
     <span class="pair"><span><small>${say("attendu", "due")}</small>${value.why || text(value.due_text)}</span><span class="bad"><small>${say("reçu", "received")}</small>${text(value.received_text)}</span></span>
     ${marks(value, ["close"])}<code class="comment quiet">${value.path}</code>${comment(value)}`;
-  const folded = (values, french, english) => (values.length ? html`<details><summary>${values.length} ${say(french, english)}</summary>${list(values, plain)}</details>` : "");
+  const folded = (values, french, english) => (values.length ? html`<details><summary>${say(french, english)} (${values.length})</summary>${list(values, plain)}</details>` : "");
 
   function work(step) {
     const of = (kind) => step.values.filter((value) => value.kind === kind);
@@ -81,7 +81,7 @@ export async function showRun(main, { api, home, runId, start }) {
     }
     const count = of("different").length;
     return html`${step.sent_at ? html`<h3>${count ? `${count} ${say("différence", "difference")}${count > 1 ? "s" : ""}${say(" : corrigez et recommencez, ou acceptez (≈).", ": correct and start over, or let it pass (≈).")}` : say("Tout ce que votre logiciel a envoyé est juste.", "All that your software sent is right.")}</h3>` : ""}
-      ${list(of("different"), different)}${folded(of("equal"), "valeur(s) juste(s)", "equal value(s)")}${folded(of("extra"), "champ(s) en plus, sans faute", "extra field(s), which is no fault")}`;
+      ${list(of("different"), different)}${folded(of("equal"), "Valeurs justes", "Equal values")}${folded(of("extra"), "Champs en plus, sans faute", "Extra fields, which are no fault")}`;
   }
 
   function events(step) {
@@ -103,7 +103,7 @@ export async function showRun(main, { api, home, runId, start }) {
     // The one click that marks the rest also goes on, unless something is still missing or wrong.
     const finish = () => act({ action: "rest" }, () => (!isLast && ["conforme", "avec réserves"].includes(run.steps[at].verdict) ? go(at + 1) : focus("[aria-invalid=true], .next")()));
     render(html`<div class="recette run">
-        <div class="row top"><a href=${home} aria-label=${say("Tous les cas", "All cases")}>←</a><h1>${run.label}</h1><ol class="dots">${run.steps.map(dot)}</ol>
+        <div class="row top"><a href=${home}>${say("← Cas", "← Cases")}</a><h1>${run.label}</h1><ol class="dots">${run.steps.map(dot)}</ol>
           <span>${at + 1} ${say("sur", "of")} ${run.steps.length}</span><span class="push verdict-now">${verdict(run.verdict)}</span><a href=${report("html")}>${say("Rapport", "Report")}</a></div>
         <section class="stack step">
           <h2 tabindex="-1">${step.id} · ${step.type === "send" ? say("Votre logiciel envoie", "Your software sends") : say("Votre logiciel reçoit", "Your software receives")} ${step.model}</h2>

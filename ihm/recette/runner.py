@@ -30,6 +30,8 @@ from router.status.health import Health
 TICK_SECONDS: Final = 1.0
 LEFT_SECONDS: Final = 3600.0
 """A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
+_ENVELOPE: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
+"""The book's paths begin at the use case."""
 
 
 class Runner:
@@ -186,7 +188,9 @@ class Runner:
             for message in self._history.changed_since(heard, run.vhost, run.client):
                 is_refused = message.publisher == run.client and message.state == State.REFUSED
                 if is_refused and message.at >= run.started_at and (status := self._history.status(message)):
-                    french, _, english = (describe(status).cause or message.reason).partition(" / ")
+                    french, _, english = (
+                        (describe(status).cause or message.reason).replace(_ENVELOPE, "$").partition(" / ")
+                    )
                     texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
                     attempt.remark(message.at, *texts, message.id)
             if attempt.remarks is not before:
