@@ -79,6 +79,7 @@ class Editor:
     ) -> None:
         self._config, self._remote, self._mistake, self._say, self._tell = config, remote, mistake, say, tell
         self._packs: dict[str, Pack] = {}
+        self._last_id = ""
         self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
 
     async def play(self, client_id: str) -> None:
@@ -122,7 +123,8 @@ class Editor:
                 read = replace(read, distribution_id=f"{read.distribution_id}-{self._mistake.seed}")
                 wrong = ", wrong: $.reference.distributionID"
         await self._publish(client, vhost, answer_to(read, client.id, self._packs[vhost]))
-        self._say(f"received {read.use_case}, acknowledged{wrong}")
+        is_copy, self._last_id = self._last_id == read.distribution_id, read.distribution_id
+        self._say(f"received {read.use_case} again" if is_copy else f"received {read.use_case}, acknowledged{wrong}")
 
     async def _send_what_is_awaited(self, client: Client) -> None:
         after, last_sent = -1.0, ("", 0, 0)
