@@ -28,6 +28,8 @@ LIST_MAX_BYTES: Final = 16 * 1024 * 1024
 """Some 400 000 entries. The broker reads the whole list at each handshake."""
 DOWNLOAD_SECONDS: Final = 30.0
 REDIRECTS_MAX: Final = 3
+REASON_MAX_CHARACTERS: Final = 300
+"""A reason may quote the server, and must fit into a ConfigMap beside the lists."""
 _WEB: Final = ("http://", "https://")
 
 Changes = dict[str, bytes | None]
@@ -81,7 +83,7 @@ def fetch_lists(sources: Sources, files: Mapping[str, bytes], proxy: str, say: C
             try:
                 name, content, until = _fetch(url, source, sources.authorities, now, proxy)
             except PkiError as error:
-                refusals.append(f"{url}: {error}")
+                refusals.append(f"{url}: {''.join(filter(str.isprintable, str(error)[:REASON_MAX_CHARACTERS]))}")
                 continue
             say(f"{name}: {'unchanged' if now.get(name) == content else 'new'}, until {until:%Y-%m-%d %H:%M} UTC")
             if now.get(name) != content:

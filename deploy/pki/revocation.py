@@ -35,7 +35,7 @@ def parse_list(content: bytes) -> RevocationList:
     try:
         found = (x509.load_pem_x509_crl if b"-----BEGIN" in content[:1024] else x509.load_der_x509_crl)(content)
         _ = found.issuer, found.extensions  # both are parsed when they are first asked for
-    except (ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+    except (ValueError, TypeError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
         raise PkiError("it is no revocation list") from None
     return found
 

@@ -92,6 +92,7 @@ def test_a_newer_list_replaces_the_present_one(site: Site, encode: Callable[[byt
 BAD: dict[str, Answer] = {
     "no revocation list": b"<html>maintenance</html>",
     "it is no revocation": PRESENT[:-9],
+    "is no revocation list": PRESENT.replace(b"\x0c\x07issuing", b"\x03\x07\0ssuing"),  # a name of bits
     "no trusted authority signed it": made_list(Signer(ISSUING.certificate, making.new_key()), -1, 167),
     "another authority": made_list(OTHER, -1, 167),
     "it ended on": made_list(ISSUING, -2, -1),
@@ -110,6 +111,15 @@ def test_a_bad_download_keeps_the_present_list_and_leaves_its_reason(site: Site,
     site.answers["/list"] = BAD[why]
     files = site.fetch()
     assert why in files.pop(FAILED).decode() and files == {FILE: PRESENT}
+
+
+def test_a_server_cannot_fill_the_reason_or_steer_a_terminal_by_it(site: Site) -> None:
+    def shout(request: BaseHTTPRequestHandler) -> None:
+        request.wfile.write(b"\x1b[2J" * 10_000 + b"\r\n")
+
+    site.answers["/list"] = shout
+    why = site.fetch()[FAILED].decode()
+    assert "[2J" in why and why.isprintable() and len(why) < 400
 
 
 def test_a_server_that_never_finishes_is_given_up(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
