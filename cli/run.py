@@ -91,6 +91,7 @@ def serve(settings: Config, path: Path | None) -> int:
             stuck.messages,
             lambda: probe.parts(),
             lambda: broker.revocations,
+            lambda: broker.disconnected,
         )
         registry = registry_of(metrics, supervisor.metrics)
         probe: Probe = Probe(settings, path, broker.parts, registry, lambda: supervisor.status)

@@ -176,6 +176,11 @@ METRICS: Final = (
         "1 when the last `hubex pki fetch` could not renew one of a node's lists, else 0", _SUPERVISOR,
     ),
     Metric(
+        "hubex_guard_closed_seconds", _G, ("node", "client"),
+        "When the guard last disconnected a client that held too much memory, seconds since 1970; kept for 5 minutes",
+        _SUPERVISOR,
+    ),
+    Metric(
         "hubex_stuck_dead_letters", _G, ("vhost",),
         "Dead letters that the broker cannot bring to the hub (`messages_dlx`)",
         _SUPERVISOR,

@@ -120,11 +120,13 @@ class SupervisorMetrics(Collector):
         stuck: Callable[[], Mapping[str, int]] = dict,
         parts: Callable[[], Iterable[Part]] = list,
         revocations: Callable[[], dict[str, Revocations]] = dict,
+        disconnected: Callable[[], Iterable[tuple[str, str, int]]] = list,
     ) -> None:
         self._status = status
         self._lost_lines = lost_lines
         self._version = version
         self._expiries, self._stuck, self._parts, self._revocations = expiries, stuck, parts, revocations
+        self._disconnected = disconnected
 
     def collect(self) -> Iterator[Metric]:
         """Yield the supervisor's metrics, in the order of the catalogue."""
@@ -158,6 +160,7 @@ class SupervisorMetrics(Collector):
             "hubex_certificate_expires_seconds": list(self._expiries().items()),
             "hubex_revocation_list_ends_seconds": [((name,), ends) for name, ends in list_ends(revocations).items()],
             "hubex_revocation_fetch_failed": [((node,), bool(each.failed)) for node, each in revocations.items()],
+            "hubex_guard_closed_seconds": [((node, client), at) for node, client, at in self._disconnected()],
             "hubex_stuck_dead_letters": [((vhost,), messages) for vhost, messages in self._stuck().items()],
             "hubex_supervisor_log_lines_lost_total": [((), self._lost_lines())],
             "hubex_build_info": [((self._version,), 1)],

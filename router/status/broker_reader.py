@@ -66,6 +66,8 @@ class BrokerReader:
         self._inboxes: dict[str, tuple[float, set[str]]] = {}
         self.revocations: dict[str, Revocations] = {}
         """By node, as of the last reading: an alert on them goes on while the broker does not answer."""
+        self.disconnected: list[tuple[str, str, int]] = []
+        """Node, client and time of each disconnection by a guard in the last five minutes."""
         self._lock = threading.Lock()
         self._kept: dict[tuple[PartKind, str], _Source] = {}
 
@@ -123,7 +125,7 @@ class BrokerReader:
     def _read_nodes(self, monitor: Monitor) -> list[Part]:
         nodes = monitor.nodes()
         vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
-        self.revocations = revocations_of(nodes)
+        self.revocations, self.disconnected = revocations_of(nodes), self._nodes.disconnected(nodes)
         lists = revocation_parts(self.revocations, time.time())
         return [*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts), *lists]
 

@@ -28,7 +28,7 @@ class Nodes:
         self._cut_since: dict[Link, float] = {}
         self._earlier: set[tuple[str, str, int]] | None = None
 
-    def _disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
+    def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
         """Return node, user and time of each client that a guard has disconnected lately. What the first reading shows
         is left out: it happened before this router ran, perhaps to another hub on the same broker."""
         guards = [(node.name, guard) for node in nodes if (guard := node.guard())]
@@ -38,19 +38,21 @@ class Nodes:
         return sorted(closed - self._earlier)
 
     def parts(self, nodes: Sequence[Node], now: float) -> list[Part]:
-        """Return a part for each node."""
+        """Return a part for each node. One that has disconnected a client says so and stays UP: otherwise any client
+        could page the team, and hide a real fault of the node behind that alert."""
         self._cut_since = {link: self._cut_since.get(link, now) for link in _cut_links(nodes)}
         cut = [link for link, since in self._cut_since.items() if now - since >= CUT_SECONDS]
-        closed, parts = self._disconnected(nodes), []
+        closed, parts = self.disconnected(nodes), []
         for node in nodes:
             ends = sorted(end for link in cut if node.name in link for end in link - {node.name})
             faults = [f"its link to {end} is cut" for end in ends]
             if node.running:
-                faults += _faults(node, nodes, [user for name, user, _ in closed if name == node.name])
+                faults += _faults(node, nodes)
             if node.running or faults:
-                parts.append(
-                    Part(PartKind.NODE, node.name, Health.DEGRADED if faults else Health.UP, "; ".join(faults))
-                )
+                users = (user for name, user, _ in closed if name == node.name)
+                facts = (f"it has disconnected {user}, which held too much of its memory" for user in users)
+                health = Health.DEGRADED if faults else Health.UP
+                parts.append(Part(PartKind.NODE, node.name, health, "; ".join((*faults, *facts))))
             else:
                 parts.append(Part(PartKind.NODE, node.name, Health.DOWN, UNREACHED))
         return parts
@@ -66,7 +68,7 @@ def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
             yield frozenset(pair)
 
 
-def _faults(node: Node, cluster: Sequence[Node], disconnected: Iterable[str]) -> Iterable[str]:
+def _faults(node: Node, cluster: Sequence[Node]) -> Iterable[str]:
     """Yield what is wrong with a running node."""
     if len(cluster) > 1 and sum(each.running for each in cluster) == 1:
         yield "it reaches no other node"
@@ -84,5 +86,3 @@ def _faults(node: Node, cluster: Sequence[Node], disconnected: Iterable[str]) ->
         yield ACCEPTS_AMQP10
     if len(cluster) > 1 and not guard.has_check:
         yield NO_CHECK
-    for user in disconnected:
-        yield f"it has disconnected {user}, which held too much of its memory"

@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: '{{ $value }} dead letters of {{ $labels.vhost }} do not reach the hub: nobody is told of them'
           runbook_url: '{{ $externalLabels.runbooks }}#brokerdeadlettersstuck'
+      # No fault of the hub, and any client can bring it about: it wakes nobody.
+      - alert: HubClientHeldMemory
+        expr: max by (client) (hubex_guard_closed_seconds) > 0
+        labels: {severity: warning, team: partners}
+        annotations:
+          summary: 'The broker has disconnected {{ $labels.client }}, which held too much of its memory'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubclientheldmemory'
       - alert: BrokerMessagesDropped
         expr: sum by (instance) (increase(rabbitmq_global_messages_unroutable_dropped_total[15m])) > 0
         labels: {severity: critical, team: broker}

@@ -33,6 +33,10 @@ def faults(hub: Hub) -> str:
     return "\n".join(json.loads(hub.get("/health")[1])["why"])
 
 
+def facts(hub: Hub) -> str:
+    return "\n".join(part["why"] for part in json.loads(hub.get("/health")[1])["parts"])
+
+
 def test_open_transactions_count_by_client_and_committed_ones_do_not(hub: Hub) -> None:
     with closing(hub.another_party(B)) as honest, closing(hub.another_party(A)) as hog:
         honest.amqp.begin_transactions()
@@ -46,9 +50,10 @@ def test_open_transactions_count_by_client_and_committed_ones_do_not(hub: Hub) -
                 for _ in range(2):
                     hog.amqp.publish(ENTRANCE, in_out_key(A, "message"), MEGABYTE, PERSISTENT)
         honest.amqp.call(commands.Tx.Commit())
-    wait_until("health names the client", lambda: f"it has disconnected {A}," in faults(hub))
-    assert B not in faults(hub)
-    assert hub.metric("hubex_health", kind="broker node") == 1
+    wait_until("health names the client", lambda: f"it has disconnected {A}," in facts(hub))
+    assert B not in facts(hub)
+    assert hub.metric("hubex_guard_closed_seconds", client=A) > 0
+    assert hub.metric("hubex_health", kind="broker node") == 0, "no client can page the team by it"
 
 
 def test_a_client_that_does_not_read_its_deliveries_is_cut_only_near_the_alarm_and_loses_none(hub: Hub) -> None:
@@ -66,11 +71,11 @@ def test_a_client_that_does_not_read_its_deliveries_is_cut_only_near_the_alarm_a
     with closing(hub.another_party(B)) as slow:
         slow.amqp.consume(inbox, prefetch=1000)
         fill(count)
-        assert hub.admin.depth(inbox) == 0 and B not in faults(hub), "there is room for them"
+        assert hub.admin.depth(inbox) == 0 and B not in facts(hub), "there is room for them"
         evaluate("set_vm_memory_high_watermark({absolute, vm_memory_monitor:get_process_memory() + 120000000})")
         try:
             fill(5)
-            wait_until("health names the client", lambda: f"it has disconnected {B}," in faults(hub))
+            wait_until("health names the client", lambda: f"it has disconnected {B}," in facts(hub))
         finally:
             evaluate(f"set_vm_memory_high_watermark({{absolute, {limit_bytes}}})")
     wait_until("all are back in the inbox", lambda: hub.admin.depth(inbox) == count + 5)

@@ -201,6 +201,11 @@ BROKER: Final = (
     level("BrokerDeadLettersStuck", f"hubex_stuck_dead_letters{{{VHOST}}}", 0, 4),
     # For as long as they are stuck, not for as long as they are new.
     level("BrokerDeadLettersStuck", f"hubex_stuck_dead_letters{{{VHOST}}}", 0, 4, minutes=180),
+    Case(
+        "HubClientHeldMemory",
+        {f'hubex_guard_closed_seconds{{{HUB},node="rabbit@a",client="a"}}': "_x10 600x4 stale"},
+        9, 12, 20,
+    ),
     once("BrokerMessagesDropped", f'rabbitmq_global_messages_unroutable_dropped_total{{{NODE},protocol="amqp091"}}'),
 )  # fmt: skip
 

@@ -62,4 +62,4 @@ def test_a_client_is_named_when_it_was_disconnected_since_the_first_reading() ->
     seen = Nodes()
     assert seen.parts([node("a", "", {"x": 5, "y": 5})], 0.0)[0].health is Health.UP
     (part,) = seen.parts([node("a", "", {"x": 5, "y": 9})], 3.0)
-    assert part.why == "it has disconnected y, which held too much of its memory"
+    assert (part.health, part.why) == (Health.UP, "it has disconnected y, which held too much of its memory")
