@@ -22,6 +22,7 @@ from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
 from router.names import EVENTS, UNREADABLE, shard_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
+from router.status.certificates import own_authority
 from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
 from router.status.members import member_parts
@@ -126,7 +127,8 @@ class BrokerReader:
         nodes = monitor.nodes()
         vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
         self.revocations, self.disconnected = revocations_of(nodes), self._nodes.disconnected(nodes)
-        lists = revocation_parts(self.revocations, time.time())
+        own = own_authority(self._config.broker) if self._config.broker.has_tls else ""
+        lists = revocation_parts(self.revocations, time.time(), own)
         return [*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts), *lists]
 
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:

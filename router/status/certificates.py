@@ -56,6 +56,17 @@ def certificates_in_use(broker: BrokerConfig, monitor: Monitor | None) -> dict[O
     return {**_connected(monitor), **_shown(broker), **_own(broker)}
 
 
+def own_authority(broker: BrokerConfig) -> str:
+    """Return the CN of the issuer of the router's certificate, or "" if there is none to read."""
+    from cryptography.x509.oid import NameOID
+
+    try:
+        issuer = read_certificates(Path(broker.certificate_file))[0].issuer
+    except PkiError:
+        return ""
+    return "".join(str(each.value) for each in issuer.get_attributes_for_oid(NameOID.COMMON_NAME))
+
+
 def _connected(monitor: Monitor | None) -> dict[Owner, float]:
     """Return each user's latest expiry: older connections may still use the previous certificate."""
     found: dict[Owner, float] = {}

@@ -27,8 +27,16 @@ def list_ends(by_node: dict[str, Revocations]) -> dict[str, int]:
     return ends
 
 
-def revocation_parts(by_node: dict[str, Revocations], now: float) -> Iterable[Part]:
-    """Yield a part for each list, and one for each node without any. `now` is epoch seconds."""
+def revocation_parts(by_node: dict[str, Revocations], now: float, own_authority: str = "") -> Iterable[Part]:
+    """Yield a part for each list, and one for each node without any. `now` is epoch seconds.
+
+    `own_authority` is the CN of the issuer of the router's certificate, whose list must be there.
+    """
+    authorities = {each.authority.casefold() for found in by_node.values() for each in found.lists}
+    # A list without a name may be that authority's.
+    if own_authority and authorities and authorities.isdisjoint(("", own_authority.casefold())):
+        why = f"is missing on {', '.join(sorted(by_node))}: {REFUSED}"
+        yield Part(PartKind.REVOCATION_LIST, own_authority, Health.DOWN, why)
     for node in (node for node, found in by_node.items() if not found.lists):
         yield Part(PartKind.REVOCATION_LIST, node, Health.DOWN, f"this node has none: {REFUSED}")
     for name, ends in sorted(list_ends(by_node).items()):

@@ -2,10 +2,12 @@
 
 import json
 from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from deploy.local import LocalCluster
+from deploy.pki.making import new_signer
 from router.core.clients import Client
 from router.settings.files import write_atomically
 from tests.support.hub import A, Hub, wait_until
@@ -30,6 +32,7 @@ def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(
     assert hub.metric("hubex_revocation_list_ends_seconds", name=f"hubex CA 1 ({file.name})") == (
         signer.certificate.not_valid_after_utc.timestamp()
     )
+    strangers = file.with_name("00000000.r0")
     try:
         write_atomically(file, made_list(signer, -144, -1))
         wait_until("the broker refuses", lambda: parts()["balancer"] == ("UP", "it answers; see the revocation list"))
@@ -43,6 +46,10 @@ def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(
         wait_until("all is well", lambda: parts()["balancer"] == ("UP", "") and parts()["revocation list"][0] == "UP")
         hub.party(A)
         assert hub.metric("hubex_revocation_fetch_failed") == 0
+        write_atomically(strangers, made_list(new_signer("stranger", datetime.now(UTC), timedelta(days=9)), -1, 167))
+        file.unlink()
+        hub.wait_metric("hubex_health", 2, kind="revocation list", name="hubex CA 1")
     finally:
+        strangers.unlink(missing_ok=True)
         done = hub.hubex("pki", "renew", "--lists", "--config", str(hub.config))
     assert done.returncode == 0, done.stderr

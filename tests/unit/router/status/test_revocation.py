@@ -33,3 +33,12 @@ def test_a_list_that_is_damaged_or_missing_is_down() -> None:
         ("b", Health.DOWN, "this node has none"),
         ("CA (1.r0)", Health.DOWN, "is missing on b"),
     ]
+
+
+def test_the_list_of_the_routers_authority_is_missed_although_no_node_has_it() -> None:
+    def names(own: str, *lists: RevocationList) -> list[str]:
+        parts = revocation_parts({"a": Revocations(lists, "")}, NOW, own)
+        return [part.name for part in parts if part.why == f"is missing on a: {REFUSED}"]
+
+    assert names("other CA", VALID) == ["other CA"]
+    assert names("CA", VALID) == names("", VALID) == names("other CA", VALID, DAMAGED) == []
