@@ -92,6 +92,8 @@ spec:
     # A worker uses one core at most.
     - type: Resource
       resource: {name: cpu, target: {type: AverageValue, averageValue: 700m}}
+  # Health cannot tell a router that was removed from one that died, and would page. Scale down by hand (README.md).
+  behavior: {scaleDown: {selectPolicy: Disabled}}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

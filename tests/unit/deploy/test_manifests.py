@@ -95,6 +95,7 @@ def test_a_router_has_the_memory_and_the_time_that_it_asks_for(site: Cluster) ->
     assert pod["terminationGracePeriodSeconds"] > config.workers.drain_seconds + 5
     scaler = site.get("HorizontalPodAutoscaler", "router")["spec"]
     assert 2 <= scaler["minReplicas"] < scaler["maxReplicas"] * workers <= directory.shards
+    assert scaler["behavior"]["scaleDown"]["selectPolicy"] == "Disabled", "each router that it removed would page"
 
 
 def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
