@@ -48,9 +48,10 @@ kubernetes)
     _pod() {
         case $1 in
         router) echo deployment/router ;;
-        watch) echo administration-0 ;;
+        watch | ihm) echo administration-0 ;;
         broker) echo "${BROKER:-broker-0}" ;;
-        *) echo monitoring-0 ;;
+        prometheus | alertmanager) echo monitoring-0 ;;
+        *) echo "$1" ;; # no such pod, and kubectl says so
         esac
     }
     _container() { case $1 in router) echo hubex ;; broker) echo rabbitmq ;; *) echo "$1" ;; esac; }
