@@ -54,7 +54,7 @@ kubernetes)
         *) echo "$1" ;; # no such pod, and kubectl says so
         esac
     }
-    _container() { case $1 in router) echo hubex ;; broker) echo rabbitmq ;; *) echo "$1" ;; esac; }
+    _container() { case $1 in router) echo hubex ;; broker) echo rabbitmq ;; ihm) echo test-interface ;; *) echo "$1" ;; esac; }
     on() { kubectl exec -i "$(_pod "$1")" -c "$(_container "$1")" -- "${@:2}"; }
     state() { kubectl get pods -o wide && kubectl get events --field-selector type=Warning | tail; }
     start() {
