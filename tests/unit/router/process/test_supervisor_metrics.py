@@ -33,6 +33,7 @@ def test_every_metric_of_the_supervisor_is_exported() -> None:
         lambda: {"15-18": 3},
         lambda: parts,
         lambda: {"a": Revocations((RevocationList("1.r0", "CA", 9),), "")},
+        lambda: [("a", "client", 5)],
     )
     registry = CollectorRegistry()
     registry.register(vitals)
