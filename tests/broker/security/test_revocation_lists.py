@@ -53,3 +53,4 @@ def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(
         strangers.unlink(missing_ok=True)
         done = hub.hubex("pki", "renew", "--lists", "--config", str(hub.config))
     assert done.returncode == 0, done.stderr
+    hub.wait_metric("hubex_health", 0, kind="revocation list")  # the next test has the same broker
