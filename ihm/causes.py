@@ -16,6 +16,7 @@ from router.core.overdue import Reason
 from router.core.version import Content
 from router.names import MESSAGE, SHARD_QUEUE_PREFIX
 from router.status.health import Health, HealthReport, Part, PartKind
+from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
 
 NOT_KNOWN: Final = "not known: "
@@ -73,7 +74,9 @@ def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> t
     """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the watch is up to date."""
     bad = [part for part in report.parts if part.health is not Health.UP]
     unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)]
-    bad = [part for part in bad if part not in unknown]
+    # A node that has just started, or lacks the hub's files, cannot tell of its members either.
+    nodes = {part.name for part in _of(bad, PartKind.NODE)}
+    bad = [part for part in bad if part not in unknown and not (part.why == NOT_REPORTED and part.name in nodes)]
     # A broker without a valid revocation list runs, and refuses the probe of its port and any worker that connects.
     is_refusing = _is_down(bad, PartKind.REVOCATION_LIST) and not broker.is_unreachable
     if _is_broker_down(report, broker) and not is_refusing:

@@ -17,6 +17,7 @@ from router.core.overdue import Reason
 from router.core.version import Content
 from router.core.vhosts import PartnerLink
 from router.status.health import Health, Part, PartKind, report
+from router.status.members import member_parts
 from router.status.nodes import Nodes
 
 PAGES = Path(causes.__file__).parent / "pages"
@@ -67,6 +68,14 @@ def test_a_revocation_list_that_has_ended_is_not_taken_for_a_broker_that_is_down
     ended = Part(PartKind.REVOCATION_LIST, "a.r0", Health.DOWN, "ended")
     assert rows(ended, NO_PORT) == ["some", "revocation list"]
     assert rows(ended, NO_PORT, *NO_WORKER) == ["none", "revocation list"]
+
+
+def test_a_node_that_reports_nothing_gets_no_second_row_for_its_members() -> None:
+    nodes = [Node(f"rabbit@{name}", running=True) for name in "abc"]
+    members = list(member_parts(nodes, ["v"]))
+    assert rows(*Nodes().parts(nodes, 0.0), *members) == ["all", "management"], "it has just started"
+    assert rows(*(degraded(PartKind.NODE, node.name) for node in nodes), *members) == ["all", "broker node"]
+    assert rows(*members) == ["all", "members"]
 
 
 def test_parts_of_one_kind_share_a_row() -> None:
