@@ -107,6 +107,7 @@ async def message(request: Request) -> Response:
             "stages": [] if status is None else describe(status).stages,
             # The cause is for the sender: it may name rules of the sharing policy.
             "cause": _cause(hub, party, status, answers) if status and found.publisher == party.client.id else "",
+            "notice": _notice(hub, party, status, answers),
             "answers": answers,
             "content": None if body is None else _content(body, hub.parties.packs[party.vhost]),
         }
@@ -127,6 +128,17 @@ def _cause(hub: Hub, party: Party, status: Status, answers: list[Message]) -> st
             if body and (cause := cause_in(body, hub.parties.packs[party.vhost])):
                 return cause
     return describe(status).cause
+
+
+def _notice(hub: Hub, party: Party, status: Status | None, answers: list[Message]) -> str:
+    """Return the words of the overdue notice that the page has read, while its message is unacknowledged."""
+    if status is None or status.state is not State.DELIVERED or status.delivered_at is None:
+        return ""
+    for report in answers:
+        is_notice = report.publisher == hub.parties.config.hub.id and report.title.startswith("500 ")
+        if is_notice and report.at > status.delivered_at.timestamp():
+            return cause_in(hub.history.body(report, party.client.id) or b"", hub.parties.packs[party.vhost])
+    return ""
 
 
 def _found(hub: Hub, party: Party, identifier: str) -> Message:

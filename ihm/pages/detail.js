@@ -3,7 +3,7 @@
 import { html, render } from "/vendor/lit-html.js";
 import { post } from "./api.js";
 import { causeList, sentencesOf } from "./cause.js";
-import { said } from "./hub.js";
+import { causeOf, said } from "./hub.js";
 import { guided } from "./model.js";
 import { exact, duration, short, sign, stateOf } from "./names.js";
 import { reading } from "./reading.js";
@@ -13,7 +13,7 @@ let tab = "reading"; // stays from one message to the next
 let drawLatest = () => {}; // a model that comes late must not bring back what an earlier answer said
 
 export async function detail(place, found, page) {
-  const { message, stages, answers, content, cause } = found, { client, address, of, close, showCase, isChosen } = page;
+  const { message, stages, answers, content, cause, notice } = found, { client, address, of, close, showCase, isChosen } = page;
   const received = message.recipient === client.id;
   let status = "", known = null;
 
@@ -42,7 +42,8 @@ export async function detail(place, found, page) {
           <h1>${message.use_case || message.kind} ${message.title}</h1>
           <span class="push ${message.state}">${sign(message.state)} ${stateOf(message)}</span></div>
         ${why()}
-        ${way(message, stages, answers)}
+        ${notice ? html`<div class="box"><h2 class="warn">${text("overdue")}</h2><p>${causeOf(notice)}</p></div>` : ""}
+        ${way(message, stages, notice ? [] : answers)}
         <p class="quiet code">${message.id}</p>
         ${message.case_id ? html`<p>${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}
         ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")} ${answer.use_case} ${answer.title} <span class="quiet">${exact(1000 * answer.at)}</span></p>`)}
