@@ -36,8 +36,9 @@ CREATE TABLE IF NOT EXISTS progress (
     worker TEXT PRIMARY KEY, at REAL NOT NULL, missed_seconds REAL NOT NULL
 ) WITHOUT ROWID;
 """
-"""`look_at` is NULL once a message needs no notice any more; `noticed` is the reason of the one that it got. The others
-stay for a while, because the place of a message in its inbox follows from those that came after it."""
+"""`look_at` is NULL once a message needs no notice any more; `noticed` is the reason of the one that it got, or that
+its sender declines. The others stay for a while, because the place of a message in its inbox follows from those that
+came after it."""
 _DROP_SETTLED: Final = """
 DELETE FROM owed WHERE (noticed IS NULL) = 1 AND look_at IS NULL AND delivered_at < coalesce(
     (SELECT min(delivered_at) FROM owed INDEXED BY owed_due WHERE look_at IS NOT NULL), :now - 60)
@@ -45,7 +46,8 @@ DELETE FROM owed WHERE (noticed IS NULL) = 1 AND look_at IS NULL AND delivered_a
 _DROP_NOTICED: Final = "DELETE FROM owed WHERE (noticed IS NULL) = 0 AND delivered_at < ?"
 _WAITS: Final = """
 INSERT INTO owed VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, NULL) ON CONFLICT DO UPDATE
-SET look_at = CASE WHEN excluded.look_at IS NOT NULL AND noticed IS NULL THEN coalesce(look_at, excluded.look_at) END
+SET look_at = CASE WHEN excluded.look_at IS NOT NULL AND noticed IS NULL THEN coalesce(look_at, excluded.look_at) END,
+    inbox = excluded.inbox
 """
 """A message waits again if a copy of it was retried, and is then delivered."""
 _HEARD: Final = """
@@ -85,7 +87,9 @@ class OwedMessages:
         assert status.delivered_at is not None
         sent = [each for each in status.events if (each.at, each.action) == (status.delivered_at, Action.FORWARDED)][0]
         key, at = (sent.distribution_id, sent.client, sent.recipient), status.delivered_at.timestamp()
-        places = sent.vhost, sent.inbox_vhost or sent.vhost, sent.queue
+        # One that has expired or was rejected takes no place in the inbox, which may hold an older one instead.
+        has_died = status.state is not State.DELIVERED and bool(status.events[-1].dead_in)
+        places = sent.vhost, sent.inbox_vhost or sent.vhost, "" if has_died else sent.queue
         expires_at = at + sent.life_ms / 1000 if sent.life_ms else None
         self._database.execute(
             "DELETE FROM owed WHERE id = ? AND client = ? AND recipient = ? AND delivered_at != ? AND noticed IS NULL",

@@ -120,3 +120,9 @@ def test_an_inbox_holds_the_messages_that_came_last(store: Store) -> None:
     store.take([forwarded(at, str(at)) for at in (100, 101, 102, 109)])
     held = [store.owed.oldest_held_at("v", INBOX, depth, counted_at=105) for depth in (0, 2, 7)]
     assert held == [float("inf"), 101, float("-inf")]
+
+
+def test_a_message_that_expired_behind_one_that_hangs_is_not_taken_for_it(store: Store) -> None:
+    store.take([forwarded(100, "hangs"), forwarded(101, "expires")])
+    store.take([replace(forwarded(109, "expires"), action=Action.REFUSED, dead_in=INBOX)])
+    assert store.owed.oldest_held_at("v", INBOX, 1, counted_at=154) == 100
