@@ -67,7 +67,7 @@ class Notices:
         self._listener, self._login, self._monitor, self._say = listener, listener.login, monitor, say
         self._content: Content | None = None
         self._readers: dict[Inbox, Client] = {}
-        self._clients: dict[str, Client] = {}
+        self._want_notices: set[str] = set()
         self._readers_at = -inf
         self._broker_back_at = -inf
         """When the broker answered again after a failure. From then on clients have their time to reconnect."""
@@ -98,7 +98,7 @@ class Notices:
 
     def _take(self, version: Version) -> None:
         self._content = content = version.content
-        self._clients = {client.id: client for client in content.clients}
+        self._want_notices = {client.id for client in content.clients if client.notices}
         self._readers = {(vhost, each.inbox(names.MESSAGE)): each for each in content.clients for vhost in each.vhosts}
         self._tell("directory", "")
 
@@ -165,8 +165,7 @@ class Notices:
         with Transaction(self._database):
             for message in self._owed.due(now, ROUND_MAX_MESSAGES):
                 seconds = deadline_seconds(content.deadlines, message.use_case)
-                publisher, reader = self._clients.get(message.client), self._reader(message)
-                since = unread.get(_inbox(message))
+                reader, since = self._reader(message), unread.get(_inbox(message))
                 case = Situation(
                     message.delivered_at,
                     message.delivered_at + seconds,
@@ -175,7 +174,7 @@ class Notices:
                     acknowledges=reader.acknowledges,
                     expires_at=message.expires_at or inf,
                 )
-                if not seconds or publisher is None or not publisher.notices:
+                if not seconds:
                     self._owed.look_again(message, None)
                 elif now < case.due_at:
                     self._owed.look_again(message, case.due_at)
@@ -209,6 +208,8 @@ class Notices:
                 reason = judge(case, now)
                 if reason is Reason.UNKNOWN and inbox in oldest:  # the broker's next figures have the reason
                     self._owed.look_again(message, message.delivered_at + COUNTED_SECONDS)
+                elif reason is not None and message.client not in self._want_notices:
+                    self._owed.look_again(message, None, reason)  # the operator's page needs the reason all the same
                 elif reason is not None:
                     since, has_expired = int(case.unread_since or case.delivered_at), now >= case.expires_at
                     overdue = Overdue(message.id, message.sender, message.recipient, reason, since, has_expired)

@@ -1,8 +1,7 @@
 """What an operator must look at, in SQLite: the cases that wait for each client, and since when it is absent.
 
-The tables of the overdue notice (`owed.py`) forget a message whose sender declines notices. These keep every message
-that has a deadline until it is answered, and every one that failed at its recipient for a day. Times are seconds
-since 1970.
+The tables of the overdue notice (`owed.py`) tell why a message was late. These keep every message that has a deadline
+until it is answered, and every one that failed at its recipient for a day. Times are seconds since 1970.
 """
 
 import sqlite3

@@ -16,7 +16,7 @@ from tests.support.watch import Watch
 
 HERE, THERE = "overdue", "overdue-15-18"
 SENDER, DECLINES = "fr.health.sends", "fr.health.declines"
-ABSENT, HUNG, BEHIND, TAKES, ANSWERS, NEVER = (f"fr.health.r{number}" for number in range(6))
+ABSENT, HUNG, BEHIND, TAKES, ANSWERS, NEVER, NEVER_HUNG = (f"fr.health.r{number}" for number in range(7))
 ELSEWHERE, PARTNER = "fr.fire.elsewhere", "fr.fire.partner"
 DEADLINE_SECONDS = 25
 PHONE = "02 33 00 00 15"
@@ -24,7 +24,7 @@ CLIENTS = (
     *(Client(each, vhosts=(HERE,)) for each in (SENDER, HUNG, BEHIND, TAKES, ANSWERS, FENCE)),
     Client(ABSENT, vhosts=(HERE,), phone=PHONE),
     Client(DECLINES, vhosts=(HERE,), notices=False),
-    Client(NEVER, vhosts=(HERE,), acknowledges=False),
+    *(Client(each, vhosts=(HERE,), acknowledges=False) for each in (NEVER, NEVER_HUNG)),
     Client(ELSEWHERE, format=Format.JSON, vhosts=(THERE,)),
     Client(PARTNER, format=Format.JSON, vhosts=(HERE,), speaks_for=("fr.fire",)),
 )
@@ -65,10 +65,11 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
     watch.spawn()
     wait_until("health has the watch", lambda: watch_part(hub) == "UP")
     sender, declines, answers = hub.party(SENDER), hub.party(DECLINES), hub.party(ANSWERS)
-    for client_id in (HUNG, ANSWERS):
+    for client_id in (HUNG, NEVER_HUNG, ANSWERS):
         party = hub.party(client_id)
         party.amqp.consume(party.inbox("message"), 100)
-    declines.send(declines.message(BEHIND))
+    for to in (BEHIND, NEVER_HUNG):
+        declines.send(declines.message(to))
     bodies = {to: sender.message(to) for to in (ANSWERS, NEVER, TAKES, ABSENT, HUNG, ELSEWHERE, "fr.fire.far")}
     bodies[BEHIND] = sender.message(BEHIND) | {"dateTimeExpires": in_seconds(9)}
     for to, body in bodies.items():
@@ -99,6 +100,12 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
     hub.party(HUNG).close()
     assert {to: words in causes[to] for to, words in expected.items()} == dict.fromkeys(expected, True), causes
     assert PHONE in causes[ABSENT] and "Telephone" not in causes[HUNG]
+    wait_until(
+        "the operator is told who hangs, although its sender declines notices",
+        lambda: any(
+            each["client"] == NEVER_HUNG and each.get("held") for each in json.loads(watch.get("/summary"))["inboxes"]
+        ),
+    )
 
     # The next notice comes behind any that the restarted watch would repeat, or send for the others.
     watch.kill()
