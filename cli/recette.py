@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 
 SIGNS: Final = {"conforme": "ok  ", "avec réserves": "ok  ", "non conforme": "FAIL", "incomplet": "--  "}
 INVITATION_SECONDS: Final = 86_400
+LATE_SECONDS: Final = 1.0
+"""The time that software gets, after the last step, to refuse what it has acknowledged."""
 
 ClientId = Annotated[str, typer.Option("--client", metavar="ID", help="The editor's test client.")]
 Files = Annotated[
@@ -107,20 +110,45 @@ def run(
             )
         asked = {"book": listed["key"], "is_attended": False, "timeout_seconds": timeout, "software": software}
         try:
-            runs = ",".join(_play_cases(remote, playable, asked))
-            summary = remote.ask(f"/report.json?run={runs}")
-            for form in ("html", "json", "xml") if report is not None else ():
-                assert report is not None
-                (report / f"report.{form}").write_bytes(remote.fetch(f"/report.{form}?run={runs}"))
+            played = [*_play_cases(remote, playable, asked)]
+            time.sleep(LATE_SECONDS)
+            summary = _write_reports(remote, ",".join(each["id"] for each in played), report)
         except HubAway as error:
             tell(f"incomplet: {error}")
             raise typer.Exit(1) from None
+    for then, now in zip(played, summary["runs"], strict=True):
+        for old, step in zip(then["steps"], now["steps"], strict=True):
+            if old["verdict"] != step["verdict"]:
+                say(printable(f"a later answer changes {now['category']}: {now['label']}"))
+                _say_step(step)
     steps = ", ".join(f"{number} {verdict}" for verdict, number in summary["steps"].items() if number)
     say(f"\n{summary['verdict']}: {_count(len(playable), 'case')}; steps: {steps}")
     say(f"{summary['values_compared']} values compared; nobody has looked at {summary['values_unseen']} shown values")
     if report is not None:
         say(f"report: {report / 'report.html'}")
     raise typer.Exit(0 if SIGNS[summary["verdict"]].startswith("ok") else 1)
+
+
+def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str, Any]:
+    """Return the report, and write its files. Begin again if a late answer changes a verdict meanwhile."""
+    while True:
+        summary: dict[str, Any] = remote.ask(f"/report.json?run={runs}")
+        if folder is None:
+            return summary
+        for form in ("html", "json", "xml"):
+            (folder / f"report.{form}").write_bytes(remote.fetch(f"/report.{form}?run={runs}"))
+        if remote.ask(f"/report.json?run={runs}")["steps"] == summary["steps"]:
+            return summary
+
+
+def _say_step(step: dict[str, Any]) -> None:
+    from ihm.recette.report import lines_of
+
+    seconds = f"{step['ended_at'] - step['began_at']:6.1f} s" if step["ended_at"] else ""
+    say(printable(f"  {SIGNS[step['verdict']]} {step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"))
+    wrong = [line for each in step["values"] if each["verdict"] == "non conforme" for line in lines_of(each)]
+    for line in (*wrong, *(f"note: {printable(remark['text'])}" for remark in step["remarks"])):
+        say(f"       {line}")
 
 
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
@@ -139,34 +167,21 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
     return next(each for each in remote.ask("")["books"] if each["key"] == key)
 
 
-def _play_cases(remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]) -> Iterator[str]:
-    """Play each case, and yield the id of its run."""
-    from ihm.recette.report import lines_of
-
+def _play_cases(remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Play each case, and yield its run as it ended."""
     vhosts = Counter(case["vhost"] for case in cases)
     is_there = {vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts}
     for vhost in (vhost for vhost in vhosts if not is_there[vhost]):
         tell(f"your software is not connected to {vhost}: {_count(vhosts[vhost], 'case')} not played")
     for case in cases:
         started = remote.ask("/runs", asked | {"number": case["number"], "is_skipped": not is_there[case["vhost"]]})
-        yield started["id"]
         if not is_there[case["vhost"]]:
+            yield started
             continue
         say(printable(f"{case['category']}: {case['label']}"))
         say(f"  with {case['partner']} on {case['vhost']}")
         try:
-            for step in remote.judged_steps(started):
-                seconds = f"{step['ended_at'] - step['began_at']:6.1f} s" if step["ended_at"] else ""
-                say(
-                    printable(
-                        f"  {SIGNS[step['verdict']]} {step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"
-                    )
-                )
-                wrong = [
-                    line for each in step["values"] if each["verdict"] == "non conforme" for line in lines_of(each)
-                ]
-                for line in (*wrong, *(f"note: {printable(remark['text'])}" for remark in step["remarks"])):
-                    say(f"       {line}")
+            yield remote.follow(started, _say_step)
         except KeyboardInterrupt:
             remote.ask(f"/runs/{started['id']}", {"action": "close"})
             raise

@@ -232,6 +232,8 @@ async def write_report(request: Request, hub: Hub, party: Party) -> Response:
     runs = [_run(request, party, identifier) for identifier in list(names)[:MOST_RUNS]]
     if len(names) > MOST_RUNS or len({run.edition.key for run in runs}) != 1:
         raise ApiError(400, "Un rapport porte sur des passages d'un cahier.", "A report is about runs of one book.")
+    if len({run.number for run in runs}) < len(runs):  # one easy case, played twenty times, is not the book
+        raise ApiError(400, "Un rapport a un seul passage par cas.", "A report has one run of each case.")
     size = next((len(book.cases) for book in _books(request, party) if book.edition.key == runs[0].edition.key), None)
     summary = await asyncio.to_thread(lambda: view.summarise([_described(request, hub, run) for run in runs], size))
     match request.path_params["form"]:

@@ -1,7 +1,7 @@
 """The client of the acceptance book's API, and the loop of `hubex recette run`. Every call blocks."""
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from http.client import HTTPException
 from typing import Any, Final
 from urllib.error import HTTPError
@@ -41,7 +41,10 @@ class Remote:
 
     def ask(self, path: str, body: object = None) -> Any:
         """GET a path, or POST `body` to it, and decode the answer. Raises Refused, HubAway."""
-        return orjson.loads(self.fetch(f"{path}{'&' if '?' in path else '?'}lang=en", body))
+        try:
+            return orjson.loads(self.fetch(f"{path}{'&' if '?' in path else '?'}lang=en", body))
+        except orjson.JSONDecodeError:
+            raise Refused(f"what answers at {self.address} is not `hubex ihm`") from None
 
     def fetch(self, path: str, body: object = None) -> bytes:
         return self._call(f"/recette{path}", None if body is None else msgspec.json.encode(body))
@@ -87,17 +90,19 @@ class Remote:
             time.sleep(AGAIN_SECONDS)
         return True
 
-    def judged_steps(self, run: View) -> Iterator[View]:
-        """Yield each step of a run when it is judged, and again if its verdict changes. Raises Refused, HubAway."""
+    def follow(self, run: View, show: Callable[[View], None]) -> View:
+        """Show each step when it is judged, and again if its verdict changes. Return the run as it ended.
+
+        Raises Refused, HubAway."""
         told: dict[int, str] = {}
         away_since = None
         while True:
             for at, step in enumerate(run["steps"]):
                 if (at < run["at"] or run["is_closed"]) and told.get(at) != step["verdict"]:
                     told[at] = step["verdict"]
-                    yield step
+                    show(step)
             if run["is_closed"]:
-                return
+                return run
             run = self.ask(f"/runs/{run['id']}?after={run['changed_at']!r}")
             if not run["hub_away"]:
                 away_since = None

@@ -15,6 +15,7 @@ from client.messages import USE_CASES
 from ihm.recette.book import Case, Edition, Step
 from ihm.recette.values import (
     CASE,
+    Clock,
     Comparison,
     Ids,
     Kind,
@@ -175,10 +176,16 @@ def verdict_of(run: Run) -> Verdict:
 def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
     """Return a step's use case as its sender would write it now, and the ids that it mentions first."""
     step, known = run.case.steps[at], run.ids
-    latest, own = latest_moment([each.content for each in run.case.steps]), latest_moment(step.content)
-    shift_seconds = run.started_at - (own if latest - own > ONE_STORY_SECONDS else latest)
+    moments = [latest_moment(each.content) for each in run.case.steps]
+    latest, own = max(moments), moments[at]
+    sent = [
+        (moment, attempt.sent_at)
+        for moment, earlier, attempt in zip(moments[:at], run.case.steps, run.attempts, strict=False)
+        if moment and attempt.sent_at and (earlier.type, step.type) == ("send", "receive")
+    ]
+    clock = Clock(run.started_at - (own if latest - own > ONE_STORY_SECONDS else latest), sent)
     ids, author = dict(known), run.client if step.type == "send" else run.partner
-    content = changed(renew(step.content, ids, step.type, author, run.id, shift_seconds), _fixed(run, at))
+    content = changed(renew(step.content, ids, step.type, author, run.id, clock), _fixed(run, at))
     return content, {key: value for key, value in ids.items() if key not in known}
 
 
@@ -300,7 +307,7 @@ def take(run: Run, distribution_id: str, status: str, content: dict[str, Any], n
         french, english = "Reçu deux fois, compté une fois.", "It came twice, and counts once."
         run.attempts[earlier].remark(now, french, english, distribution_id)
         return earlier
-    at = run.awaited if wants(run, content) else None
+    at = _step_made_good(run, content) or (run.awaited if wants(run, content) else None)
     if content.keys() & REFERENCES.keys():
         _take_answer(run, distribution_id, content, now, is_awaited=at is not None)
     elif at is None:
@@ -328,6 +335,17 @@ def _is_receipt(content: dict[str, Any]) -> bool:
     return reference is not None and not reference.get("refused") and reference.get("step", RECEIVED) == RECEIVED
 
 
+def _step_made_good(run: Run, content: dict[str, Any]) -> int | None:
+    """Return the step that wanted this acknowledgement, and took an earlier one that only had another `step`: software
+    may say INTEGRE on its way to CONSULTE."""
+    about, said = step_that_sent(run, reference_in(content)), content.get("reference", {}).get("step")
+    if about is None or about + 1 == len(run.attempts):
+        return None
+    found = [each for each in run.attempts[about + 1].values if each.kind is Kind.DIFFERENT]
+    is_it = [(each.path, each.due) for each in found] == [("$.reference.step", said)]
+    return about + 1 if is_it and found[0].received != ERROR_STEP else None
+
+
 def _take_answer(run: Run, answer_id: str, content: dict[str, Any], now: float, is_awaited: bool) -> None:
     about = reference_in(content)
     at, current = step_that_sent(run, about), run.attempts[run.at]
@@ -345,7 +363,8 @@ def _take_answer(run: Run, answer_id: str, content: dict[str, Any], now: float, 
         attempt.remark(now, "La réponse est arrivée trop tard.", "The answer came too late.", answer_id)
     attempt.answer_id, attempt.ended_at = attempt.answer_id or answer_id, attempt.ended_at or now
     refusal = "Votre logiciel a refusé le message.", "Your software has refused the message."
-    if is_awaited:  # the next step asks for this answer, and judges it
+    is_error_due = any((step.type, step.root) == ("send", "error") for step in run.case.steps[at + 1 : at + 2])
+    if is_awaited or is_error_due:  # the next step asks for this answer or for a refusal, and judges it
         return
     if error is not None:
         attempt.fail(now, *refusal, "$.error.errorCause", None, error["errorCause"][:2000])
@@ -371,8 +390,10 @@ def _compare(run: Run, at: int, distribution_id: str, status: str, content: dict
     step, attempt, known, fixed = run.case.steps[at], run.attempts[at], run.ids, _fixed(run, at)
     if step.is_answer and at and (about := reference_in(content)) in run.attempts[at - 1].message_ids:
         fixed[REFERENCES[step.root]] = about
-    ids = dict(known)
-    values = Comparison(ids, fixed, _ignored(run, step)).compare(step.content, content)
+    ids, due = dict(known), step.content
+    if content.get("reference", {}).get("refused") and due["reference"].get("step") != ERROR_STEP:
+        due = {"reference": {"refused": False} | due["reference"]}  # a refusal is no harmless extra
+    values = Comparison(ids, fixed, _ignored(run, step)).compare(due, content)
     if step.status == "Exercise":  # a test system may call everything an exercise, so the others are not compared
         kind = Kind.EQUAL if status == step.status else Kind.DIFFERENT
         values.insert(0, Value("$.distributionStatus", kind, step.status, status))

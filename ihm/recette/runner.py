@@ -7,7 +7,7 @@ until it is confirmed, so a run goes on after a restart of anything.
 import asyncio
 import sqlite3
 import time
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from typing import Any, Final
 
 from admin.health import fetch_health
@@ -23,7 +23,7 @@ from ihm.recette import run as rules
 from ihm.recette.run import Run
 from ihm.recette.store import Store
 from ihm.recette.values import CASE, case_of
-from ihm.robot.partner import Claim, Robots
+from ihm.robot.partner import Claim, Robots, surviving
 from router.settings.strict import SettingsError
 from router.status.health import Health
 
@@ -32,6 +32,8 @@ LEFT_SECONDS: Final = 3600.0
 """A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
 _ENVELOPE: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
 """The book's paths begin at the use case."""
+LATE_SECONDS: Final = 600.0
+"""For so long, a run that has ended takes late answers and second copies."""
 
 
 class Runner:
@@ -93,6 +95,18 @@ class Runner:
         """Return why the time of a run's current step is stopped, or ""."""
         return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or self.why_away * _has_waited(run)
 
+    def _apart(self, run: Run) -> AbstractContextManager[None]:
+        """Return a block in which an unexpected error ends this run, unfinished, and no other."""
+
+        def close(why: str) -> None:
+            if (stored := self.store.run(run.client, run.id)) is not None:
+                texts = f"Le hub ne peut pas jouer cette étape ({why}).", f"The hub cannot play this step ({why})."
+                stored.attempts[stored.at].remark(time.time(), *texts)
+                stored.is_closed = True
+                self.save(stored)
+
+        return surviving(close)
+
     def _wake(self) -> None:
         self.more.set()
         self.more = asyncio.Event()
@@ -110,22 +124,24 @@ class Runner:
         if not received.publisher:  # the hub's own report
             for run in self.store.open_since(now - LEFT_SECONDS) if "error" in content else ():
                 if run.partner == robot.client.id and rules.step_that_sent(run, about) is not None:
-                    rules.take_report(run, content["error"], now)
-                    self.save(run)
-            return Claim.NONE
-        runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
-        if not runs or not content:
+                    with self._apart(run):
+                        rules.take_report(run, content["error"], now)
+                        self.save(run)
             return Claim.NONE
         # A second copy, or a late answer, of a case that has just ended must not count for the next one.
-        for run in self.store.latest(received.publisher, 2):
-            if run.is_closed and any(
-                rules.step_that_sent(run, each) is not None for each in (read.distribution_id, about)
-            ):
+        for run in self.store.closed_with(received.publisher, now - LATE_SECONDS, about or read.distribution_id):
+            if rules.step_that_sent(run, about or read.distribution_id) is not None:
+                if about and not run.is_attended and run.awaited is None:  # it may be a refusal after the receipt
+                    rules.take(run, read.distribution_id, read.status, content, now)
+                    self.save(run)
                 return Claim.ACKNOWLEDGE
-        if (found := _choose(runs, read.distribution_id, content, now)) is None:
+        runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
+        if not content or (found := _choose(runs, read.distribution_id, content, now)) is None:
             return Claim.NONE
-        at = rules.take(found, read.distribution_id, read.status, content, now)
-        self.save(found)
+        at = None
+        with self._apart(found):
+            at = rules.take(found, read.distribution_id, read.status, content, now)
+            self.save(found)
         following = () if at is None else found.case.steps[at + 1 : at + 2]
         is_refused_next = any((step.type, step.model) == ("receive", "RS-ERROR") for step in following)
         return Claim.SILENCE if is_refused_next else Claim.ACKNOWLEDGE
@@ -135,10 +151,11 @@ class Runner:
     async def _publish_often(self) -> None:
         while True:
             more = self.more
-            with suppress(sqlite3.Error):
+            with suppress(sqlite3.Error), surviving():
                 for run in self.store.open_since(time.time() - LEFT_SECONDS):
                     for at in (at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed):
-                        with suppress(ClientError, SettingsError):  # it is sent again, with the same id
+                        # It is sent again, with the same id.
+                        with suppress(ClientError, SettingsError), self._apart(run):
                             await self._publish(run, at)
             with suppress(TimeoutError):
                 async with asyncio.timeout(TICK_SECONDS):
@@ -158,7 +175,7 @@ class Runner:
     async def _keep_time(self) -> None:
         while True:
             await asyncio.sleep(TICK_SECONDS)
-            with suppress(sqlite3.Error):
+            with suppress(sqlite3.Error, ClientError, SettingsError), surviving():
                 runs = self.store.open_since(time.time() - LEFT_SECONDS)
                 self._note_refusals(runs)
                 if waiting := [run for run in runs if _has_waited(run)]:
@@ -176,8 +193,9 @@ class Runner:
             if self.why_waiting(old):
                 self._back_at[old.partner] = time.time()
             elif (run := self.store.run(old.client, old.id)) is not None and not run.is_closed:
-                if rules.expire(run, asked_at, self._back_at.get(run.partner, self._started_at)):
-                    self.save(run)
+                with self._apart(run):
+                    if rules.expire(run, asked_at, self._back_at.get(run.partner, self._started_at)):
+                        self.save(run)
 
     def _note_refusals(self, runs: list[Run]) -> None:
         """Show the editor's messages that the hub has refused, with their cause. The robot never sees them."""

@@ -92,6 +92,11 @@ class Store:
         """Return the open runs of all clients that have changed since then, or that go on by themselves."""
         return self._runs("NOT is_closed AND (changed_at > ? OR NOT is_attended)", moment)
 
+    def closed_with(self, client: str, since: float, distribution_id: str) -> list[Run]:
+        """Return a client's closed runs that have changed since then, and mention this id somewhere."""
+        where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?)"
+        return self._runs(where, client, since, msgspec.json.encode(distribution_id))
+
     def latest(self, client: str, most: int) -> list[Run]:
         return self._runs("client = ? ORDER BY started_at DESC LIMIT ?", client, most)
 

@@ -5,12 +5,13 @@ Pure. An id of the book stands for whatever its first mention in a run made of i
 
 import re
 from collections import ChainMap
-from collections.abc import Iterable, Iterator, MutableMapping
+from collections.abc import Iterable, Iterator, MutableMapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
 from enum import StrEnum
 from functools import lru_cache
 from hashlib import sha256
+from math import ceil
 from typing import Any, Final
 
 import jsonpath
@@ -26,7 +27,7 @@ CASE: Final = "case"
 _ORGANISATION: Final = "organisation"
 _FAMILIES: Final = {
     **dict.fromkeys(("caseId", "MAIN_EVENT_ID"), CASE),
-    **dict.fromkeys(("owner", "orgId", "ORG_ID"), _ORGANISATION),
+    **dict.fromkeys(("owner", "orgId", "ORG_ID", "organization", "USER_ID"), _ORGANISATION),
     **dict.fromkeys(("patientId", "idPat"), "patient"),
     **dict.fromkeys(("medicalNoteId", "idObs"), "note"),
     **dict.fromkeys(("resourceId", "RESOURCE_ID"), "resource"),
@@ -41,6 +42,7 @@ _DISTINCT: Final = ("patient", "note", "resource", "requestId")
 """Two of these in the book must be two in the editor's software."""
 _DATE_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d")
 _MAY_LIE_AHEAD: Final = ("start", "end", "START_TIME", "END_TIME")
+_MOST_AHEAD_SECONDS: Final = 120
 _GAP: Final = 0.6
 """The cost of a list element more or less. Two elements that differ cost 1 at most, and so less than two gaps."""
 _MOST_WORK: Final = 100_000
@@ -167,13 +169,33 @@ def latest_moment(content: Any) -> float:
     return max((moment.timestamp() for moment in moments if moment), default=0.0)
 
 
-def renew(content: dict[str, Any], ids: Ids, side: str, author: str, seed: str, shift_seconds: float) -> dict[str, Any]:
+class Clock(Struct, frozen=True):
+    """Turns the times of a story into those of a run.
+
+    `sent` has, for each message that the editor has sent, its latest time in the story and when it came. Software dates
+    its own messages with the real time, and rightly keeps the newer of two statuses: so what follows such a message in
+    the story must follow it in the run, by a second for each minute."""
+
+    shift_seconds: float
+    sent: Sequence[tuple[float, float]] = ()
+
+    def moved(self, place: Place, moment: datetime) -> datetime:
+        told = moment.timestamp()
+        after = (
+            ceil(came + min((told - then) / 60, _MOST_AHEAD_SECONDS)) - told
+            for then, came in self.sent
+            if told > then and place[-1] not in _MAY_LIE_AHEAD
+        )
+        return moment + timedelta(seconds=max((round(self.shift_seconds), *after)))
+
+
+def renew(content: dict[str, Any], ids: Ids, side: str, author: str, seed: str, clock: Clock) -> dict[str, Any]:
     """Return a use case as `author` would write it: later, and with the run's ids. Add those that it makes to `ids`."""
     news: dict[Place, Any] = {}
     for place, value in leaves(content):
         if moment := moment_of(place, value):
             with suppress(OverflowError):
-                news[place] = date_time(moment + timedelta(seconds=round(shift_seconds)))
+                news[place] = date_time(clock.moved(place, moment))
         elif key := id_key(place, value, side):
             unique, family = sha256(f"{seed} {key}".encode()).hexdigest()[:8].upper(), family_of(place)
             if family == _ORGANISATION:  # nobody knows yet whether it is the editor's

@@ -8,8 +8,8 @@ import asyncio
 import sqlite3
 import time
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from enum import Enum, StrEnum, auto
 from typing import Any, Final
 
@@ -25,6 +25,8 @@ from ihm.parties import Parties, Party
 from ihm.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, vehicles_for
 from router import names
 from router.broker.connection import cancel_all
+from router.observe.crash_output import traceback_of
+from router.observe.logs import complain_on_stderr
 from router.settings.strict import SettingsError
 from validators.documents import judge
 
@@ -56,6 +58,23 @@ class Claim(Enum):
 
 Script = Callable[[Party, Received, Summary, dict[str, Any]], Claim]
 """Gets the robot, its delivery, and the message's envelope and use case. After an sqlite3.Error it comes again."""
+
+
+class MessageTooLarge(ValueError):
+    """The broker would close the robot's channel, which serves all guests."""
+
+
+@contextmanager
+def surviving(then: Callable[[str], None] = lambda _: None) -> Iterator[None]:
+    """Log an error that a second try would meet again, and give its name to `then`. One guest's message or book must
+    not stop what serves all. Raises ClientError, SettingsError, sqlite3.Error."""
+    try:
+        yield
+    except (ClientError, SettingsError, sqlite3.Error):
+        raise
+    except Exception as error:
+        complain_on_stderr(f"the robot gives up on a message: {type(error).__name__} in {traceback_of(error)}")
+        then(type(error).__name__)
 
 
 class Robots:
@@ -102,7 +121,9 @@ class Robots:
         return "" if robot_name in self._channels else self._troubles.get(robot_name, "it is connecting")
 
     async def send(self, robot: Party, body: bytes, copies: int = 1) -> None:
-        """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError."""
+        """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError, MessageTooLarge."""
+        if len(body) > self._parties.config.delivery.max_message_bytes:
+            raise MessageTooLarge
         for _ in range(copies):
             if why := self.trouble_of(robot.name):
                 raise BrokerRefusal(f"the robot {robot.client.id} is not connected: {why}")
@@ -129,7 +150,8 @@ class Robots:
                         self._channels[robot.name] = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), login
                     while True:
                         received = await inboxes.next()
-                        await self._react(robot, received)
+                        with surviving():
+                            await self._react(robot, received)
                         await inboxes.done(received)
             except LongSilence:
                 continue
@@ -179,7 +201,7 @@ class Robots:
         for body in bodies:
             until = time.monotonic() + 60
             while time.monotonic() < until:
-                with suppress(ClientError):
+                with suppress(ClientError, MessageTooLarge):
                     await self.send(robot, body, copies)
                     until = 0
                 await asyncio.sleep(VEHICLE_SECONDS)

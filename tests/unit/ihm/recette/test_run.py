@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 from junitparser import JUnitXml
+from msgspec.structs import replace
 
 from ihm.recette import report, view
 from ihm.recette import run as rules
@@ -65,7 +66,7 @@ def test_the_robot_makes_ids_and_dates_new_and_uses_those_of_the_editor() -> Non
     assert answer and vehicles and {case_id_of(answer), case_id_of(vehicles)} == {"fr.health.samu094.D7"}
     assert answer["resourcesResponse"]["requestId"] == "fr.health.samu094.request.9"
     made, book = (each["resourcesInfo"]["resource"][0]["resourceId"] for each in (vehicles, case.steps[2].content))
-    assert made != book and NOW - 600 < latest_moment(vehicles) <= NOW + 1
+    assert made != book and NOW - 600 < latest_moment(vehicles) <= NOW + 120
 
 
 @pytest.mark.parametrize("side", ["send", "receive"])
@@ -163,3 +164,44 @@ def test_a_difference_passes_only_with_a_reason() -> None:
     assert rules.verdict_of(run) is Verdict.WRONG
     value.comment = "texte libre de l'opérateur"
     assert rules.verdict_of(run) is Verdict.CLOSE
+
+
+def own_case(label: str) -> Case:
+    assert BOOK is not None
+    return next(case for case in BOOK.cases if case.label.startswith(label))
+
+
+@pytest.mark.parametrize(
+    ("answers", "paths"),
+    [
+        ([{"step": "CONSULTE"}, {"step": "INTEGRE"}], []),
+        ([{"step": "INTEGRE"}, {"step": "CONSULTE"}], []),
+        ([{"step": "CONSULTE"}], ["$.reference.step"]),
+        ([{"step": "ERREUR"}, {"step": "INTEGRE"}], ["$.reference.step"]),
+        ([{"step": "INTEGRE", "refused": True}], ["$.reference.refused"]),
+    ],
+)
+def test_an_awaited_acknowledgement_may_come_among_others_but_not_refuse(
+    answers: list[dict[str, Any]], paths: list[str]
+) -> None:
+    run = new_run(replace(case := own_case("Malaise"), steps=case.steps[2:4]))
+    send(run, 0)
+    for answer in answers:
+        acknowledge(run, "robot_0", **answer)
+    assert wrong_paths(run) == ({1: paths} if paths else {})
+
+
+def test_software_that_must_report_an_error_may_also_refuse_in_its_acknowledgement() -> None:
+    run = new_run(replace(case := own_case("Dossier sans adresse"), steps=case.steps[:2]))
+    send(run, 0)
+    acknowledge(run, "robot_0", step="ERREUR", refused=True)
+    rules.take(run, "e", "Actual", rules.write(run, 1)[0], NOW)
+    assert wrong_paths(run) == {}
+
+
+def test_the_robots_statuses_are_newer_than_what_the_editor_has_sent_before() -> None:
+    run = new_run(own_case("AVC"))
+    for at in range(3):
+        rules.take(run, f"e{at}", "Actual", rules.write(run, at)[0], NOW + 600)
+    first, second = (latest_moment(rules.write(run, at)[0]) for at in (3, 4))
+    assert NOW + 600 < first < second <= NOW + 720
