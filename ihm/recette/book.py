@@ -12,7 +12,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from client.messages import USE_CASES, strip_bom
-from ihm.recette.values import is_supported, select
+from ihm.recette.values import is_supported, leaves, path_of, select
 from ihm.stories import KIND_OF_ROOT
 from validators import Pack
 from validators.documents import judge, verdict
@@ -20,6 +20,11 @@ from validators.documents import judge, verdict
 OWN_BOOK: Final = Path(__file__).parent / "own" / "book.json"
 MOST_BYTES: Final = 4_000_000
 """Of the files of all steps together. A file counts each time that a step names it."""
+MOST_CASE_BYTES: Final = 250_000
+MOST_CASE_VALUES: Final = 5000
+MOST_PATH_CHARACTERS: Final = 300
+"""Guests bring books of their own, and a run is played on the one thread that serves all."""
+_Paths = Annotated[tuple[str | None, ...], Meta(max_length=100)]
 _UPDATES: Final = ("RS-EDA-MAJ", "RS-SR")
 
 
@@ -32,13 +37,13 @@ class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overrid
     label: str | None = ""
     description: str | None = ""
     model: str | None = ""
-    ignored: tuple[str | None, ...] | None = ()
-    overridden: tuple[str | None, ...] | None = ()
+    ignored: _Paths | None = ()
+    overridden: _Paths | None = ()
     # The next four are hubex's own.
     kind: Literal["", "Report", "Update", "Cancel"] = ""
     status: Literal["Actual", "Exercise"] = "Actual"
     copies: Annotated[int, Meta(ge=1, le=3)] = 1
-    checks: tuple[str, ...] = ()
+    checks: Annotated[tuple[str, ...], Meta(max_length=100)] = ()
     content: dict[str, Any] = {}
     """What its file holds: a use case under its root."""
 
@@ -124,6 +129,10 @@ def read_book(
             place = f"{category}, {raw.label}, step {fields.get('id', number)}"
             findings += (Finding(place, said, is_error=step is None) for said in found)
             steps += [] if step is None else [step]
+        size = sum(len(files[step.file]) for step in steps)
+        if size > MOST_CASE_BYTES or sum(1 for step in steps for _ in leaves(step.content)) > MOST_CASE_VALUES:
+            said = f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
+            findings.append(Finding(f"{category}, {raw.label}", said))
         cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
     if any(finding.is_error for finding in findings):
         return None, findings
@@ -148,9 +157,19 @@ def _read_step(
     content = orjson.loads(judged.json or b"")
     if judged.whole or next(iter(content)) not in USE_CASES:
         return None, [f'{step.file} is not the body of a use case, such as {{"createCase": …}}']
+    if _is_too_deep(content):
+        return None, [f"{step.file} is nested too deeply, or has a path of more than {MOST_PATH_CHARACTERS} characters"]
     read = replace(step, id=str(step.id), content=content, model=USE_CASES[next(iter(content))])
     others = [f"the step says {step.model}, and its file is {read.model}"] * (step.model not in (read.model, "", None))
     return read, [*others, *_unused_paths(read)]
+
+
+def _is_too_deep(content: dict[str, Any]) -> bool:
+    try:
+        orjson.dumps([content])
+    except orjson.JSONEncodeError:
+        return True
+    return any(len(path_of(place)) > MOST_PATH_CHARACTERS for place, _ in leaves(content))
 
 
 def _unused_paths(step: Step) -> Iterator[str]:

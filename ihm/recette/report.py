@@ -35,7 +35,7 @@ def title_of(report: View) -> str:
     """Return the name that a browser gives the PDF: day, client and case."""
     runs = report["runs"]
     what = runs[0]["label"] if len(runs) == 1 else f"recette {report['book']['name']}"
-    words = printable(what).translate(dict.fromkeys(map(ord, '·/\\:*?"<>|'), " ")).split()
+    words = _plain(what).translate(dict.fromkeys(map(ord, '·/\\:*?"<>|'), " ")).split()
     return " ".join((_time(max(run["started_at"] for run in runs), "%Y-%m-%d"), short_name(report["client"]), *words))
 
 
@@ -55,7 +55,7 @@ def as_junit(report: View) -> bytes:
     """Write a suite for each case and a test for each step. A step that was not done is an error."""
     suites = JUnitXml(f"{title_of(report)}: {report['verdict']}")
     for run in report["runs"]:
-        suite = TestSuite(printable(f"{run['category']}: {run['label']}"))
+        suite = TestSuite(_plain(f"{run['category']}: {run['label']}"))
         suite.timestamp = _time(run["started_at"], "%Y-%m-%dT%H:%M:%S")
         for name, text in (("verdict", run["verdict"]), ("pack", run["pack"]), ("book", run["book"]["sha256"])):
             suite.add_property(name, str(text))
@@ -69,7 +69,7 @@ def as_junit(report: View) -> bytes:
 
 def _test(case_name: str, step: View) -> TestCase:
     seconds = max(0.0, step["ended_at"] - step["began_at"])
-    test = TestCase(printable(f"{step['id']} {step['type']} {step['model']}"), case_name, round(seconds, 3))
+    test = TestCase(_plain(f"{step['id']} {step['type']} {step['model']}"), case_name, round(seconds, 3))
     wrong = [line for value in step["values"] if value["verdict"] == Verdict.WRONG for line in lines_of(value)]
     if step["verdict"] == Verdict.WRONG:
         failure = Failure(wrong[0], Verdict.WRONG.value)
@@ -78,7 +78,7 @@ def _test(case_name: str, step: View) -> TestCase:
     elif step["verdict"] == Verdict.INCOMPLETE:
         test.result = [Error("this step was not done", Verdict.INCOMPLETE.value)]
     close = [line for value in step["values"] if value["verdict"] == Verdict.CLOSE for line in lines_of(value)]
-    if notes := [*close, *(printable(remark["text"]) for remark in step["remarks"])]:
+    if notes := [*close, *(_plain(remark["text"]) for remark in step["remarks"])]:
         test.system_out = "\n".join(notes)
     return test
 
@@ -91,8 +91,12 @@ def lines_of(value: View) -> list[str]:
         lines.append(f"  due       {value['due_text'] or '(nothing)'}")
         lines += [f"  received  {value['received_text'] or '(nothing)'}"] * (value["kind"] != "shown")
     lines += [f"  comment   {value['comment']}"] * bool(value["comment"])
-    # XML cannot hold these two either.
-    return [printable(line).replace("\ufffe", "?").replace("\uffff", "?") for line in lines]
+    return [_plain(line) for line in lines]
+
+
+def _plain(text: str) -> str:
+    """Return one line in which a line end can still be told from a space, and which XML can hold."""
+    return printable(text.replace("\n", "\\n").replace("\ufffe", "?").replace("\uffff", "?"))
 
 
 def _time(seconds: float, form: str = "%Y-%m-%d %H:%M:%S %z") -> str:

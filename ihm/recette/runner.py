@@ -10,6 +10,8 @@ import time
 from contextlib import AbstractContextManager, suppress
 from typing import Any, Final
 
+import msgspec
+
 from admin.health import fetch_health
 from admin.trace.story import describe
 from admin.watch.state import State
@@ -32,6 +34,8 @@ LEFT_SECONDS: Final = 3600.0
 """A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
 _ENVELOPE: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
 """The book's paths begin at the use case."""
+MOST_OPEN_BYTES: Final = 5_000_000
+"""Of one client's open runs, which are read each second. Beyond that, the oldest are closed."""
 LATE_SECONDS: Final = 600.0
 """For so long, a run that has ended takes late answers and second copies."""
 
@@ -57,9 +61,11 @@ class Runner:
 
     def start(self, run: Run) -> None:
         """Begin a new run. It ends the client's earlier one of this case, and any other that goes on by itself."""
+        size = 0
         for other in self.store.open_runs(run.client):
+            size += len(msgspec.json.encode(other))
             is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
-            if is_same or not other.is_attended and not run.is_attended:
+            if is_same or size > MOST_OPEN_BYTES or not other.is_attended and not run.is_attended:
                 other.is_closed = True
                 self.save(other)
         if not run.is_closed:

@@ -42,6 +42,8 @@ _DISTINCT: Final = ("patient", "note", "resource", "requestId")
 """Two of these in the book must be two in the editor's software."""
 _DATE_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d")
 _MAY_LIE_AHEAD: Final = ("start", "end", "START_TIME", "END_TIME")
+_MOST_ID_CHARACTERS: Final = 300
+"""The robot repeats the editor's ids, in a book of the editor's choice."""
 _MOST_AHEAD_SECONDS: Final = 120
 _GAP: Final = 0.6
 """The cost of a list element more or less. Two elements that differ cost 1 at most, and so less than two gaps."""
@@ -209,6 +211,11 @@ def renew(content: dict[str, Any], ids: Ids, side: str, author: str, seed: str, 
 # ---- comparing -----------------------------------------------------------------------------------
 
 
+def _plain(value: Any) -> Any:
+    """Return a text with one kind of line end: a form on Windows or in a browser writes CR LF."""
+    return value.replace("\r\n", "\n") if isinstance(value, str) else value
+
+
 class Comparison:
     """Compares what an editor sent with a book's file, and adds the ids that it learns to `ids`.
 
@@ -258,6 +265,10 @@ class Comparison:
         elif moment_of(place, due):  # the hub has checked its form
             return None if received is not None else Value(path, Kind.DIFFERENT, due)
         elif (key := id_key(place, due, "send")) and isinstance(received, str):
+            if len(received) > _MOST_ID_CHARACTERS:
+                return Value(
+                    path, Kind.DIFFERENT, due, received, ("Cet identifiant est trop long.", "This id is too long.")
+                )
             family = family_of(place)
             taken = (value for other, value in ids.items() if other.startswith(f"{family} "))
             if key not in ids and family in _DISTINCT and received in taken:
@@ -266,7 +277,7 @@ class Comparison:
             due = received if family == "free" else ids.setdefault(key, received)
         elif key:
             due = ids.get(key, due)
-        is_equal = due == received and isinstance(due, bool) == isinstance(received, bool)
+        is_equal = _plain(due) == _plain(received) and isinstance(due, bool) == isinstance(received, bool)
         return Value(path, Kind.EQUAL if is_equal else Kind.DIFFERENT, due, received)
 
     def _align(

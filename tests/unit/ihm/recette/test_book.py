@@ -60,3 +60,11 @@ def test_what_is_no_book_gets_one_error(tmp_path: Path, text: str) -> None:
     (tmp_path / "book.json").write_text(text)
     code, said = imported(tmp_path / "book.json")
     assert code == 1 and said.endswith("1 error, 0 warnings\n")
+
+
+@pytest.mark.parametrize("free", [str([0] * 6000), f'{{"{"k" * 400}": 1}}', "[" * 300 + "]" * 300], ids=len)
+def test_a_case_that_would_hold_up_the_other_guests_is_an_error(free: str) -> None:
+    case = {"label": "b", "steps": [{"id": 1, "type": "receive", "file": "f"}]}
+    text = json.dumps([{"categoryLabel": "a", "testCases": [case]}]).encode()
+    book, (finding,) = read_book("x", text, {"f": f'{{"customContent": {{"a": {free}}}}}'.encode()}, [PACK])
+    assert book is None and finding.place.startswith("a, b")

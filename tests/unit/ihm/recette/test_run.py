@@ -140,6 +140,7 @@ def test_html_json_and_junit_give_one_verdict(
     run = new_run(case_of(("receive", "chest-case")), is_attended=is_attended)
     send(run, 0)
     acknowledge(run, "robot_0")
+    acknowledge(run, "other\uffff")
     first, *others = run.attempts[0].values
     first.mark, first.comment = mark, comment
     for value in others if is_attended else ():

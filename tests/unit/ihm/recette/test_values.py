@@ -24,6 +24,7 @@ def person(number: int) -> dict[str, Any]:
     ("due", "received", "found"),
     [
         ({"a": "é", "b": 1}, {"a": "e", "b": 1.0}, [("$.x.a", "é", "e")]),
+        ({"a": "b\nc"}, {"a": "b\r\nc"}, []),
         ({"a": 1}, {"a": True}, [("$.x.a", 1, True)]),
         ({"a": False}, {}, [("$.x.a", False, None)]),
         ({"a": AT}, {"a": LATER}, []),
@@ -72,3 +73,8 @@ def test_an_editor_has_ids_of_its_own_and_keeps_them() -> None:
         ("$.x.owner", "me", "you"),
     ]
     assert differences({"patientId": "p3"}, {"patientId": "A"}, ids=ids) == [("$.x.patientId", "p3", "A")]
+
+
+def test_an_endless_id_is_a_difference_and_is_not_learned() -> None:
+    ids: dict[str, str] = {}
+    assert len(differences({"resourceId": "a"}, {"resourceId": "b" * 400}, ids=ids)) == 1 and not ids
