@@ -86,6 +86,9 @@ def run(
     book: Annotated[Path | None, typer.Option(metavar="FILE", help="By default hubex's own book.")] = None,
     files: Files = None,
     case: Annotated[str, typer.Option(metavar="TEXT", help="Only cases with this in their category or label.")] = "",
+    skip: Annotated[
+        list[str] | None, typer.Option(metavar="TEXT", help="No cases with this, such as another role's; repeatable.")
+    ] = None,
     timeout: Annotated[float, typer.Option(min=0.1, max=3600, metavar="S", help="Seconds for each step.")] = 60,
     report: Annotated[Path | None, typer.Option(metavar="DIR", help="Write report.html, .json and .xml.")] = None,
     software: Annotated[str, typer.Option(help="Name and version of your software, for the report.")] = "",
@@ -101,13 +104,11 @@ def run(
         if report is not None:
             report.mkdir(parents=True, exist_ok=True)
         listed = _listed_book(remote, book, files)
-        chosen = [each for each in listed["cases"] if case.lower() in f"{each['category']}: {each['label']}".lower()]
+        chosen = [each for each in listed["cases"] if _has(each, case) and not any(_has(each, x) for x in skip or ())]
         for each in (each for each in chosen if not each["partner"]):
             say(printable(f"not for this client: {each['label']}: {each['why']}"))
         if not (playable := [each for each in chosen if each["partner"]]):
-            fail(
-                f"{client} can play none of these cases" if chosen else f"no case has {case!r} in its category or label"
-            )
+            fail(f"{client} can play none of these cases" if chosen else "--case and --skip leave no case")
         asked = {"book": listed["key"], "is_attended": False, "timeout_seconds": timeout, "software": software}
         try:
             played = [*_play_cases(remote, playable, asked)]
@@ -149,6 +150,10 @@ def _say_step(step: dict[str, Any]) -> None:
     wrong = [line for each in step["values"] if each["verdict"] == "non conforme" for line in lines_of(each)]
     for line in (*wrong, *(f"note: {printable(remark['text'])}" for remark in step["remarks"])):
         say(f"       {line}")
+
+
+def _has(case: dict[str, Any], text: str) -> bool:
+    return text.lower() in f"{case['category']}: {case['label']}".lower()
 
 
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:

@@ -112,7 +112,7 @@ def test_an_editor_that_is_not_connected_is_told_so_first(site: Site, tmp_path: 
     with recette(site, "run", BY_HAND, "--case", "Malaise", "--timeout", 0.1, "--report", tmp_path) as running:
         code, said, report = ended(running, tmp_path)
     assert (code, report["verdict"]) == (1, "incomplet") and f"not connected to {HEALTH}" in said
-    for more in (("--case", "nothing such"), ("--book", tmp_path / "report.xml")):
+    for more in (("--case", "Malaise", "--skip", "rue"), ("--book", tmp_path / "report.xml")):
         assert (
             site.hub.hubex(
                 "recette", "run", "--client", BY_HAND, "--config", str(site.hub.config), *map(str, more)
