@@ -98,7 +98,7 @@ async def message(request: Request) -> Response:
     """Return one message with its stages, its answers and its content."""
     party, hub = await party_of(request), hub_of(request)
     found = _found(hub, party, request.path_params["id"])
-    status = hub.history.status(found)
+    status = hub.history.status(found, party.client.id)
     answers = hub.history.answers(found, party.client.id)
     body = hub.history.body(found, party.client.id) if party.playable else None
     return answer(

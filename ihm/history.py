@@ -20,9 +20,9 @@ from msgspec.structs import replace
 
 from admin.watch import recent
 from admin.watch.database import Transaction, open_database
-from admin.watch.state import State, Status, is_answer
+from admin.watch.state import State, Status, is_answer, statuses
 from router.core.message_ids import redact
-from router.observe.events import MessageEvent
+from router.observe.events import Action, MessageEvent
 
 KEPT_SECONDS: Final = 7 * 86_400
 MAX_BYTES: Final = 500_000_000
@@ -46,7 +46,9 @@ CREATE TABLE IF NOT EXISTS body (
 );
 CREATE INDEX IF NOT EXISTS body_at ON body (at);
 CREATE TABLE IF NOT EXISTS arrival (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, title TEXT NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
+    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
     PRIMARY KEY (vhost, id, publisher, client)
 ) WITHOUT ROWID;
 CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
@@ -54,20 +56,27 @@ CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
 END;
 CREATE TABLE IF NOT EXISTS heard (source TEXT PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
 """
-"""`body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox; `title` is of the body
-that the page read there."""
+"""`body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has the row as this
+recipient sees it, because the sender may use the id for other bodies that never arrive."""
 _OWN: Final = "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND client = :client"
 """Finds the client's own row of `body` or `arrival`."""
-_TITLE: Final = f"iif(publisher = :client, title, (SELECT title FROM arrival WHERE {_OWN}))"
+_SEEN: Final = {
+    name: f"iif(publisher = :client, {name}, (SELECT {name} FROM arrival WHERE {_OWN}))"
+    for name in ("sender", "recipient", "kind", "use_case", "case_id", "about", "title", "state", "code", "reason")
+}
+"""The columns as the client may see them."""
 _COLUMNS: Final = (
-    f"vhost, id, changed, at, sender, recipient, publisher, kind, use_case, case_id, about, {_TITLE}, state, code,"
-    " reason"
+    "vhost, id, changed, at, {sender}, {recipient}, publisher, {kind}, {use_case}, {case_id}, {about}, {title},"
+    " {state}, {code}, {reason}"
+).format_map(_SEEN)
+_SEARCHED: Final = " || ' ' || ".join(
+    ("id", *map(_SEEN.__getitem__, ("case_id", "sender", "recipient", "use_case", "title")))
 )
-_READ: Final = ", ".join(
+_HEARD: Final = "state = excluded.state, code = excluded.code, reason = excluded.reason, " + ", ".join(
     f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})"
     for name in ("recipient", "kind", "use_case", "case_id", "about")
 )
-"""Keeps a field taken from the body when the hub's event lacks it, as for a refused message."""
+"""Updates a row from events. Keeps a field taken from the body when they lack it, as for a refused message."""
 _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELECT 1 FROM arrival WHERE {_OWN})
     AND NOT EXISTS (SELECT 1 FROM message AS first JOIN arrival USING (vhost, id, publisher)
     WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
@@ -139,9 +148,11 @@ class History:
         own = [(event.distribution_id, event) for event in map(_with_id, events) if event.distribution_id]
         answers = [(event.references, event) for event in events if is_answer(event)]
         with self._transaction():
-            for found in recent.add_events(self._database, own + answers).values():
+            for identifier, found in recent.add_events(self._database, own + answers).items():
                 for key, status in _by_key(found).items():
                     self._update(key, status)
+                for status in self._deliveries(identifier):
+                    self._update_arrival(status)
             if source:
                 self._database.execute("INSERT OR REPLACE INTO heard VALUES (?, ?)", (source, number))
 
@@ -162,33 +173,46 @@ class History:
             self._database.execute(
                 "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?)", (*key, client, message.at, content)
             )
+            read = (
+                *(message.sender, message.recipient, message.kind, message.use_case, message.case_id, message.about),
+                *(message.title, message.state, 0, ""),
+            )
             if client != message.publisher:
                 self._database.execute(
-                    "INSERT OR REPLACE INTO arrival VALUES (?, ?, ?, ?, ?)", (*key, client, message.title)
+                    "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+                    " ON CONFLICT DO UPDATE SET title = excluded.title",
+                    (*key, client, *read),
                 )
             self._database.execute(
                 "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
                 " ON CONFLICT DO UPDATE SET changed = excluded.changed, title = excluded.title",
-                (
-                    *(*key, self._next(), message.at, message.sender, message.recipient, message.kind),
-                    *(message.use_case, message.case_id, message.about, message.title, message.state, 0, ""),
-                ),
+                (*key, self._next(), message.at, *read),
             )
 
     def _update(self, key: Key, status: Status) -> None:
-        subject, last = status.subject, status.events[-1]
-        sender = subject.sender or subject.client  # the hub may not have read the envelope
-        if status.delivered_at is not None:
-            self._database.execute("INSERT OR IGNORE INTO arrival VALUES (?, ?, ?, ?, '')", (*key, subject.recipient))
         self._database.execute(
             "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
-            f" ON CONFLICT DO UPDATE SET {_READ}, changed = excluded.changed, state = excluded.state,"
-            " code = excluded.code, reason = excluded.reason",
-            (
-                *(*key, self._next(), status.events[0].at.timestamp(), sender, subject.recipient, subject.kind),
-                *(subject.use_case, subject.case_id, subject.references, status.state, last.status_code, last.reason),
-            ),
+            f" ON CONFLICT DO UPDATE SET {_HEARD}, changed = excluded.changed",
+            (*key, self._next(), status.events[0].at.timestamp(), *_heard(status)),
         )
+
+    def _update_arrival(self, status: Status) -> None:
+        self._database.executemany(
+            "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
+            f" ON CONFLICT DO UPDATE SET {_HEARD}",
+            [(*key, status.subject.recipient, *_heard(status)) for key in _keys(status)],
+        )
+
+    def _deliveries(self, identifier: str) -> list[Status]:
+        """Return the statuses of this id as its recipients see them: without the attempts that reached no inbox."""
+        events = recent.read_events(self._database, identifier)
+        reached = {
+            (event.client, event.at)  # an outcome has the time of its `received`
+            for event in events
+            if event.action == Action.FORWARDED or event.dead_in
+        }
+        found = statuses(event for event in events if (event.client, event.at) in reached)
+        return [each for each in found if each.subject.distribution_id == identifier and each.delivered_at is not None]
 
     def _next(self) -> int:
         (last,) = self._database.execute("SELECT coalesce(max(changed), 0) FROM message").fetchone()
@@ -213,8 +237,7 @@ class History:
                 " AND (kind NOT IN ('Ack', 'Error') OR NOT EXISTS (SELECT 1 FROM message AS one"
                 " WHERE one.vhost = message.vhost AND one.id = message.about"
                 " AND :client IN (one.publisher, one.recipient)))"
-                " AND (:words = '' OR instr(lower(id || ' ' || case_id || ' ' || sender || ' ' || recipient || ' ' ||"
-                f" use_case || ' ' || {_TITLE}), :words)) ORDER BY at DESC LIMIT :most",
+                f" AND (:words = '' OR instr(lower({_SEARCHED}), :words)) ORDER BY at DESC LIMIT :most",
                 {**asked, "since": since, "most": most},
             )
             return [Message(*row) for row in found]
@@ -261,9 +284,13 @@ class History:
             has_mail=any(is_for_it for _, is_for_it, _ in rows),
         )
 
-    def status(self, message: Message) -> Status | None:
-        """Return what the hub's events say of a message, or None before the first one."""
-        return _by_key(recent.read_statuses(self._database, redact(message.id))).get(message.key)
+    def status(self, message: Message, client: str) -> Status | None:
+        """Return what the hub's events tell this client of its message, or None before the first one."""
+        if client == message.publisher:
+            found = recent.read_statuses(self._database, redact(message.id))
+        else:
+            found = [each for each in self._deliveries(redact(message.id)) if each.subject.recipient == client]
+        return _by_key(found).get(message.key)
 
     def body(self, message: Message, client: str) -> bytes | None:
         """Return a message's body as this client wrote or read it."""
@@ -322,14 +349,29 @@ def _with_id(event: MessageEvent) -> MessageEvent:
     return replace(event, distribution_id=id_of_digest(event.client, event.body_sha256))
 
 
+def _heard(status: Status) -> tuple[object, ...]:
+    """Return the columns that events fill."""
+    subject, last = status.subject, status.events[-1]
+    sender = subject.sender or subject.client  # the hub may not have read the envelope
+    return (
+        *(sender, subject.recipient, subject.kind, subject.use_case, subject.case_id, subject.references),
+        *(status.state, last.status_code, last.reason),
+    )
+
+
+def _keys(status: Status) -> list[Key]:
+    """Return the keys of a message's rows. A converted message has a row in both vhosts."""
+    vhosts = {name for event in status.events for name in (event.vhost, event.inbox_vhost) if name}
+    return [(vhost, status.subject.distribution_id, status.subject.client) for vhost in vhosts]
+
+
 def _by_key(found: list[Status]) -> dict[Key, Status]:
-    """Return the status that each row shows. A converted message has a row in both vhosts.
+    """Return the status that each row shows.
 
     If a client has used one id for several recipients, the row shows the first that was delivered, else the last."""
     rows: dict[Key, Status] = {}
     for status in found:
-        for vhost in {name for event in status.events for name in (event.vhost, event.inbox_vhost) if name}:
-            key = vhost, status.subject.distribution_id, status.subject.client
+        for key in _keys(status):
             if key not in rows or rows[key].delivered_at is None:
                 rows[key] = status
     return rows

@@ -211,7 +211,11 @@ class Runner:
             before = attempt.remarks
             for message in self._history.changed_since(heard, run.vhost, run.client):
                 is_refused = message.publisher == run.client and message.state == State.REFUSED
-                if is_refused and message.at >= run.started_at and (status := self._history.status(message)):
+                if (
+                    is_refused
+                    and message.at >= run.started_at
+                    and (status := self._history.status(message, run.client))
+                ):
                     french, _, english = (
                         (describe(status).cause or message.reason).replace(_ENVELOPE, "$").partition(" / ")
                     )

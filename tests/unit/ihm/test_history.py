@@ -34,8 +34,8 @@ def line(identifier: str, action: str, client: str = SENDER, at: float = 1.0, **
     return MessageEvent(at=datetime.fromtimestamp(at, UTC), action=action, client=client, **facts)
 
 
-def actions(history: History, message: Message) -> list[str]:
-    status = history.status(message)
+def actions(history: History, message: Message, client: str = "") -> list[str]:
+    status = history.status(message, client or message.publisher)
     return [event.action for event in status.events] if status else []
 
 
@@ -98,6 +98,22 @@ def test_a_recipient_sees_no_word_of_a_refused_body_with_the_id_of_a_delivered_o
     history.keep_body(replace(written("sent", 2.0), title="secret"), SENDER, b"{}")
     assert [message.title for message in history.messages("v", RECIPIENT)] == ["delivered"]
     assert history.messages("v", RECIPIENT, "secret") == []
+
+
+@pytest.mark.parametrize("refused_at", (1.0, 3.0))
+@pytest.mark.parametrize("addressed_to", (RECIPIENT, ""))
+def test_a_recipient_sees_nothing_of_a_refused_attempt_with_the_id_of_a_delivered_message(
+    history: History, refused_at: float, addressed_to: str
+) -> None:
+    secret: dict[str, Any] = {"at": refused_at, "recipient": addressed_to, "use_case": "RS-EDA", "case_id": "secret"}
+    shared: dict[str, Any] = {"at": 2.0, "use_case": "RC-EDA", "case_id": "shared"}
+    history.take([line("sent", "received", **shared), line("sent", "forwarded", **shared)])
+    history.take([line("sent", "received", **secret), line("sent", "refused", status_code=501, reason="X", **secret)])
+    (row,) = history.messages("v", RECIPIENT)
+    assert (row.state, row.code, row.reason, row.use_case, row.case_id) == (State.DELIVERED, 0, "", "RC-EDA", "shared")
+    assert actions(history, row, RECIPIENT) == ["received", "forwarded"]
+    assert history.messages("v", RECIPIENT, "secret") == []
+    assert "refused" in actions(history, row, SENDER)
 
 
 def test_a_refused_body_without_an_id_is_listed_for_its_publisher(history: History) -> None:
