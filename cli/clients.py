@@ -60,7 +60,7 @@ def add(
         Format | None, typer.Option(help="What it reads; by default json for fr.health., xml for partner hubs.")
     ] = None,
     naming: Annotated[Naming | None, typer.Option(help="Names of its queues and keys; by default in-out.")] = None,
-    test: Annotated[bool, typer.Option("--test", help="A test client, cut off from all real ones.")] = False,
+    test: Annotated[bool, typer.Option("--test", help="A new test client, cut off from all real ones.")] = False,
     kit: Annotated[Path | None, typer.Option(metavar="DIR", help="Write all that its editor needs there.")] = None,
     config: ConfigFile = None,
 ) -> None:

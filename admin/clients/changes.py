@@ -25,9 +25,9 @@ class Wanted(Struct, frozen=True):
 
 
 def with_client(content: Content, wanted: Wanted) -> Content:
-    """Return the content with this client added, or changed when it exists: editor, format, test mark, further vhosts.
+    """Return the content with this client added, or changed when it exists: editor, format, further vhosts.
 
-    Raises NotPossible for a change of naming, which would replace its queues.
+    Raises NotPossible for a change of naming, which would replace its queues, and for making a real client a test one.
     """
     clients = content.clients
     known = next((client for client in clients if client.id == wanted.id), None)
@@ -40,9 +40,13 @@ def with_client(content: Content, wanted: Wanted) -> Content:
             f"client {wanted.id} already exists with naming {known.naming}: remove it first, or"
             " change the directory by hand"
         )
+    if wanted.test and not known.test:
+        raise NotPossible(
+            f"client {wanted.id} already exists and is a real one. As a test client it would be cut off from all real"
+            " clients, and the test pages could read its inboxes: choose another id, or change the directory by hand"
+        )
     form = known.format if wanted.format in (None, known.wire_format) else wanted.format
-    test = wanted.test or known.test
-    updated = replace(known, editor=wanted.editor or known.editor, format=form, test=test)
+    updated = replace(known, editor=wanted.editor or known.editor, format=form)
     updated = _with_vhosts(updated, wanted.vhosts, content)
     return replace(content, clients=tuple(updated if client is known else client for client in clients))
 

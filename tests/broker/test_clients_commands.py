@@ -100,8 +100,8 @@ def test_one_command_puts_a_client_on_the_hub_and_a_second_time_changes_nothing(
 @pytest.mark.parametrize("vhosts", [VHOSTS])
 def test_an_addition_takes_nobody_off_a_vhost_and_tells_of_each(site: Site) -> None:
     site.done("topology", "apply")
-    out = site.done("clients", "add", A, "--vhost", "commands/2", "--test")
-    wanted = Client(A, test=True, vhosts=VHOSTS, receives=VHOSTS[:1])
+    out = site.done("clients", "add", A, "--vhost", "commands/2")
+    wanted = Client(A, vhosts=VHOSTS, receives=VHOSTS[:1])
     assert site.version().content.clients[0] == read_directory(site.directory)[0] == wanted
     assert set(site.rights("a")) == set(site.vhosts)
     assert [line.split()[1] for line in out if line.startswith("vhost ")] == list(site.vhosts)

@@ -62,6 +62,12 @@ def test_another_naming_is_refused() -> None:
         added((C,), Wanted(C.id, ("v",), naming=Naming.IN_OUT))
 
 
+def test_a_real_client_is_not_made_a_test_client() -> None:
+    with pytest.raises(NotPossible, match="is a real one"):
+        added((C,), Wanted(C.id, ("v",), test=True))
+    assert added((A,), Wanted(A.id, ("v",), test=True)) == (A,)
+
+
 def test_clients_are_taken_out_all_or_none() -> None:
     assert without_clients((A, B, C), [A.id, C.id], ()) == (B,)
     assert without_clients((A, B), [B.id, C.id], [C.id]) == (A,), "one that was removed before may be removed again"
