@@ -186,7 +186,8 @@ class Robots:
         opens_case = read.use_case != "RS-DR" and read.distribution_kind == "Report"
         if (opens_case or (guest, rescue) not in self._answered) and len(rescues) < MOST_RESCUES:
             self._remember(guest, rescue)
-            task = asyncio.create_task(self._send_slowly(robot, vehicles_for(robot.client, pack, read, case), copies))
+            vehicles = vehicles_for(robot.client, await self._parties.directory(robot.vhost), pack, read, case)
+            task = asyncio.create_task(self._send_slowly(robot, vehicles, copies))
             rescues.add(task)
             task.add_done_callback(rescues.discard)
 

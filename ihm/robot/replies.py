@@ -6,6 +6,7 @@ from typing import Any, Final
 from client.messages import Summary
 from ihm import stories
 from router.core.clients import Client
+from router.core.directory import Directory
 from validators import Pack
 
 CALLS_FOR_VEHICLES: Final = ("RC-EDA", "RS-EDA", "RS-DR")
@@ -25,10 +26,15 @@ def answer_to_request(robot: Client, pack: Pack, read: Summary, request: dict[st
     return _valid(stories.wrap(content, pack, robot.id, read.sender, "Report", read.status), pack)
 
 
-def vehicles_for(robot: Client, pack: Pack, read: Summary, case: dict[str, Any]) -> Iterator[bytes]:
+def vehicles_for(
+    robot: Client, directory: Directory, pack: Pack, read: Summary, case: dict[str, Any]
+) -> Iterator[bytes]:
     """Yield the messages in which vehicles leave for a case and arrive. Each is dated when it is asked for."""
     request_id = case.get("request", {}).get("requestId")
-    for name in _VEHICLES.get((robot.is_health, Client(read.sender).is_health), ()):
+    to_health = Client(read.sender).is_health
+    if robot.is_health and not directory.carries("RS-RI"):
+        to_health = False  # on the fire service's vhost, a SAMU gets RC-RI too
+    for name in _VEHICLES.get((robot.is_health, to_health), ()):
         content = stories.content(name, robot.id, case["caseId"])
         for resource in next(iter(content.values())).get("resource", ()):
             resource.pop("requestId", None)
