@@ -48,9 +48,11 @@ def wait_health(hub: Hub, why: str) -> None:
 
 def assert_whole(three: LocalCluster, hub: Hub) -> None:
     """RabbitMQ's own tools find a spare member everywhere, and the directory can be changed through each node."""
+    # Not the management API, whose figures are some seconds old.
+    listed = three.ctl("list_queues", "-p", VHOST, "name", "members", "--formatter", "json")
+    assert [queue for queue in json.loads(listed) if len(queue["members"]) != 3] == []
     for number, node in enumerate(three.nodes):
         node.tool("rabbitmq-queues", "check_if_node_is_quorum_critical")
-        assert all(len(queue["members"]) == 3 for queue in node.api(f"queues/{VHOST}"))
         through = {"HUBEX_BROKER__HOST": node.address, "HUBEX_BROKER__PORT": str(node.ports.amqp)}
         add = ("clients", "add", f"fr.health.new{number}", "--vhost", VHOST, "--config", str(hub.config))
         done = hub.hubex(*add, **through)
