@@ -228,6 +228,7 @@ def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, bro
         follow(page, "Recommencer")
         expect(page.locator(".work h3")).to_contain_text("nous attendons")
         send(answer)
+        expect(page.locator(".work h3")).to_contain_text("1 différence")  # until then the only ≈ is the first step's
         follow(page, "≈")
         expect(page.locator("input.comment")).to_be_focused()
         page.keyboard.type("seul choix de notre écran")
