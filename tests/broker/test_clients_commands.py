@@ -296,9 +296,9 @@ def test_a_node_that_does_not_know_its_disk_is_waited_for_and_then_refused(
     get = Management.get
     looks: list[tuple[str, ...]] = []
 
-    def early(self: Management, *path: str) -> Any:
-        if path != ("nodes",) or len(looks) == 2:
-            return get(self, *path)
+    def early(self: Management, *path: str, **query: str) -> Any:
+        if path != ("nodes",) or query or len(looks) == 2:  # the check of members asks for columns
+            return get(self, *path, **query)
         looks.append(path)
         return [{"running": True}]
 

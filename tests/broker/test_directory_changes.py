@@ -14,6 +14,7 @@ from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
 from router.core.version import ChangeKind
+from router.observe.person import Person, Source
 from router.settings.directory_file import read_directory, read_directory_file
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
@@ -91,12 +92,12 @@ def test_a_command_that_has_lost_its_lock_changes_nothing(
 ) -> None:
     """As one that was suspended: the broker ends its connection, and another command may change the same client."""
 
-    def cut() -> str:
+    def cut() -> Person:
         cluster.ctl("close_all_user_connections", cluster.admin_user, "suspended")
-        return "somebody"
+        return Person("somebody", Source.STATED)
 
     rights, version = site.rights("a"), site.version()
-    monkeypatch.setattr("admin.topology.apply.account", cut)
+    monkeypatch.setattr("admin.topology.apply.command_person", cut)
     assert "the directory: " in site.refused("clients", "remove", A)
     assert (site.rights("a"), site.version()) == (rights, version)
 
