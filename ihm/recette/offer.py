@@ -52,9 +52,9 @@ def offer(case: Case, stages: Sequence[Stage]) -> Offer:
     is_about_fire = bool(_ABOUT_FIRE.search(case.category))
 
     def rank(stage: Stage) -> tuple[bool, bool]:
-        return stage.perimeter.name.lower() not in case.category.lower(), (
-            stage.perimeter.name == FIRE
-        ) != is_about_fire
+        is_named = stage.perimeter.name.lower() in case.category.lower()
+        fits_force = (stage.perimeter.name == FIRE) == is_about_fire
+        return not is_named, not fits_force
 
     offers = [_offer_on(case, stage, is_about_fire) for stage in sorted(stages, key=rank)]
     nobody = Offer(why=("Aucun robot là où ce client reçoit.", "There is no robot where this client receives."))

@@ -30,7 +30,7 @@ from router.settings.strict import SettingsError
 from router.status.health import Health
 
 TICK_SECONDS: Final = 1.0
-LEFT_SECONDS: Final = 3600.0
+IDLE_SECONDS: Final = 3600.0
 """A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
 _ENVELOPE: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
 """The book's paths begin at the use case."""
@@ -93,15 +93,15 @@ class Runner:
         self._wake()
 
     def keep_alive(self, run: Run) -> None:
-        """Record that somebody has a run open, so that it does not count as left."""
-        if not run.is_closed and time.time() - run.changed_at > LEFT_SECONDS / 2:
+        """Record that somebody has a run open, so that it does not count as idle."""
+        if not run.is_closed and time.time() - run.changed_at > IDLE_SECONDS / 2:
             self.save(run)
 
     def why_waiting(self, run: Run) -> str:
         """Return why the time of a run's current step is stopped, or ""."""
-        return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or self.why_away * _has_waited(run)
+        return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or (self.why_away if _has_waited(run) else "")
 
-    def _apart(self, run: Run) -> AbstractContextManager[None]:
+    def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
         """Return a block in which an unexpected error ends this run, unfinished, and no other."""
 
         def close(why: str) -> None:
@@ -128,9 +128,9 @@ class Runner:
     def _take(self, robot: Party, received: Received, read: Summary, content: dict[str, Any]) -> Claim:
         now, about = time.time(), rules.reference_in(content)
         if not received.publisher:  # the hub's own report
-            for run in self.store.open_since(now - LEFT_SECONDS) if "error" in content else ():
+            for run in self.store.open_since(now - IDLE_SECONDS) if "error" in content else ():
                 if run.partner == robot.client.id and rules.step_that_sent(run, about) is not None:
-                    with self._apart(run):
+                    with self._closing_on_error(run):
                         rules.take_report(run, content["error"], now)
                         self.save(run)
             return Claim.NONE
@@ -145,7 +145,7 @@ class Runner:
         if not content or (found := _choose(runs, read.distribution_id, content, now)) is None:
             return Claim.NONE
         at = None
-        with self._apart(found):
+        with self._closing_on_error(found):
             at = rules.take(found, read.distribution_id, read.status, content, now)
             self.save(found)
         following = () if at is None else found.case.steps[at + 1 : at + 2]
@@ -158,10 +158,10 @@ class Runner:
         while True:
             more = self.more
             with suppress(sqlite3.Error), surviving():
-                for run in self.store.open_since(time.time() - LEFT_SECONDS):
+                for run in self.store.open_since(time.time() - IDLE_SECONDS):
                     for at in (at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed):
                         # It is sent again, with the same id.
-                        with suppress(ClientError, SettingsError), self._apart(run):
+                        with suppress(ClientError, SettingsError), self._closing_on_error(run):
                             await self._publish(run, at)
             with suppress(TimeoutError):
                 async with asyncio.timeout(TICK_SECONDS):
@@ -172,9 +172,9 @@ class Runner:
         if (robot := await self._parties.named(f"{run.partner}@{run.vhost}")) is None:
             return
         await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
-        if (now := self.store.run(run.client, run.id)) is not None and now.attempts[at].unconfirmed == body:
-            rules.confirm(now, at, began_at)
-            self.save(now)
+        if (stored := self.store.run(run.client, run.id)) is not None and stored.attempts[at].unconfirmed == body:
+            rules.confirm(stored, at, began_at)
+            self.save(stored)
 
     # ---- time, and what the hub has refused ------------------------------------------------------
 
@@ -182,7 +182,7 @@ class Runner:
         while True:
             await asyncio.sleep(TICK_SECONDS)
             with suppress(sqlite3.Error, ClientError, SettingsError), surviving():
-                runs = self.store.open_since(time.time() - LEFT_SECONDS)
+                runs = self.store.open_since(time.time() - IDLE_SECONDS)
                 self._note_refusals(runs)
                 if waiting := [run for run in runs if _has_waited(run)]:
                     await self._expire(waiting)
@@ -199,7 +199,7 @@ class Runner:
             if self.why_waiting(old):
                 self._back_at[old.partner] = time.time()
             elif (run := self.store.run(old.client, old.id)) is not None and not run.is_closed:
-                with self._apart(run):
+                with self._closing_on_error(run):
                     if rules.expire(run, asked_at, self._back_at.get(run.partner, self._started_at)):
                         self.save(run)
 
@@ -235,7 +235,7 @@ def _has_waited(run: Run) -> bool:
 def _choose(runs: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:
     """Return the run that an editor's message belongs to. `runs` has the one that changed last first."""
     ids, case_id = {distribution_id, rules.reference_in(content)} - {""}, case_of(content)
-    live = [run for run in runs if not run.is_attended or now - run.changed_at < LEFT_SECONDS]
+    live = [run for run in runs if not run.is_attended or now - run.changed_at < IDLE_SECONDS]
     of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
     choices = (
         *(run for run in runs if any(rules.step_that_sent(run, each) is not None for each in ids)),

@@ -57,7 +57,7 @@ class Claim(Enum):
 
 
 Script = Callable[[Party, Received, Summary, dict[str, Any]], Claim]
-"""Gets the robot, its delivery, and the message's envelope and use case. After an sqlite3.Error it comes again."""
+"""Gets the robot, its delivery, and the message's envelope and use case. An sqlite3.Error causes a redelivery."""
 
 
 class MessageTooLarge(ValueError):
@@ -94,7 +94,9 @@ class Robots:
         playing: dict[Party, asyncio.Task[None]] = {}
         try:
             while self._parties.config.ihm.robots:
-                with suppress(ClientError, SettingsError):  # the broker is away: those that are known try on
+                with suppress(
+                    ClientError, SettingsError
+                ):  # the broker is away: the robots that already run keep reconnecting
                     wanted = await self._all()
                     await cancel_all(*(playing.pop(robot) for robot in playing.keys() - set(wanted)))
                     for robot in (each for each in wanted if each not in playing or playing[each].done()):
