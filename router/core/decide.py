@@ -18,7 +18,6 @@ from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible
 from router.core.clients import Client, Format, KeyOwner, Ordering, owner_by_key
 from router.core.decisions import (
-    POISON_PARK_COUNT,
     Convert,
     Decision,
     Discard,
@@ -73,7 +72,7 @@ ERROR_REPORT: Final = "RS-ERROR"
 
 def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Decide what to do with a delivery. `now` is epoch seconds."""
-    if delivery.delivery_count >= POISON_PARK_COUNT and delivery.role is not Role.DEAD_PARKED:
+    if delivery.is_poison and delivery.role is not Role.DEAD_PARKED:
         return park(delivery, rules, names.REASON_POISON)
     return _BY_ROLE[delivery.role](delivery, rules, now)
 

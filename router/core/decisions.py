@@ -4,7 +4,6 @@ Each decision has `client_id`, the client that published the message, and `facts
 """
 
 from collections.abc import Mapping
-from typing import Final
 
 from msgspec import Struct, field
 
@@ -17,11 +16,6 @@ from router.core.error_codes import Code, conversion_code
 from router.core.sharing import Sharing
 from router.names import TRACE_HEADERS
 from validators import Fault, Pack
-
-POISON_ALONE_COUNT: Final = 3
-"""From this delivery count on a message is decided alone, with prefetch 1 (docs/delivery.md#poison-messages)."""
-POISON_PARK_COUNT: Final = 8
-"""From this delivery count on a message is parked without decoding it."""
 
 
 class OtherVhost(Struct, frozen=True):

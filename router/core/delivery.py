@@ -11,11 +11,16 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.properties import Properties, parse
+from router.core.crash_marks import POISON_CRASHES
 from router.core.decisions import Convert, Decision, Relay, Wait
 from router.errors import MalformedProperties
 
 NORMAL_PRIORITY_MAX: Final = 4
 """A quorum queue delivers messages with a higher AMQP priority ahead of the others (docs/delivery.md#order)."""
+POISON_ALONE_COUNT: Final = 3
+"""From this delivery count on a message is decided alone, with prefetch 1 (docs/delivery.md#poison-messages)."""
+POISON_PARK_COUNT: Final = 8
+"""From this delivery count on a message is poison, although no crash mark says so."""
 AGAIN_SECONDS: Final = 1.0
 """The pause between two attempts of a held message, equal to the first retry delay."""
 HELD_MAX_SECONDS: Final = 60.0
@@ -76,6 +81,8 @@ class Delivery(Struct, eq=False):
     first_seen_ms: int = 0
     """When the hub first saw it, in epoch milliseconds; 0: just now."""
     delivery_count: int = 0
+    crashes: int = 0
+    """How many workers of this replica died while they decided on it."""
     possible_duplicate: bool = False
     """Whether its recipient may have it already, or may have got later messages of the same client before it."""
     settled: bool = False
@@ -140,6 +147,12 @@ class Delivery(Struct, eq=False):
     def publisher(self) -> str:
         """The id of the client that published it, whether the directory knows it or not."""
         return names.sender_of(self.publish_key)[0]
+
+    @property
+    def is_poison(self) -> bool:
+        """Whether it must not be decoded (docs/delivery.md#poison-messages). A first delivery always gets its chance:
+        an operator may have replayed it."""
+        return self.redelivered and (self.crashes >= POISON_CRASHES or self.delivery_count >= POISON_PARK_COUNT)
 
     @property
     def fingerprint(self) -> int:

@@ -14,7 +14,7 @@ from router.amqp.properties import CONVERSION_MAX_BYTES, encode_halves, own, pac
 from router.conversions.context import own_id
 from router.core.clients import Client
 from router.core.decide import parked_cause
-from router.core.decisions import POISON_PARK_COUNT, Forward, Park, Refuse, Relay, Rules
+from router.core.decisions import Forward, Park, Refuse, Relay, Rules
 from router.core.delivery import Delivery, Role
 from router.core.envelope import read_envelope, scan_sender
 from router.core.error_codes import Code
@@ -166,7 +166,7 @@ def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
         if delivery.only_here
         else None
     )
-    if delay is None or delivery.properties is None or delivery.delivery_count >= POISON_PARK_COUNT:
+    if delay is None or delivery.properties is None or delivery.is_poison:
         return None
     headers = _history(delivery, reason, now) + entry(names.HEADER_ATTEMPT, attempt + 1)
     if delivery.role is Role.DEAD_SHARD:

@@ -1,7 +1,7 @@
 """One worker process as its supervisor sees it, and the times after which the supervisor acts.
 
 A worker has a process group of its own: Ctrl-C in a terminal reaches only the supervisor, and cuts no drain short. It
-inherits no descriptor but its end of the link.
+inherits no descriptor but its end of the link and the memory of crash marks.
 """
 
 import os
@@ -15,8 +15,8 @@ import msgspec
 from msgspec import Struct
 
 from router.process.heartbeat import (
-    AFTER_CRASH_VARIABLE,
     FD_VARIABLE,
+    MARKS_VARIABLE,
     REPLICA_VARIABLE,
     STACK_SIGNAL,
     WORKERS_VARIABLE,
@@ -96,7 +96,7 @@ _decode = msgspec.json.Decoder(Message).decode
 class Child:
     """Worker `index`, at most one process at a time. All times are monotonic seconds."""
 
-    def __init__(self, index: int, rules: Supervision, metrics: WorkerMetrics, replica: str) -> None:
+    def __init__(self, index: int, rules: Supervision, metrics: WorkerMetrics, replica: str, marks_fd: int) -> None:
         self.index = index
         self.process: subprocess.Popen[bytes] | None = None
         self.link: socket.socket | None = None
@@ -108,6 +108,7 @@ class Child:
         self.restarts: dict[Cause, int] = {}
         self._rules = rules
         self._replica = replica
+        self._marks_fd = marks_fd
         self._metrics = metrics
         self._pauses = RestartPauses(rules)
         self._started_at = 0.0
@@ -118,7 +119,6 @@ class Child:
         self._layout = Layout()
         self._faults: tuple[str, ...] = ()
         self._buffer = b""
-        self._after_crash = False
 
     def start(self, now: float) -> None:
         """Start the process. Raises OSError when the machine cannot."""
@@ -143,12 +143,10 @@ class Child:
             FD_VARIABLE: str(fd),
             WORKERS_VARIABLE: str(self._rules.workers),
             REPLICA_VARIABLE: self._replica,
+            MARKS_VARIABLE: str(self._marks_fd),
         }
-        environment.pop(AFTER_CRASH_VARIABLE, None)
-        if self._after_crash:
-            environment[AFTER_CRASH_VARIABLE] = "1"
         pipe = subprocess.PIPE
-        process = subprocess.Popen(command, env=environment, pass_fds=(fd,), stdin=pipe, process_group=0)
+        process = subprocess.Popen(command, env=environment, pass_fds=(fd, self._marks_fd), stdin=pipe, process_group=0)
         assert process.stdin is not None
         with suppress(BrokenPipeError), process.stdin as configuration:  # its end is noticed later, like any other
             configuration.write(self._rules.config)
@@ -220,7 +218,6 @@ class Child:
         code = None if self.process is None else self.process.returncode
         cause = Cause.HANG if self.hung else Cause.SIGNAL if code is not None and code < 0 else Cause.EXIT
         alive_seconds = now - self._started_at
-        self._after_crash = code != 0
         self._metrics.ended(self.index)
         self.process = self.kill_at = self._last_beat_at = None
         self._ready, self.why = False, f"died ({cause})"

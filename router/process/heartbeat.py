@@ -1,4 +1,4 @@
-"""A worker's side of the link to its supervisor: heartbeats, readiness and metrics.
+"""A worker's side of the link to its supervisor: heartbeats, readiness, metrics, and the memory of crash marks.
 
 The event loop itself sends the heartbeat, so a loop that hangs is noticed. An end of file on the link means that the
 supervisor is gone: the worker drains and exits. Sending never blocks the loop, and one line at most waits for a
@@ -7,6 +7,7 @@ supervisor that does not read.
 
 import asyncio
 import faulthandler
+import mmap
 import os
 import re
 import secrets
@@ -18,13 +19,14 @@ from contextlib import suppress
 
 import msgspec
 
+from router.core.crash_marks import MARKS_BYTES, CrashMarks
 from router.observe.metrics import Change
 from router.status.health import Layout
 
 FD_VARIABLE = "HUBEX_SUPERVISOR_FD"
 WORKERS_VARIABLE = "HUBEX_WORKERS"
 REPLICA_VARIABLE = "HUBEX_REPLICA"  # `new_replica_name` of the supervisor
-AFTER_CRASH_VARIABLE = "HUBEX_AFTER_CRASH"  # set for a worker whose predecessor did not exit with 0
+MARKS_VARIABLE = "HUBEX_MARKS_FD"  # `new_marks_memory` of the supervisor
 BEAT_SECONDS = 1.0
 MACHINE_MAX_CHARACTERS = 48  # of its name in a worker's id, which is part of each delivery's consumer tag
 REFUSED = 2  # exit code of a worker that cannot use its configuration
@@ -185,6 +187,19 @@ def refuse(environ: Mapping[str, str], why: str) -> int:
 def supervised_workers(environ: Mapping[str, str]) -> int:
     """Return the number of workers under this supervisor; 1 for a worker run by hand."""
     return int(environ.get(WORKERS_VARIABLE) or "1")
+
+
+def crash_marks(environ: Mapping[str, str]) -> CrashMarks:
+    """Return the marks that this supervisor's workers share, or private ones for a worker run by hand."""
+    named = environ.get(MARKS_VARIABLE)
+    return CrashMarks(memoryview(mmap.mmap(int(named), MARKS_BYTES)) if named else None)
+
+
+def new_marks_memory() -> int:
+    """Make the memory of a replica's crash marks, and return its descriptor. The caller closes it."""
+    fd = os.memfd_create("hubex-crash-marks")
+    os.ftruncate(fd, MARKS_BYTES)
+    return fd
 
 
 def replica_name(environ: Mapping[str, str]) -> str:

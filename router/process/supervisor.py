@@ -6,6 +6,7 @@
 - The hub ends when its first workers cannot use the configuration. Workers that refuse it later are started again.
 """
 
+import os
 import selectors
 import signal
 import socket
@@ -18,7 +19,7 @@ from typing import Any
 from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.process.child import Child, Supervision
-from router.process.heartbeat import REFUSED, new_replica_name
+from router.process.heartbeat import REFUSED, new_marks_memory, new_replica_name
 from router.process.supervisor_metrics import WorkerMetrics
 from router.status.health import HubStatus, Phase
 
@@ -36,7 +37,10 @@ class Supervisor:
         self._clock = clock
         self._replica = new_replica_name()
         self.metrics = WorkerMetrics()
-        self._children = [Child(index, rules, self.metrics, self._replica) for index in range(rules.workers)]
+        self._marks_fd = new_marks_memory()
+        self._children = [
+            Child(index, rules, self.metrics, self._replica, self._marks_fd) for index in range(rules.workers)
+        ]
         self._selector = selectors.DefaultSelector()
         self._phase = Phase.RUNNING
         self._deadline: float | None = None
@@ -60,6 +64,7 @@ class Supervisor:
                 now = self._next_turn(now)
                 for number in signals.take():
                     self._obey(number, now)
+        os.close(self._marks_fd)
         self._tell("info", "hub_stopped", "stopped" if self._clean else "stopped, not cleanly")
         return 0 if self._clean else 1
 

@@ -37,7 +37,7 @@ from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
 from router.observe.stream import HEARTBEAT_SECONDS, JUDGED_HEARTBEAT_SECONDS, EventStream
 from router.process.directory_follower import DirectoryFollower
-from router.process.heartbeat import AFTER_CRASH_VARIABLE, SupervisorLink, refuse, replica_name, supervised_workers
+from router.process.heartbeat import SupervisorLink, crash_marks, refuse, replica_name, supervised_workers
 from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
 from router.session.connections import Settings
 from router.session.other_vhosts import OtherVhosts
@@ -61,6 +61,7 @@ class Worker:
         self._config, self._index = config, index
         self._workers = supervised_workers(os.environ)
         self._replica = replica_name(os.environ)
+        self._marks = crash_marks(os.environ)
         self._events = EventStream()
         self._log = EventLog(config.log.target, worker=index, tee=self._events.offer)
         self._counts = Counts()
@@ -183,9 +184,9 @@ class Worker:
                 pending_max_bytes=config.workers.undecided_max_bytes,
                 unsettled_max_bytes=UNSETTLED_MAX_BYTES,
                 max_body_bytes=max_body_bytes,
-                cautious=AFTER_CRASH_VARIABLE in os.environ,
             ),
             recorder,
+            self._marks,
             lambda ready, why: self._session_status(vhost, ready, why),
             lambda: next_context(self._tls),
             OtherVhosts(

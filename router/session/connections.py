@@ -40,7 +40,6 @@ class Settings(Struct, frozen=True):
     pending_max_bytes: int
     unsettled_max_bytes: int
     max_body_bytes: int
-    cautious: bool
 
 
 class Connections:

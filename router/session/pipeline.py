@@ -14,10 +14,9 @@ from msgspec import structs
 from router import names
 from router.amqp.reader import Confirm
 from router.core import outputs
+from router.core.crash_marks import seed_of
 from router.core.decide import decide, not_stored, park, unroutable
 from router.core.decisions import (
-    POISON_ALONE_COUNT,
-    POISON_PARK_COUNT,
     Convert,
     Decision,
     Discard,
@@ -29,7 +28,7 @@ from router.core.decisions import (
     Retry,
     Wait,
 )
-from router.core.delivery import UNDECIDED, Delivery, HeldFor, MessageSequence, Role
+from router.core.delivery import POISON_ALONE_COUNT, UNDECIDED, Delivery, HeldFor, MessageSequence, Role
 from router.core.duplicates import DuplicateWindow
 from router.core.ledger import UnconfirmedOutputs, UnsettledInputs
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
@@ -56,11 +55,12 @@ class Pipeline:
         alone: bool = False,
         window: DuplicateWindow | None = None,
     ) -> None:
-        """Make a closed pipeline. With `alone` it begins at a prefetch of 1, because the first message may be poison.
-        `window` has the ids that earlier connections read from the queue."""
+        """Make a closed pipeline. With `alone` it begins at a prefetch of 1, because the first message may be
+        unreadable. `window` has the ids that earlier connections read from the queue."""
         self.source, self._shared, self._full_prefetch = source, shared, prefetch
         self.prefetch = 1 if alone else prefetch
         self.window = window or DuplicateWindow()
+        self._seed = seed_of(shared.rules.vhost, source.queue)
         self.state = State.CLOSED
         self.restarting = False
         """Whether both channels are about to be closed and opened again."""
@@ -118,7 +118,7 @@ class Pipeline:
         if delivery.redelivered:
             if delivery.exchange in names.DEAD_QUEUES and self._requeue_to_count(delivery):
                 return
-            if POISON_ALONE_COUNT <= delivery.delivery_count < POISON_PARK_COUNT and self.prefetch != 1:
+            if delivery.delivery_count >= POISON_ALONE_COUNT and not delivery.is_poison and self.prefetch != 1:
                 self._resubscribe(1)
                 return
         self.pending.popleft()
@@ -156,6 +156,7 @@ class Pipeline:
         shared = self._shared
         shared.unsettled_bytes += len(delivery.body)
         wall = shared.wall()
+        delivery.crashes = shared.marks.mark(self._seed, delivery.body)
         try:
             rules = shared.rules
             decision = park(delivery, rules, parking) if parking else decide(delivery, rules, wall)
@@ -163,6 +164,7 @@ class Pipeline:
         except Exception as error:  # our bug: park and report the message, and go on
             shared.observer.bug(delivery, error)
             self._park_undecoded(delivery, wall)
+        shared.marks.survived()
 
     def _park_undecoded(self, delivery: Delivery, wall: float) -> None:
         """Park a message after a bug, without a report if the bug is in making that. Never park a message twice."""

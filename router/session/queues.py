@@ -28,12 +28,9 @@ class Queues:
         assignment: Assignment,
         read: Callable[[], Awaitable[Mapping[str, QueueConsumers] | None]],
         prefetch: int,
-        cautious: bool,
     ) -> None:
-        """Track the sources. `cautious` means that the previous worker crashed, perhaps on the next message to come."""
         self._sources = {source.queue: source for source in sources}
         self.assignment, self._read, self._prefetch = assignment, read, prefetch
-        self.cautious = cautious
         self.windows = {queue: DuplicateWindow() for queue in self._sources}
         self.hand_overs = 0
         """Queues closed, drained, for another worker."""
@@ -56,7 +53,7 @@ class Queues:
                 self._sources[queue],
                 flow.shared,
                 self._prefetch,
-                alone=channels.isolates or (self.cautious and not self._seen.get(queue, NOBODY).workers),
+                alone=channels.isolates,
                 window=self.windows[queue],
             )
             coming.append(pipeline)

@@ -6,6 +6,7 @@ from typing import NamedTuple, Protocol
 
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
+from router.core.crash_marks import CrashMarks
 from router.core.decisions import Refuse, Rules
 from router.core.delivery import Delivery, Role
 from router.core.fleets import Fleets
@@ -67,6 +68,7 @@ class Shared:
         rules: Rules,
         breaker: CircuitBreaker,
         observer: Observer,
+        marks: CrashMarks,
         pending_max_bytes: int,
         clock: Callable[[], float],
         wall: Callable[[], float],
@@ -75,7 +77,7 @@ class Shared:
         fleets: Fleets | None = None,
     ) -> None:
         """Create the state. `relay` publishes outputs in other vhosts."""
-        self.rules, self.breaker, self.observer = rules, breaker, observer
+        self.rules, self.breaker, self.observer, self.marks = rules, breaker, observer, marks
         self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
         self.processor = processor
         self.fleets = Fleets() if fleets is None else fleets

@@ -15,6 +15,7 @@ from yarl import URL
 
 from router.broker.backoff import Backoff
 from router.core.assignment import Assignment, QueueConsumers
+from router.core.crash_marks import CrashMarks
 from router.core.decisions import Rules
 from router.core.outcomes import CircuitBreaker, Failure, Outcome
 from router.core.outputs import Output
@@ -45,6 +46,7 @@ class VhostSession:
         read: Callable[[], Awaitable[Mapping[str, QueueConsumers] | None]],
         settings: Settings,
         observer: Observer,
+        marks: CrashMarks,
         status: Callable[[bool, str], None],
         tls: Callable[[], ssl.SSLContext | None],
         others: OtherVhosts,
@@ -52,10 +54,10 @@ class VhostSession:
         self._url, self._tls = url, tls
         self.rules = rules
         """The rules in force."""
-        self._settings, self._observer, self._status = settings, observer, status
+        self._settings, self._observer, self._marks, self._status = settings, observer, marks, status
         self._others = others
         others.answered = self._answered
-        self._queues = Queues(sources, assignment, read, settings.prefetch, settings.cautious)
+        self._queues = Queues(sources, assignment, read, settings.prefetch)
         self._breaker = CircuitBreaker()
         self._connections: Connections | None = None
         self._isolate = False
@@ -148,6 +150,7 @@ class VhostSession:
             self.rules,
             self._breaker,
             self._observer,
+            self._marks,
             settings.pending_max_bytes,
             time.monotonic,
             time.time,
@@ -194,7 +197,6 @@ class VhostSession:
                 for window in self._queues.windows.values():
                     window.forget_idle(now)
             await asyncio.sleep(READ_SECONDS)
-            self._queues.cautious = False
             await self._queues.follow(connections.scope, connections.flow, connections.channels)
 
     def _answered(self, answers: list[tuple[Output, Outcome]]) -> None:

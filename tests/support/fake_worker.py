@@ -9,9 +9,10 @@ import os
 import signal
 import sys
 import time
+from pathlib import Path
 
 from router.observe.metrics import Counts
-from router.process.heartbeat import AFTER_CRASH_VARIABLE, SupervisorLink, refuse, supervised_workers
+from router.process.heartbeat import SupervisorLink, refuse, supervised_workers
 
 BEAT_SECONDS = 0.1
 WHY_REFUSED = f"model pack 'v9': {'; '.join(f'file-{number}.json: a schema is due' for number in range(200))}"
@@ -22,6 +23,11 @@ def note(index: int, word: str) -> None:
     fd = os.open(os.environ["FAKE_JOURNAL"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
     os.write(fd, f"{index} {os.getpid()} {word}\n".encode())
     os.close(fd)
+
+
+def births(index: int) -> int:
+    lines = Path(os.environ["FAKE_JOURNAL"]).read_text().splitlines()
+    return sum(line.startswith(f"{index} ") and line.endswith(" born") for line in lines)
 
 
 async def live(index: int, behaviour: str) -> int:
@@ -73,10 +79,10 @@ def main() -> int:
     # FAKE_WORKER is one behaviour for all, or one a worker, separated by commas.
     behaviours = os.environ["FAKE_WORKER"].split(",")
     behaviour = behaviours[options.index % len(behaviours)]
-    note(options.index, "born after a crash" if AFTER_CRASH_VARIABLE in os.environ else "born")
+    note(options.index, "born")
     if behaviour == "crashes":
         return 3
-    if behaviour == "refuses" or (behaviour == "refuses_later" and AFTER_CRASH_VARIABLE in os.environ):
+    if behaviour == "refuses" or (behaviour == "refuses_later" and births(options.index) > 1):
         return refuse(os.environ, WHY_REFUSED)
     if behaviour == "silent":
         time.sleep(1000)

@@ -4,9 +4,12 @@ import json
 from collections.abc import Callable
 from typing import Any
 
+import pytest
+
 from router import names
 from router.broker.management import Management
 from router.core.clients import Client
+from router.core.crash_marks import POISON_CRASHES
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import Hub
 from tests.support.messages import encoded, message
@@ -29,18 +32,23 @@ def log_in(hub: Hub, client: Client) -> Amqp:
     return Amqp(target.address.host, target.address.port, target.address.vhost, client.id, target.clients_password)
 
 
-def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub]) -> None:
+@pytest.mark.parametrize("before", (0, MESSAGES // 3))
+def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub], before: int) -> None:
+    """At the head of its queue the poison kills a worker before the messages of its other queues are confirmed."""
     hub = make_hub(CLIENTS + 1)
     *neighbours, killer = hub.clients
     poison = message(killer.id, neighbours[0].id)
     poison["descriptor"]["explicitAddress"]["explicitAddressScheme"] = POISON.decode()
     with hub.load(neighbours, count=MESSAGES, rate=2000.0, read_live=False) as load:
-        load.start()
-        load.wait_confirmed(MESSAGES // 3)
+        if before:
+            load.start()
+            load.wait_confirmed(before)
         with log_in(hub, killer) as amqp:
             properties = Properties(content_type="application/json", delivery_mode=2)
             amqp.publish(names.ENTRANCE, killer.publish_keys[0], encoded(poison), properties)
             assert amqp.confirm()
+        if not before:
+            load.start()
         load.wait_sent(PATIENCE_SECONDS)
         with hub.run("poisoned"):
             verdict = load.finish(hub.idle)
@@ -53,6 +61,7 @@ def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub]) -> None:
     assert error["errorCode"]["statusCode"] == 500
     assert error["referencedDistributionID"] == poison["distributionID"]
     assert "poison" in error["errorCause"]
+    assert len(hub.events("notice", name="worker_ended", level="error")) == POISON_CRASHES
     headers = [each["properties"]["headers"] for each in parked(hub.bench.api, hub.vhost)]
     # Twice, if a worker ended between the confirm of the parked copy and its acknowledgement.
     told = {(each[names.HEADER_REASON], each[names.HEADER_REFERENCE]) for each in headers}

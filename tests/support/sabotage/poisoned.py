@@ -15,7 +15,7 @@ POISON = b"the message that kills"
 
 def fragile(delivery: Delivery, rules: Rules, now: float) -> Decision:
     # What is parked as poison is never decoded, so the bug does not meet it.
-    if POISON in delivery.body and delivery.delivery_count < 8:
+    if POISON in delivery.body and not delivery.is_poison:
         os.kill(os.getpid(), signal.SIGKILL)
     return decide(delivery, rules, now)
 

@@ -40,7 +40,6 @@ def test_a_killed_worker_is_restarted_at_once_and_its_signal_is_logged(tmp_path:
         assert ended["facts"]["signal"] == "SIGKILL"
         assert ended["facts"]["restart_in_seconds"] == 0
         hub.wait_ready()
-        assert "born after a crash" in hub.words(0)
         assert hub.metric('hubex_worker_restarts_total{cause="signal",worker="0"}') == 1
 
 

@@ -12,6 +12,7 @@ from pamqp.header import ContentHeader
 from router import names
 from router.amqp.reader import Blocked, Confirm, Content
 from router.core.clients import Client
+from router.core.crash_marks import CrashMarks
 from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
 from router.core.outcomes import CircuitBreaker, Failure, Outcome, OutputKind, Step
@@ -180,6 +181,7 @@ class Stage:
             rules_in_use or rules(EasyPack(), (*CLIENTS, NOWHERE)),
             self.breaker,
             observer or self,
+            CrashMarks(),
             pending_max_bytes,
             lambda: self.now + decision_seconds * len(self.received_from),
             lambda: self.wall,

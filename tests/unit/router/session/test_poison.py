@@ -1,13 +1,41 @@
-"""Messages that may have crashed a worker are decided on one at a time."""
+"""Messages that crashed workers are parked, and those that may have are decided on one at a time."""
 
 import pytest
 
 from router import names
+from router.core.crash_marks import MARKS_BYTES, CrashMarks, seed_of
 from router.core.delivery import Role
 from router.session.pipeline import Pipeline
 from router.session.shared import State
 from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body, error, published_by
 from tests.unit.router.session.stage import Stage, identifiers, message
+
+
+def after_crashes(crashes: int, payload: bytes) -> Stage:
+    """Return a worker whose predecessors died while they decided on `payload`."""
+    stage, memory = Stage(), memoryview(bytearray(MARKS_BYTES))
+    queue = stage.pipeline().source.queue
+    for _ in range(crashes):
+        CrashMarks(memory).mark(seed_of(stage.shared.rules.vhost, queue), payload)
+    stage.shared.marks = CrashMarks(memory)
+    return stage
+
+
+@pytest.mark.parametrize(
+    "crashes, redelivered, first", ((1, True, "forward"), (2, True, "park"), (5, True, "park"), (2, False, "forward"))
+)
+def test_a_redelivered_message_is_poison_after_two_crashes_on_it(crashes: int, redelivered: bool, first: str) -> None:
+    payload = message("a")
+    stage = after_crashes(crashes, payload)
+    stage.deliver(stage.pipelines[0], payload, redelivered=redelivered, headers={"x-delivery-count": 2})
+    assert stage.kinds == [first]
+
+
+def test_the_neighbours_of_poison_are_forwarded_however_often_they_come() -> None:
+    stage, neighbour = after_crashes(2, message("poison")), message("neighbour")
+    for _ in range(4):
+        stage.deliver(stage.pipelines[0], neighbour, redelivered=True, headers={"x-delivery-count": 2})
+    assert stage.kinds == ["forward"] * 4
 
 
 @pytest.mark.parametrize("count", (3, 4, 7))

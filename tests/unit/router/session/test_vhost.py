@@ -11,6 +11,7 @@ from yarl import URL
 from router import names
 from router.broker.queue_consumers import read_nothing
 from router.core.assignment import Assignment, QueueConsumers
+from router.core.crash_marks import CrashMarks
 from router.core.delivery import Role
 from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Scope
 from router.errors import BrokerError
@@ -86,7 +87,7 @@ async def soon(done: Callable[[], bool]) -> None:
 
 def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Queues:
     sources = [Source(queue, Role.SHARD) for queue in queues]
-    return Queues(sources, Assignment("me", siblings, (queues,), "v"), read_nothing, 256, cautious=False)
+    return Queues(sources, Assignment("me", siblings, (queues,), "v"), read_nothing, 256)
 
 
 # ---- one pair of connections ---------------------------------------------------------------------
@@ -298,8 +299,9 @@ def session(status: Callable[[bool, str], None], assignment: Assignment, read: A
         [Source(QUEUE, Role.SHARD)],
         assignment,
         read,
-        Settings("me", 256, 30.0, 1000, 1000, 1000, False),
+        Settings("me", 256, 30.0, 1000, 1000, 1000),
         None,  # type: ignore[arg-type]
+        CrashMarks(),
         status,
         lambda: None,
         OtherVhosts("v", lambda _, __: URL("amqp://nowhere"), lambda: None, 1000, 30.0, print),

@@ -1,0 +1,53 @@
+"""Which messages the workers of a replica died on (docs/delivery.md#poison-messages).
+
+A worker marks a message before it decides on it, and removes the mark afterwards. The marks lie in memory that all
+workers of the replica share and that outlives them, so a mark that stays is a crash on that message.
+"""
+
+from typing import Final
+from zlib import crc32
+
+POISON_CRASHES: Final = 2
+"""One crash proves nothing: a worker that is killed from outside usually has some message in hand."""
+SLOTS: Final = 16_384
+MARKS_BYTES: Final = 8 * SLOTS
+_CRASHES_MASK: Final = 0b11
+
+
+def seed_of(vhost: str, queue: str) -> int:
+    """Return the number that tells equal bodies in different queues apart, which workers may decide on at once."""
+    return crc32(f"{vhost} {queue}".encode())
+
+
+class CrashMarks:
+    """One worker's view of the marks. `memory` has `MARKS_BYTES`, all zero at first; by default it is private.
+
+    A slot holds a body's checksum, its length and its count of crashes. There is no lock: a race between workers can
+    lose a mark, which costs one more crash.
+    """
+
+    def __init__(self, memory: memoryview | None = None) -> None:
+        self._slots = (memoryview(bytearray(MARKS_BYTES)) if memory is None else memory).cast("Q")
+        self._marked: int | None = None
+
+    def mark(self, seed: int, body: bytes) -> int:
+        """Count a crash on a message in advance; return the number of earlier ones, `POISON_CRASHES` at most.
+
+        Poison keeps its mark for good. A message whose slot another one has taken gets none.
+        """
+        if self._marked is not None:
+            self.survived()  # one decision has led to another: only the inner one is in hand now
+        checksum = crc32(body, seed)
+        slot, key = checksum % SLOTS, checksum << 32 | len(body) << 2
+        found = self._slots[slot] or key
+        crashes = found ^ key
+        if crashes > _CRASHES_MASK:
+            return 0
+        if crashes < POISON_CRASHES:
+            self._slots[slot], self._marked = found + 1, slot
+        return crashes
+
+    def survived(self) -> None:
+        """Remove the mark that `mark` has just set, and with it the earlier crashes on that message."""
+        if self._marked is not None:
+            self._slots[self._marked], self._marked = 0, None
