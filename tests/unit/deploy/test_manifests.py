@@ -74,6 +74,11 @@ def test_images_are_pinned_and_the_same_in_both(site: Cluster) -> None:
         assert re.match(r"v?\d+\.\d+\.\d+", version), program
 
 
+def test_an_empty_node_never_gives_up_looking_for_its_peers(site: Cluster) -> None:
+    (nodes,) = (each["data"]["nodes.conf"] for each in site.all("ConfigMap") if "nodes.conf" in each.get("data", ()))
+    assert "cluster_formation.discovery_retry_limit = unlimited" in nodes.splitlines()
+
+
 def test_a_router_has_no_secret_but_its_own(site: Cluster) -> None:
     (volume,) = dict(site.pods())["router"]["spec"]["volumes"]
     secrets = [source["secret"] for source in volume["projected"]["sources"] if "secret" in source]

@@ -4,7 +4,8 @@
 %% its return closes their clients' connections.
 %%
 %% Law: an empty node starts only when a running cluster does not count it, or when all nodes are empty. Two empty nodes
-%% never begin a new cluster beside a third that has messages.
+%% never begin a new cluster beside a third that has messages. If the others go away after this check, the node waits for
+%% them (nodes.conf).
 -mode(compile).
 
 -define(ASK_MS, 5000).
