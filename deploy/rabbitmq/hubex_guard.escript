@@ -93,6 +93,10 @@ Enforce = fun Collect(Kind, Held) ->
     end
 end.
 
+CommonName = fun({rdnSequence, Parts}) ->
+    unicode:characters_to_binary([Name || [{_, {2, 5, 4, 3}, {Type, Name}}] <- Parts, Type =:= utf8String orelse Type =:= printableString])
+end.
+
 %% Return the authority of a revocation list, and when the list ends: seconds since 1970, or 0 if it cannot be read.
 ReadList = fun(Path) ->
     try
@@ -102,13 +106,27 @@ ReadList = fun(Path) ->
             _ -> [Content]
         end,
         List = public_key:der_decode('CertificateList', Der),
-        {rdnSequence, Issuer} = public_key:pkix_crl_issuer(List),
-        Names = [Name || [{_, {2, 5, 4, 3}, {Type, Name}}] <- Issuer, Type =:= utf8String orelse Type =:= printableString],
         NextUpdate = element(6, element(2, List)),
-        #{authority => unicode:characters_to_binary(Names),
+        #{authority => CommonName(public_key:pkix_crl_issuer(List)),
           ends => pubkey_cert:time_str_2_gregorian_sec(NextUpdate) - calendar:datetime_to_gregorian_seconds({{1970, 1, 1}, {0, 0, 0}})}
     catch
         _:_ -> #{authority => <<>>, ends => 0}
+    end
+end.
+
+%% Return the lists that the trusted authorities call for, as file => authority. Only the list of a client's own issuer is
+%% read at a handshake, so an authority that stands above another one in the file needs none.
+NeededLists = fun(TrustedFile) ->
+    try
+        {ok, Content} = file:read_file(TrustedFile),
+        Signed = [element(2, public_key:pkix_decode_cert(Der, otp)) || {'Certificate', Der, _} <- public_key:pem_decode(Content)],
+        % Of a certificate's record: issuer and subject.
+        Names = [{public_key:short_name_hash(element(5, Each)), public_key:short_name_hash(element(7, Each)), element(7, Each)}
+                 || Each <- Signed],
+        Above = [Issuer || {Issuer, Own, _} <- Names, Issuer =/= Own],
+        maps:from_list([{list_to_binary(Own ++ ".r0"), CommonName(Subject)} || {_, Own, Subject} <- Names, not lists:member(Own, Above)])
+    catch
+        _:_ -> #{}
     end
 end.
 
@@ -127,6 +145,7 @@ WatchLists = fun Look(Known) ->
             Failed = [[Byte || <<Byte>> <= Why, Byte >= 32, Byte < 127]
                       || {ok, Why} <- [file:read_file(filename:join(Folder, "fetch-failed"))]],
             Shown = #{lists => [Each#{file => unicode:characters_to_binary(File)} || {{File, _}, Each} <- Lists],
+                      needed => NeededLists(proplists:get_value(cacertfile, Options)),
                       failed => list_to_binary(lists:sublist(lists:append(Failed), 400))},
             persistent_term:put(hubex_revocations, Shown),
             maps:from_list(Lists);
@@ -158,7 +177,9 @@ end.
 Publish = fun(Shown) ->
     application:stop(hubex_guard),
     application:unload(hubex_guard),
-    Description = binary_to_list(iolist_to_binary(rabbit_json:encode(Shown))),
+    % In ASCII: the management API would encode the bytes of an accent a second time.
+    Description = lists:flatten([if Unit < 128 -> Unit; true -> io_lib:format("\\u~4.16.0b", [Unit]) end
+                                 || <<Unit:16>> <= unicode:characters_to_binary(rabbit_json:encode(Shown), utf8, utf16)]),
     ok = application:load({application, hubex_guard, [{description, Description}, {vsn, "1"}]}),
     ok = application:start(hubex_guard)
 end.

@@ -41,6 +41,8 @@ class Revocations(Struct, frozen=True):
 
     lists: tuple[RevocationList, ...]
     failed: str
+    needed: dict[str, str] = {}
+    """The file in which the node looks for the list of each issuing authority that it trusts, and that one's CN."""
 
 
 class Guard(Struct, frozen=True):

@@ -28,15 +28,12 @@ def list_ends(by_node: dict[str, Revocations]) -> dict[str, int]:
 
 
 def revocation_parts(by_node: dict[str, Revocations], now: float, own_authority: str = "") -> Iterable[Part]:
-    """Yield a part for each list, and one for each node without any. `now` is epoch seconds.
+    """Yield a part for each list that is there or needed, and for each node without any. `now` is epoch seconds.
 
     `own_authority` is the CN of the issuer of the router's certificate, whose list must be there.
     """
-    authorities = {each.authority.casefold() for found in by_node.values() for each in found.lists}
-    # A list without a name may be that authority's.
-    if own_authority and authorities and authorities.isdisjoint(("", own_authority.casefold())):
-        why = f"is missing on {', '.join(sorted(by_node))}: {REFUSED}"
-        yield Part(PartKind.REVOCATION_LIST, own_authority, Health.DOWN, why)
+    for name, lacking in sorted(_on_no_node(by_node, own_authority).items()):
+        yield _missing(name, lacking)
     for node in (node for node, found in by_node.items() if not found.lists):
         yield Part(PartKind.REVOCATION_LIST, node, Health.DOWN, f"this node has none: {REFUSED}")
     for name, ends in sorted(list_ends(by_node).items()):
@@ -46,11 +43,29 @@ def revocation_parts(by_node: dict[str, Revocations], now: float, own_authority:
             nodes = ", ".join(node for node, found in having.items() if list_ends({node: found})[name] <= now)
             why = f"ended on {when}" if ends else "cannot be read"
             yield Part(PartKind.REVOCATION_LIST, name, Health.DOWN, f"{why} on {nodes}: {REFUSED}")
-        elif lacking := sorted(by_node.keys() - having.keys()):
-            yield Part(PartKind.REVOCATION_LIST, name, Health.DOWN, f"is missing on {', '.join(lacking)}: {REFUSED}")
+        elif lacking := by_node.keys() - having.keys():
+            yield _missing(name, lacking)
         else:
             failed = next((f"; the last fetch failed: {each.failed}" for each in having.values() if each.failed), "")
             yield Part(PartKind.REVOCATION_LIST, name, Health.UP, f"until {when}{failed}")
+
+
+def _on_no_node(by_node: dict[str, Revocations], own_authority: str) -> dict[str, set[str]]:
+    """Return the authorities whose list no node has, each with the nodes that need it."""
+    lists = [each for found in by_node.values() for each in found.lists]
+    files, authorities = {each.file for each in lists}, {each.authority.casefold() for each in lists}
+    needing: dict[str, set[str]] = {}
+    for node, found in by_node.items():
+        for file in found.needed.keys() - files:
+            needing.setdefault(found.needed[file] or file, set()).add(node)
+    # The nodes may trust only the root above the router's authority. A list without a name may be that authority's.
+    if own_authority and authorities and authorities.isdisjoint(("", own_authority.casefold())):
+        needing[own_authority] = set(by_node)
+    return needing
+
+
+def _missing(name: str, nodes: set[str]) -> Part:
+    return Part(PartKind.REVOCATION_LIST, name, Health.DOWN, f"is missing on {', '.join(sorted(nodes))}: {REFUSED}")
 
 
 def _name(found: RevocationList) -> str:

@@ -5,15 +5,27 @@ from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 
 from deploy.local import LocalCluster
-from deploy.pki.making import new_signer
+from deploy.pki.making import new_signer, pem
 from router.core.clients import Client
 from router.settings.files import write_atomically
 from tests.support.hub import A, Hub, wait_until
 from tests.support.revocation import distribution_point, made_list, signer_of
 
 pytestmark = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex_guard.escript", "router/status")
+
+
+def root_and_issuer() -> tuple[x509.Certificate, x509.Certificate]:
+    """Return a root, which needs no list, and an authority below it."""
+    now, lifetime = datetime.now(UTC), timedelta(days=9)
+    root, own = new_signer("root", now, lifetime), new_signer("Autorité des Clients", now, lifetime)
+    names = root.certificate.subject, own.certificate.subject
+    issuer = x509.CertificateBuilder(*names, own.key.public_key(), 1, now, now + lifetime)
+    issuer = issuer.add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+    return root.certificate, issuer.sign(root.key, hashes.SHA256())
 
 
 def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(
@@ -27,6 +39,10 @@ def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(
 
     def parts() -> dict[str, tuple[str, str]]:
         return {part["kind"]: (part["health"], part["why"]) for part in json.loads(hub.get("/health")[1])["parts"]}
+
+    def down() -> set[str]:
+        lists = (part for part in json.loads(hub.get("/health")[1])["parts"] if part["kind"] == "revocation list")
+        return {part["name"] for part in lists if part["health"] == "DOWN"}
 
     wait_until("the list is UP", lambda: parts().get("revocation list", "?")[0] == "UP")
     assert hub.metric("hubex_revocation_list_ends_seconds", name=f"hubex CA 1 ({file.name})") == (
@@ -46,6 +62,8 @@ def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(
         wait_until("all is well", lambda: parts()["balancer"] == ("UP", "") and parts()["revocation list"][0] == "UP")
         hub.party(A)
         assert hub.metric("hubex_revocation_fetch_failed") == 0
+        write_atomically(authority.bundle, pem(signer.certificate, *root_and_issuer()))
+        wait_until("the list of the clients' authority is missed", lambda: down() == {"Autorité des Clients"})
         write_atomically(strangers, made_list(new_signer("stranger", datetime.now(UTC), timedelta(days=9)), -1, 167))
         file.unlink()
         hub.wait_metric("hubex_health", 2, kind="revocation list", name="hubex CA 1")

@@ -42,3 +42,13 @@ def test_the_list_of_the_routers_authority_is_missed_although_no_node_has_it() -
 
     assert names("other CA", VALID) == ["other CA"]
     assert names("CA", VALID) == names("", VALID) == names("other CA", VALID, DAMAGED) == []
+
+
+def test_the_list_of_a_trusted_authority_is_missed_once() -> None:
+    def down(a: tuple[RevocationList, ...], own: str = "CA") -> list[tuple[str, str]]:
+        needed = {"1.r0": "CA", "2.r0": "clients"}
+        parts = revocation_parts({"a": Revocations(a, "", needed), "b": Revocations((VALID,), "", needed)}, NOW, own)
+        return [(part.name, part.why.removesuffix(f": {REFUSED}")) for part in parts if part.health is Health.DOWN]
+
+    assert down((VALID,)) == down((VALID,), own="clients") == [("clients", "is missing on a, b")]
+    assert down((VALID, RevocationList("2.r0", "clients", 1200))) == [("clients (2.r0)", "is missing on b")]
