@@ -76,6 +76,7 @@ export async function showRun(main, { api, home, runId, start }) {
     if (step.type === "receive") return html`<h3>${say("Regardez votre logiciel :", "Look at your software:")}</h3>${list(of("shown"), shown)}`;
     if (step.awaited) {
       return html`<h3>${say(`Envoyez depuis votre logiciel : un ${step.model} à ${run.partner}, nous attendons.`, `Send from your software: ${step.model} to ${run.partner}. We are waiting.`)}</h3>
+        ${step.awaited.kind === "Cancel" ? html`<p>${say("C'est une annulation : son distributionKind est Cancel.", "It is a cancellation: its distributionKind is Cancel.")}</p>` : ""}
         ${step.awaited.status === "Exercise" ? html`<p>${say("C'est un exercice : envoyez-le comme tel.", "It is an exercise: send it as one.")}</p>` : ""}${list(step.awaited.values, plain)}
         <details><summary>${say("Un exemple en JSON", "An example in JSON")}</summary><pre>${JSON.stringify(step.awaited.example, null, 2)}</pre></details>`;
     }

@@ -26,6 +26,8 @@ MOST_PATH_CHARACTERS: Final = 300
 """Guests bring books of their own, and a run is played on the one thread that serves all."""
 _Paths = Annotated[tuple[str | None, ...], Meta(max_length=100)]
 _UPDATES: Final = ("RS-EDA-MAJ", "RS-SR")
+_CANCELLED: Final = ("ANNULE", "ANNULEE", "CANCEL", "cancelled")
+"""The codes by which a use case says that something is called off."""
 
 
 class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"}):
@@ -54,6 +56,14 @@ class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overrid
     @property
     def distribution_kind(self) -> str:
         return KIND_OF_ROOT.get(self.root) or self.kind or ("Update" if self.model in _UPDATES else "Report")
+
+    @property
+    def right_kinds(self) -> tuple[str, ...]:
+        """The distributionKinds that the editor may send it with (docs/recette.md#what-is-compared)."""
+        if self.distribution_kind not in ("Report", "Update"):
+            return (self.distribution_kind,)
+        cancels = any(value in _CANCELLED for _, value in leaves(self.content))
+        return ("Report", "Update", "Cancel") if cancels else ("Report", "Update")
 
     @property
     def is_answer(self) -> bool:

@@ -11,7 +11,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from client.acknowledge import RECEIVED
-from client.messages import USE_CASES
+from client.messages import USE_CASES, Summary
 from ihm.recette.book import Case, Edition, Step
 from ihm.recette.values import (
     CASE,
@@ -301,19 +301,20 @@ def wants(run: Run, content: dict[str, Any]) -> bool:
     return not case_id or run.ids.get(CASE, case_id) == case_id
 
 
-def take(run: Run, distribution_id: str, status: str, content: dict[str, Any], now: float) -> int | None:
+def take(run: Run, read: Summary, content: dict[str, Any], now: float) -> int | None:
     """Take a message from the editor. Return the index of the `send` step whose message it is, if any."""
+    distribution_id = read.distribution_id
     if (earlier := step_that_sent(run, distribution_id)) is not None:
         french, english = "Reçu deux fois, compté une fois.", "It came twice, and counts once."
         run.attempts[earlier].remark(now, french, english, distribution_id)
         return earlier
     at = _step_made_good(run, content) or (run.awaited if wants(run, content) else None)
     if content.keys() & REFERENCES.keys():
-        _take_answer(run, distribution_id, content, now, is_awaited=at is not None)
+        _take_answer(run, read, content, now, is_awaited=at is not None)
     elif at is None:
         _remark_on_stray(run, distribution_id, content, now)
     if at is not None:
-        _compare(run, at, distribution_id, status, content, now)
+        _compare(run, at, read, content, now)
     return at
 
 
@@ -346,8 +347,8 @@ def _step_made_good(run: Run, content: dict[str, Any]) -> int | None:
     return about + 1 if is_it and found[0].received != ERROR_STEP else None
 
 
-def _take_answer(run: Run, answer_id: str, content: dict[str, Any], now: float, is_awaited: bool) -> None:
-    about = reference_in(content)
+def _take_answer(run: Run, read: Summary, content: dict[str, Any], now: float, is_awaited: bool) -> None:
+    answer_id, about = read.distribution_id, reference_in(content)
     at, current = step_that_sent(run, about), run.attempts[run.at]
     if at is None or run.case.steps[at].type == "send" or run.attempts[at].answer_id and _is_receipt(content):
         # A second receipt is right for a second copy, and wrong if it stands for that of the current step.
@@ -372,6 +373,9 @@ def _take_answer(run: Run, answer_id: str, content: dict[str, Any], now: float, 
         attempt.fail(now, *refusal, "$.reference.refused", False, True)
     elif reference.get("step") == ERROR_STEP:
         attempt.fail(now, *refusal, "$.reference.step", RECEIVED, ERROR_STEP)
+    elif read.distribution_kind != "Ack":  # the hub does not count it (docs/protocol.md)
+        texts = "Un acquittement a le distributionKind Ack.", "An acknowledgement has the distributionKind Ack."
+        attempt.fail(now, *texts, "$.distributionKind", "Ack", read.distribution_kind)
 
 
 def _remark_on_stray(run: Run, distribution_id: str, content: dict[str, Any], now: float) -> None:
@@ -386,7 +390,7 @@ def _remark_on_stray(run: Run, distribution_id: str, content: dict[str, Any], no
     run.attempts[run.at if at is None else at].remark(now, *texts, distribution_id)
 
 
-def _compare(run: Run, at: int, distribution_id: str, status: str, content: dict[str, Any], now: float) -> None:
+def _compare(run: Run, at: int, read: Summary, content: dict[str, Any], now: float) -> None:
     step, attempt, known, fixed = run.case.steps[at], run.attempts[at], run.ids, _fixed(run, at)
     if step.is_answer and at and (about := reference_in(content)) in run.attempts[at - 1].message_ids:
         fixed[REFERENCES[step.root]] = about
@@ -395,10 +399,12 @@ def _compare(run: Run, at: int, distribution_id: str, status: str, content: dict
         due = {"reference": {"refused": False} | due["reference"]}  # a refusal is no harmless extra
     values = Comparison(ids, fixed, _ignored(run, step)).compare(due, content)
     if step.status == "Exercise":  # a test system may call everything an exercise, so the others are not compared
-        kind = Kind.EQUAL if status == step.status else Kind.DIFFERENT
-        values.insert(0, Value("$.distributionStatus", kind, step.status, status))
+        kind = Kind.EQUAL if read.status == step.status else Kind.DIFFERENT
+        values.insert(0, Value("$.distributionStatus", kind, step.status, read.status))
+    if read.distribution_kind not in step.right_kinds:
+        values.insert(0, Value("$.distributionKind", Kind.DIFFERENT, step.distribution_kind, read.distribution_kind))
     extras = [value for value in values if value.kind is Kind.EXTRA]
     attempt.values = [*(value for value in values if value.kind is not Kind.EXTRA), *extras[:MOST_EXTRAS]]
     attempt.ids = {key: value for key, value in ids.items() if key not in known}
-    attempt.message_ids, attempt.began_at = [distribution_id], attempt.began_at or now
+    attempt.message_ids, attempt.began_at = [read.distribution_id], attempt.began_at or now
     attempt.sent_at = attempt.ended_at = now

@@ -138,7 +138,7 @@ class Runner:
         for run in self.store.closed_with(received.publisher, now - LATE_SECONDS, about or read.distribution_id):
             if rules.step_that_sent(run, about or read.distribution_id) is not None:
                 if about and not run.is_attended and run.awaited is None:  # it may be a refusal after the receipt
-                    rules.take(run, read.distribution_id, read.status, content, now)
+                    rules.take(run, read, content, now)
                     self.save(run)
                 return Claim.ACKNOWLEDGE
         runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
@@ -146,7 +146,7 @@ class Runner:
             return Claim.NONE
         at = None
         with self._closing_on_error(found):
-            at = rules.take(found, read.distribution_id, read.status, content, now)
+            at = rules.take(found, read, content, now)
             self.save(found)
         following = () if at is None else found.case.steps[at + 1 : at + 2]
         is_refused_next = any((step.type, step.model) == ("receive", "RS-ERROR") for step in following)

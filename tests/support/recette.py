@@ -6,6 +6,7 @@ from itertools import cycle, islice
 from pathlib import Path
 from typing import Any, Final
 
+from client.messages import Summary
 from ihm import stories
 from ihm.recette import run as rules
 from ihm.recette.book import Case, Edition, Step
@@ -84,6 +85,14 @@ def send(run: Run, at: int) -> dict[str, Any] | None:
     return content
 
 
-def acknowledge(run: Run, about: str, **more: Any) -> None:
+def take(
+    run: Run, distribution_id: str, content: dict[str, Any], now: float = NOW, kind: str = "", status: str = "Actual"
+) -> int | None:
+    """Hand a message of the editor to a run, by default with the usual kind of its model."""
+    kind = kind or stories.KIND_OF_ROOT.get(next(iter(content)), "Report")
+    return rules.take(run, Summary("", distribution_id, status=status, distribution_kind=kind), content, now)
+
+
+def acknowledge(run: Run, about: str, kind: str = "Ack", **more: Any) -> None:
     reference = {"distributionID": about, "step": "RECU"} | more
-    rules.take(run, f"ack_{about}_{reference['step']}", "Actual", {"reference": reference}, NOW + 1)
+    take(run, f"ack_{about}_{reference['step']}", {"reference": reference}, NOW + 1, kind)

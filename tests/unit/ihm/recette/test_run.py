@@ -14,7 +14,8 @@ from ihm.recette.play import mutate
 from ihm.recette.run import Run, Verdict
 from ihm.recette.values import Kind, Mark, latest_moment
 from ihm.recette.values import case_of as case_id_of
-from tests.support.recette import EDITOR, MODELS, NOW, PACK, ROBOT, acknowledge, case_of, new_run, send
+from router.names import KIND_OF_DISTRIBUTION
+from tests.support.recette import EDITOR, MODELS, NOW, PACK, ROBOT, acknowledge, case_of, new_run, send, take
 
 BOOK = own_book(PACK)
 assert BOOK is not None
@@ -37,7 +38,7 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
             content = seen["awaited"]["example"]
             if at == wrong_at:
                 content, path = mutate(seen, PACK, MODELS, seed) or (content, "")
-            assert rules.take(run, f"editor_{at}", step.status, content, NOW) == at
+            assert take(run, f"editor_{at}", content, kind=step.distribution_kind, status=step.status) == at
         elif not step.is_answer:
             acknowledge(run, f"robot_{at}" + "x" * (at == wrong_at))
             path = "$.reference.distributionID" if at == wrong_at else path
@@ -61,7 +62,7 @@ def test_the_robot_makes_ids_and_dates_new_and_uses_those_of_the_editor() -> Non
     request["resourcesRequest"]["caseId"] = "fr.health.samu094.D7"
     request["resourcesRequest"]["request"]["requestId"] = "fr.health.samu094.request.9"
     send(run, 0)
-    rules.take(run, "e", "Actual", request, NOW)
+    take(run, "e", request)
     answer, vehicles = send(run, 1), send(run, 2)
     assert answer and vehicles and {case_id_of(answer), case_id_of(vehicles)} == {"fr.health.samu094.D7"}
     assert answer["resourcesResponse"]["requestId"] == "fr.health.samu094.request.9"
@@ -75,7 +76,7 @@ def test_overridden_values_are_the_partners_id(side: str) -> None:
     if (content := send(run, 0)) is not None:
         assert content["createCaseHealth"]["owner"] == ROBOT
     else:
-        rules.take(run, "e", "Actual", case.steps[0].content, NOW)
+        take(run, "e", case.steps[0].content)
         assert wrong_paths(run) == {0: ["$.createCaseHealth.owner"]}
 
 
@@ -86,6 +87,7 @@ def test_overridden_values_are_the_partners_id(side: str) -> None:
         ({"about": "robot_9"}, "$.reference.distributionID"),
         ({"about": "robot_0", "refused": True}, "$.reference.refused"),
         ({"about": "robot_0", "step": "ERREUR"}, "$.reference.step"),
+        ({"about": "robot_0", "kind": "Report"}, "$.distributionKind"),
     ],
 )
 def test_a_missing_or_wrong_acknowledgement_fails_its_step(answer: dict[str, Any] | None, path: str) -> None:
@@ -102,14 +104,43 @@ def test_a_missing_or_wrong_acknowledgement_fails_its_step(answer: dict[str, Any
     assert wrong_paths(run) == {}
 
 
+@pytest.mark.parametrize(
+    ("label", "at", "changes", "right"),
+    [
+        ("Malaise", 0, {}, ["Report", "Update"]),
+        ("Malaise", 0, {"kind": "Cancel"}, ["Cancel"]),
+        ("Malaise", 3, {}, ["Ack"]),
+        ("Dossier sans adresse", 1, {}, ["Error"]),
+        ("Détresse", 5, {"kind": "", "type": "send"}, ["Report", "Update", "Cancel"]),  # as a public book has it
+    ],
+)
+def test_the_kind_of_a_sent_message_must_fit_its_step(
+    label: str, at: int, changes: dict[str, str], right: list[str]
+) -> None:
+    step = replace((case := own_case(label)).steps[at], **changes)
+    for kind in KIND_OF_DISTRIBUTION:
+        run = new_run(replace(case, steps=(step,)))
+        take(run, "e", step.content, kind=kind)
+        assert wrong_paths(run) == ({} if kind in right else {0: ["$.distributionKind"]})
+
+
+@pytest.mark.parametrize(
+    ("due", "sent", "wrong"), [("Exercise", "Actual", {0: ["$.distributionStatus"]}), ("Actual", "Exercise", {})]
+)
+def test_only_an_exercise_must_have_its_status(due: str, sent: str, wrong: dict[int, list[str]]) -> None:
+    run = new_run(case := case_of(("send", "chest-case"), status=due))
+    take(run, "e", case.steps[0].content, status=sent)
+    assert wrong_paths(run) == wrong
+
+
 def test_a_copy_another_model_and_another_case_do_not_end_a_step() -> None:
     case = case_of(("send", "chest-arrived"), ("send", "chest-arrived"))
     run, status = new_run(case), case.steps[0].content
     elsewhere = {"resourcesStatus": status["resourcesStatus"] | {"caseId": "fr.health.other.1"}}
     send(run, 0)
     for name, content in (("a", case_of(("send", "chest-case")).steps[0].content), ("b", status), ("b", status)):
-        rules.take(run, name, "Actual", content, NOW)
-    rules.take(run, "c", "Actual", elsewhere, NOW)
+        take(run, name, content)
+    take(run, "c", elsewhere)
     assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
 
 
@@ -119,7 +150,7 @@ def test_software_may_be_ahead_of_the_person_but_not_of_the_robot() -> None:
     )
     run = new_run(case, is_attended=True)
     send(run, 0)
-    taken = [rules.take(run, f"e{at}", "Actual", rules.write(run, at)[0], NOW) for at in (1, 3)]
+    taken = [take(run, f"e{at}", rules.write(run, at)[0]) for at in (1, 3)]
     assert taken == [1, None] and run.at == 0
 
 
@@ -159,7 +190,7 @@ def test_a_difference_passes_only_with_a_reason() -> None:
     case = case_of(("send", "chest-answer"))
     run, content = new_run(case, is_attended=True), deepcopy(case.steps[0].content)
     content["resourcesResponse"]["response"]["freetext"] = "autre"
-    rules.take(run, "e", "Actual", content, NOW)
+    take(run, "e", content)
     (value,) = (value for value in run.attempts[0].values if value.kind is Kind.DIFFERENT)
     value.mark = Mark.CLOSE
     assert rules.verdict_of(run) is Verdict.WRONG
@@ -196,13 +227,13 @@ def test_software_that_must_report_an_error_may_also_refuse_in_its_acknowledgeme
     run = new_run(replace(case := own_case("Dossier sans adresse"), steps=case.steps[:2]))
     send(run, 0)
     acknowledge(run, "robot_0", step="ERREUR", refused=True)
-    rules.take(run, "e", "Actual", rules.write(run, 1)[0], NOW)
+    take(run, "e", rules.write(run, 1)[0])
     assert wrong_paths(run) == {}
 
 
 def test_the_robots_statuses_are_newer_than_what_the_editor_has_sent_before() -> None:
     run = new_run(own_case("AVC"))
     for at in range(3):
-        rules.take(run, f"e{at}", "Actual", rules.write(run, at)[0], NOW + 600)
+        take(run, f"e{at}", rules.write(run, at)[0], NOW + 600)
     first, second = (latest_moment(rules.write(run, at)[0]) for at in (3, 4))
     assert NOW + 600 < first < second <= NOW + 720

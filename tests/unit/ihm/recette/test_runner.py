@@ -33,7 +33,7 @@ class Played:
         return self._store.latest(EDITOR, 1)[0]
 
     def answer(self, step: str, publisher: str = EDITOR) -> Claim:
-        read = Summary("application/json", distribution_id=f"{publisher}_{step}")
+        read = Summary("application/json", distribution_id=f"{publisher}_{step}", distribution_kind="Ack")
         content = {"reference": {"distributionID": self.run.attempts[0].message_ids[0], "step": step}}
         received = Received("q", "ack", b"", read, False, False, 1, publisher=publisher)
         claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, content)
