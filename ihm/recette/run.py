@@ -142,6 +142,15 @@ class Run(Struct):
                 break
         return None
 
+    @property
+    def timed(self) -> list[tuple[Step, Attempt]]:
+        """The steps whose time is running, also those that the person has left. A person may take any time to send."""
+        return [
+            (step, attempt)
+            for step, attempt in zip(self.case.steps, self.attempts, strict=True)
+            if attempt.began_at and not attempt.ended_at and (step.type == "receive" or not self.is_attended)
+        ]
+
 
 # ---- verdicts ------------------------------------------------------------------------------------
 
@@ -261,23 +270,19 @@ def confirm(run: Run, at: int, now: float) -> None:
 
 
 def expire(run: Run, now: float, hub_back_at: float) -> bool:
-    """End the current step if its time is over, and say so. Time counts from the hub's return; a person may take any
-    to send."""
-    step, attempt = run.case.steps[run.at], run.attempts[run.at]
-    since = max(attempt.began_at, attempt.sent_at, hub_back_at)
-    if attempt.ended_at or attempt.unconfirmed or now - since < run.timeout_seconds:
-        return False
-    seconds = f"{run.timeout_seconds:g} s"
-    if step.type == "receive" and attempt.wrong_reference:
-        french, english = "L'acquittement désigne un autre message.", "The acknowledgement names another message."
-        attempt.fail(
-            now, french, english, "$.reference.distributionID", attempt.message_ids[-1], attempt.wrong_reference
-        )
-    elif step.type == "receive":
-        attempt.fail(now, f"Aucun acquittement en {seconds}.", f"No acknowledgement within {seconds}.")
-    elif not run.is_attended:
-        attempt.fail(now, f"Aucun {step.model} reçu en {seconds}.", f"No {step.model} came within {seconds}.")
-    return bool(attempt.ended_at)
+    """End the steps whose time is over, and return whether there was one. Time counts from the hub's return."""
+    seconds, timed = f"{run.timeout_seconds:g} s", run.timed
+    for step, attempt in timed:
+        if attempt.unconfirmed or now - max(attempt.began_at, attempt.sent_at, hub_back_at) < run.timeout_seconds:
+            continue
+        if step.type == "send":
+            attempt.fail(now, f"Aucun {step.model} reçu en {seconds}.", f"No {step.model} came within {seconds}.")
+        elif attempt.wrong_reference:
+            texts = "L'acquittement désigne un autre message.", "The acknowledgement names another message."
+            attempt.fail(now, *texts, "$.reference.distributionID", attempt.message_ids[-1], attempt.wrong_reference)
+        else:
+            attempt.fail(now, f"Aucun acquittement en {seconds}.", f"No acknowledgement within {seconds}.")
+    return any(attempt.ended_at for _, attempt in timed)
 
 
 def reference_in(content: dict[str, Any]) -> str:

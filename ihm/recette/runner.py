@@ -98,7 +98,7 @@ class Runner:
             self.save(run)
 
     def why_waiting(self, run: Run) -> str:
-        """Return why the time of a run's current step is stopped, or ""."""
+        """Return why the time of a run's steps is stopped, or ""."""
         return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or (self.why_away if _has_waited(run) else "")
 
     def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
@@ -226,10 +226,8 @@ class Runner:
 
 
 def _has_waited(run: Run) -> bool:
-    """Return whether a run's current step has a time limit, and takes longer than steps usually do."""
-    attempt = run.attempts[run.at]
-    has_limit = not run.is_attended or run.case.steps[run.at].type == "receive"
-    return has_limit and not attempt.ended_at and time.time() - attempt.began_at > TICK_SECONDS
+    """Return whether a step with a time limit takes longer than steps usually do."""
+    return any(time.time() - attempt.began_at > TICK_SECONDS for _, attempt in run.timed)
 
 
 def _choose(runs: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:

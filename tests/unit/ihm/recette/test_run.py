@@ -104,6 +104,15 @@ def test_a_missing_or_wrong_acknowledgement_fails_its_step(answer: dict[str, Any
     assert wrong_paths(run) == {}
 
 
+def test_a_step_that_the_person_has_left_still_needs_its_acknowledgement_in_time() -> None:
+    run = new_run(case_of(("receive", "chest-request"), ("send", "chest-answer")), is_attended=True)
+    send(run, 0)
+    send(run, 1)
+    assert [rules.expire(run, NOW + seconds, 0) for seconds in (59, 61, 3600)] == [False, True, False]
+    assert run.attempts[0].values[0].why[1] == "No acknowledgement within 60 s."
+    assert rules.verdict_of(run) is Verdict.WRONG and not run.attempts[1].ended_at
+
+
 @pytest.mark.parametrize(
     ("label", "at", "changes", "right"),
     [
