@@ -142,6 +142,16 @@ def test_only_an_exercise_must_have_its_status(due: str, sent: str, wrong: dict[
     assert wrong_paths(run) == wrong
 
 
+def test_the_emsi_step_tells_that_the_events_id_is_the_editors_own_number_of_the_case() -> None:
+    case = own_case("Accident de la route · côté pompiers")
+    run = new_run(replace(case, steps=(case.steps[0], case.steps[-1])))
+    take(run, "e", {"createCase": case.steps[0].content["createCase"] | {"senderCaseId": "A7"}})
+    send(run, 1)
+    step = view.describe(run, MODELS, "fr")["steps"][1]
+    assert {value["path"]: value["due"] for value in step["awaited"]["values"]}["$.emsi.EVENT.ID"] == "A7"
+    assert "EVENT.ID" in step["description"] and "senderCaseId" in step["description"]
+
+
 def test_a_copy_another_model_and_another_case_do_not_end_a_step() -> None:
     case = case_of(("send", "chest-arrived"), ("send", "chest-arrived"))
     run, status = new_run(case), case.steps[0].content
