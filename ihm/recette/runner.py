@@ -35,7 +35,7 @@ IDLE_SECONDS: Final = 3600.0
 _ENVELOPE: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
 """The book's paths begin at the use case."""
 MOST_OPEN_BYTES: Final = 5_000_000
-"""Of one client's open runs, which are read each second. Beyond that, the oldest are closed."""
+"""Of one client's open runs, which are read for each of its messages. Beyond that, the oldest are closed."""
 LATE_SECONDS: Final = 600.0
 """For so long, a run that has ended takes late answers and second copies."""
 
@@ -51,6 +51,8 @@ class Runner:
         self._started_at, self._heard = time.time(), history.last_change
         self._back_at: dict[str, float] = {}
         """By robot: when it was last unable to pass messages."""
+        self._maybe_busy = store.open_ids()
+        """The client and the id of each run that may have a message to publish, or a step whose time is running."""
         robots.script = self._take
 
     async def run(self) -> None:
@@ -90,6 +92,7 @@ class Runner:
                 self.go_to(run, run.at + 1)
         run.changed_at = max(time.time(), run.changed_at + 0.001)
         self.store.save(run)
+        self._maybe_busy.add((run.client, run.id))
         self._wake()
 
     def keep_alive(self, run: Run) -> None:
@@ -112,6 +115,12 @@ class Runner:
                 self.save(stored)
 
         return surviving(close)
+
+    def _busy_runs(self) -> list[Run]:
+        """Return the runs that wait for the broker or the clock. Any other is not read again until it is saved."""
+        runs = [run for key in self._maybe_busy if (run := self.store.run(*key)) is not None and _is_busy(run)]
+        self._maybe_busy = {(run.client, run.id) for run in runs}
+        return runs
 
     def _wake(self) -> None:
         self.more.set()
@@ -158,7 +167,7 @@ class Runner:
         while True:
             more = self.more
             with suppress(sqlite3.Error), surviving():
-                for run in self.store.open_since(time.time() - IDLE_SECONDS):
+                for run in self._busy_runs():
                     for at in (at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed):
                         # It is sent again, with the same id.
                         with suppress(ClientError, SettingsError), self._closing_on_error(run):
@@ -182,9 +191,8 @@ class Runner:
         while True:
             await asyncio.sleep(TICK_SECONDS)
             with suppress(sqlite3.Error, ClientError, SettingsError), surviving():
-                runs = self.store.open_since(time.time() - IDLE_SECONDS)
-                self._note_refusals(runs)
-                if waiting := [run for run in runs if _has_waited(run)]:
+                self._note_refusals()
+                if waiting := [run for run in self._busy_runs() if _has_waited(run)]:
                     await self._expire(waiting)
 
     async def _expire(self, runs: list[Run]) -> None:
@@ -203,8 +211,11 @@ class Runner:
                     if rules.expire(run, asked_at, self._back_at.get(run.partner, self._started_at)):
                         self.save(run)
 
-    def _note_refusals(self, runs: list[Run]) -> None:
+    def _note_refusals(self) -> None:
         """Show the editor's messages that the hub has refused, with their cause. The robot never sees them."""
+        if self._heard == self._history.last_change:
+            return
+        runs = self.store.open_since(time.time() - IDLE_SECONDS)
         heard, self._heard = self._heard, self._history.last_change
         for run in runs:
             attempt = run.attempts[run.at if run.awaited is None else run.awaited]
@@ -225,6 +236,14 @@ class Runner:
                 self.save(run)
 
 
+def _is_live(run: Run, now: float) -> bool:
+    return not run.is_closed and (not run.is_attended or now - run.changed_at < IDLE_SECONDS)
+
+
+def _is_busy(run: Run) -> bool:
+    return _is_live(run, time.time()) and (bool(run.timed) or any(attempt.unconfirmed for attempt in run.attempts))
+
+
 def _has_waited(run: Run) -> bool:
     """Return whether a step with a time limit takes longer than steps usually do."""
     return any(time.time() - attempt.began_at > TICK_SECONDS for _, attempt in run.timed)
@@ -233,7 +252,7 @@ def _has_waited(run: Run) -> bool:
 def _choose(runs: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:
     """Return the run that an editor's message belongs to. `runs` has the one that changed last first."""
     ids, case_id = {distribution_id, rules.reference_in(content)} - {""}, case_of(content)
-    live = [run for run in runs if not run.is_attended or now - run.changed_at < IDLE_SECONDS]
+    live = [run for run in runs if _is_live(run, now)]
     of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
     choices = (
         *(run for run in runs if any(rules.step_that_sent(run, each) is not None for each in ids)),

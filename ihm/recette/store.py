@@ -92,6 +92,10 @@ class Store:
         """Return the open runs of all clients that have changed since then, or that go on by themselves."""
         return self._runs("NOT is_closed AND (changed_at > ? OR NOT is_attended)", moment)
 
+    def open_ids(self) -> set[tuple[str, str]]:
+        """Return the client and the id of each open run."""
+        return set(self._database.execute("SELECT client, id FROM recette_run WHERE NOT is_closed"))
+
     def closed_with(self, client: str, since: float, distribution_id: str) -> list[Run]:
         """Return a client's closed runs that have changed since then, and mention this id somewhere."""
         where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?)"

@@ -1,23 +1,30 @@
-"""What the runner makes of a message that the robot has received."""
+"""What the runner makes of a message that the robot has received, and of time."""
 
+import asyncio
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import replace
 
 from client.inboxes import Received
 from client.messages import Summary
 from ihm.parties import Party
 from ihm.recette import run as rules
+from ihm.recette import runner as running
 from ihm.recette.run import Run, Verdict
 from ihm.recette.runner import Runner
 from ihm.recette.store import Store
 from ihm.robot.partner import Claim
+from router.broker.connection import cancel_all
 from router.core.clients import Client
-from tests.support.recette import EDITOR, PACK, ROBOT, case_of, new_run
+from router.status.health import Health
+from tests.support.recette import EDITOR, PACK, ROBOT, case_of, new_run, send
 
 
 class Played:
@@ -62,3 +69,34 @@ def test_a_bug_ends_its_run_unfinished_and_does_not_reach_the_robot(
     assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.INCOMPLETE
     logged = capfd.readouterr().err
     assert "KeyError" in logged and "Dupont" not in logged + str(played.run.attempts[0].remarks)
+
+
+async def until_a_change(runner: Runner) -> None:
+    more, playing = runner.more, asyncio.create_task(runner.run())
+    try:
+        await asyncio.wait_for(more.wait(), 60)
+    finally:
+        await cancel_all(playing)
+
+
+def test_a_new_runner_ends_a_step_that_was_left_and_reads_a_run_at_rest_only_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(running, "TICK_SECONDS", 0.001)
+    monkeypatch.setattr(running, "fetch_health", lambda _: SimpleNamespace(health=Health.UP, parts=()))
+    monkeypatch.setattr("tests.support.recette.NOW", time.time())
+    case = case_of(("receive", "chest-request"), ("send", "chest-answer"))
+    left, at_rest = (replace(new_run(case, is_attended=True), id=name, changed_at=time.time()) for name in "ab")
+    left.timeout_seconds = 0.01
+    for run, at in ((left, 0), (left, 1), (at_rest, 1)):
+        send(run, at)
+    around = Mock(last_change=0, trouble_of=lambda _: "")
+    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+        store.save(left)
+        store.save(at_rest)
+        watched = Mock(wraps=store)
+        asyncio.run(until_a_change(Runner(watched, around, around, around)))
+        assert [rules.verdict_of(run) for run in store.open_runs(EDITOR)] == [Verdict.WRONG, Verdict.INCOMPLETE]
+    assert (
+        not watched.open_since.called and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1
+    )
