@@ -40,8 +40,6 @@ from router.settings.tls import HUNG_UP, Tell, TlsFiles, broker_tls, client_tls,
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
 RPC_TIMEOUT_SECONDS: Final = 10.0
 CLOSE_TIMEOUT_SECONDS: Final = 2.0
-CLIENT_NAME_PREFIX: Final = "hubex client "
-"""Begins the name of each connection that hubex opens as a client."""
 _NOT_ALLOWED: Final = 530
 _REFUSED: Final = 403
 _MISSING: Final = 404
@@ -128,12 +126,12 @@ def _listed(names: Iterable[str]) -> str:
     return ", ".join(map(repr, names))
 
 
-def client_login(config: Config, client_id: str, vhost: str) -> Login:
+def client_login(config: Config, client_id: str, vhost: str, connection_name: str = "") -> Login:
     """Return a client's login, by its certificate or by the clients' shared password.
 
     Raises SettingsError, or ClientError if this machine has neither.
     """
-    name = CLIENT_NAME_PREFIX + client_id
+    name = connection_name or f"hubex client {client_id}"
     if (tls := client_tls(config, client_id)) is not None:
         return _login(config, vhost, client_id, "", name, tls)
     password = config.directory.clients_password()

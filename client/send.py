@@ -105,6 +105,7 @@ async def send(
     *,
     kind: str = "",
     vhost: str = "",
+    connection_name: str = "",
     say: Callable[[str], None] = lambda _: None,
 ) -> Sent:
     """Connect as the client, publish one message and disconnect.
@@ -116,7 +117,7 @@ async def send(
     retries = Retries(say)
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost))
     chosen = kind_of(summary(body), kind)
-    login = client_login(config, client_id, directory.vhost)
+    login = client_login(config, client_id, directory.vhost, connection_name)
 
     async def once() -> Sent:
         async with connected(login) as connection:

@@ -32,7 +32,8 @@ from ihm.parties import Party
 from ihm.players import Player
 from ihm.preview import preview
 from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
-from ihm.sheet import checklist, facts, software_connection
+from ihm.sheet import checklist, connected_and_reading, facts
+from ihm.software import PAGE_CONNECTION_NAME
 from ihm.specs.kit import robot_for
 from router.core.envelope import reference_id
 from router.names import NO_REFERENCE
@@ -233,7 +234,14 @@ async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) ->
         Audit.of(hub.parties.config, guest.person).note("ihm send", guest=guest.name, client=party.client.id, id=row.id)
         hub.history.keep_body(row, party.client.id, body)
         async with asyncio.timeout(SEND_SECONDS):
-            await send(hub.parties.config, party.client.id, body, kind=kind, vhost=party.vhost)
+            await send(
+                hub.parties.config,
+                party.client.id,
+                body,
+                kind=kind,
+                vhost=party.vhost,
+                connection_name=PAGE_CONNECTION_NAME,
+            )
     except TimeoutError:
         raise ApiError(
             504,
@@ -291,7 +299,7 @@ async def all_stories(request: Request) -> Response:
 async def sheet(request: Request) -> Response:
     """Return what an editor needs to connect this client, and which of the first steps already work."""
     party, hub = await party_of(request), hub_of(request)
-    by, readers = await asyncio.to_thread(software_connection, hub.parties.config, party)
+    by, readers = await asyncio.to_thread(connected_and_reading, hub.parties.config, party)
     steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
     robot = robot_for(hub.parties.config, await hub.parties.directory(party.vhost), party.client)
     values = facts(hub.parties.config, party, robot)

@@ -19,6 +19,7 @@ from ihm.contents import message_of
 from ihm.history import History
 from ihm.parties import Parties, Party
 from ihm.players import Player, Players
+from ihm.software import PAGE_CONNECTION_NAME
 from router.broker.connection import cancel_all
 from router.settings.strict import SettingsError
 
@@ -106,7 +107,7 @@ class Mailboxes:
     async def _read(self, party: Party) -> None:
         while True:
             try:
-                login = client_login(self._parties.config, party.client.id, party.vhost)
+                login = client_login(self._parties.config, party.client.id, party.vhost, PAGE_CONNECTION_NAME)
                 async with connected(login) as connection, Inboxes(connection, login, party.client) as inboxes:
                     self._tell(party.name, Reading(is_on=True))
                     while True:

@@ -4,10 +4,10 @@ from contextlib import suppress
 
 from msgspec import Struct
 
-from client.connect import CLIENT_NAME_PREFIX
 from client.send import publish_key
 from ihm.history import Software
 from ihm.parties import Party
+from ihm.software import software_connections
 from router import names
 from router.broker.management import ManagementError, monitor_api
 from router.core.clients import Format
@@ -41,28 +41,20 @@ class Step(Struct, frozen=True):
     what: str = ""
 
 
-def software_connection(config: Config, party: Party) -> tuple[str, int]:
+def connected_and_reading(config: Config, party: Party) -> tuple[str, int]:
     """Return the name of the client's own software if it is connected, and how many inboxes it reads. Blocks.
 
-    Without the management API, nothing is known: ("", 0).
+    Without the management API, nothing is proven: ("", 0).
     """
-    api = monitor_api(config)
-    if api is None:
+    own = [each for each in software_connections(config, party.client.id) or () if each.vhost == party.vhost]
+    if not own or (api := monitor_api(config)) is None:
         return "", 0
-    by, readers = "", 0
+    own_names, readers = {each.name for each in own}, 0
     with suppress(ManagementError, KeyError, TypeError):
-        own = set()
-        for connection in api.get("connections"):
-            properties = connection.get("client_properties") or {}
-            is_ours = str(properties.get("connection_name")).startswith(CLIENT_NAME_PREFIX)
-            if connection.get("user") == party.client.id and connection.get("vhost") == party.vhost and not is_ours:
-                secured = "TLS" if connection.get("ssl") else "sans TLS / no TLS"
-                by = " ".join(filter(None, (properties.get("product"), properties.get("version"), f"({secured})")))
-                own.add(connection["name"])
-        for inbox in party.client.inboxes if own else ():
+        for inbox in party.client.inboxes:
             consumers = api.get("queues", party.vhost, inbox)["consumer_details"]
-            readers += any(consumer["channel_details"]["connection_name"] in own for consumer in consumers)
-    return by, readers
+            readers += any(consumer["channel_details"]["connection_name"] in own_names for consumer in consumers)
+    return f"{own[-1].software} ({'TLS' if own[-1].has_tls else 'sans TLS / no TLS'})", readers
 
 
 def checklist(by: str, readers: int, software: Software) -> list[Step]:

@@ -24,11 +24,12 @@ from ihm.players import Player
 from ihm.recette import report, view
 from ihm.recette import run as rules
 from ihm.recette.book import Book, own_book, read_book
-from ihm.recette.offer import connected_software, offer, stages_of
+from ihm.recette.offer import offer, stages_of
 from ihm.recette.run import Attempt, Run
 from ihm.recette.runner import Runner
 from ihm.recette.values import Kind, Mark
 from ihm.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, playable_of
+from ihm.software import software_connections
 from router.observe.audit import Audit
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
@@ -96,7 +97,9 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
 
 
 async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
-    return await asyncio.to_thread(connected_software, hub.parties.config, party.client.id, hub.mailboxes.player(party))
+    """Return how the client's software names itself, by vhost; None if the broker cannot be asked."""
+    found = await asyncio.to_thread(software_connections, hub.parties.config, party.client.id)
+    return None if found is None else {each.vhost: each.software for each in found}
 
 
 async def cases(request: Request, hub: Hub, party: Party) -> Response:

@@ -1,4 +1,4 @@
-"""Finds where and with which robot a client can play a case, and asks the broker whether its software is there."""
+"""Finds where and with which robot a client can play a case."""
 
 import re
 from collections.abc import Sequence
@@ -6,15 +6,11 @@ from typing import Final
 
 from msgspec import Struct
 
-from client.connect import CLIENT_NAME_PREFIX
 from ihm.parties import Parties, Party
-from ihm.players import Player
 from ihm.recette.book import Case
 from ihm.robot.partner import Robots
-from router.broker.management import ManagementError, monitor_api
 from router.core.perimeter import MAY_LEAVE
 from router.core.vhosts import FIRE, Perimeter
-from router.settings.config import Config
 from validators import Pack
 
 _ABOUT_FIRE: Final = re.compile(r"15.?18|nexsis|cisu", re.IGNORECASE)
@@ -75,18 +71,3 @@ def _offer_on(case: Case, stage: Stage, is_about_fire: bool) -> Offer:
         if not robots:
             return Offer(why=(f"{model} reste entre acteurs de santé.", f"{model} stays among health actors."))
     return Offer(party.vhost, party.pack, robots[0].client.id)
-
-
-def connected_software(config: Config, client_id: str, player: Player) -> dict[str, str] | None:
-    """Return how a client's software names itself, by vhost; None if the broker cannot be asked. Blocks."""
-    api, found = monitor_api(config), {}
-    try:
-        connections = None if api is None else api.get("connections", columns="user,vhost,client_properties")
-    except ManagementError:
-        return None
-    for connection in (each for each in connections or () if each.get("user") == client_id):
-        said = connection.get("client_properties") or {}
-        if player is Player.SOFTWARE or not str(said.get("connection_name")).startswith(CLIENT_NAME_PREFIX):
-            words = (str(said[name])[:80] for name in ("connection_name", "product", "version") if said.get(name))
-            found[connection.get("vhost", "")] = " ".join(words) or "?"
-    return None if connections is None else found

@@ -98,7 +98,7 @@ class Editor:
         await asyncio.gather(*work, self._send_what_is_awaited(own))
 
     async def _read(self, client: Client, vhost: str) -> None:
-        login = replace(client_login(self._config, client.id, vhost), name="hubex recette play")
+        login = client_login(self._config, client.id, vhost, "hubex recette play")
         retries = Retries(self._tell, for_ever=True, ghost_seconds=GHOST_HEARTBEATS * login.heartbeat_seconds)
 
         async def read() -> None:

@@ -1,0 +1,25 @@
+"""Which of the broker's connections are a client's own software."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from ihm import software
+from ihm.software import PAGE_CONNECTION_NAME, Connection, software_connections
+from router.broker.management import ManagementError
+from router.settings.config import Config
+
+
+def test_all_but_the_page_is_software_and_a_silent_broker_says_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    listed = [
+        {"name": "1", "user": "a", "vhost": "v", "client_properties": {"connection_name": PAGE_CONNECTION_NAME}},
+        {"name": "2", "user": "a", "vhost": "v", "client_properties": {"connection_name": "hubex client a"}},
+        {"name": "3", "user": "a", "vhost": "w", "ssl": True, "client_properties": {"product": "LRM", "version": 4}},
+        {"name": "4", "user": "b", "vhost": "v"},
+        {"name": "still opening"},
+    ]
+    api = Mock(get=Mock(side_effect=[listed, ManagementError("away")]))
+    monkeypatch.setattr(software, "monitor_api", lambda _: api)
+    own = [Connection("2", "v", "hubex client a", False), Connection("3", "w", "LRM 4", True)]
+    assert software_connections(Config(), "a") == own
+    assert software_connections(Config(), "a") is None
