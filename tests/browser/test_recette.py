@@ -170,6 +170,12 @@ def step_is(page: Page, heading: str) -> None:
     expect(page.locator(".step h2")).to_contain_text(heading)
 
 
+def go_on(page: Page, button: str) -> None:
+    """Leave a step. The next one may be drawn before it takes the focus, which would then be taken from the keys."""
+    follow(page, button)
+    expect(page.locator(".step h2")).to_be_focused()
+
+
 def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, browser: Browser) -> None:
     need(PDF_READER)
     software, api = site.hub.party(BY_HAND), f"/api/c/{BY_HAND}/recette/runs/current"
@@ -204,16 +210,16 @@ def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, bro
         look(page, "recette-receive", "light")
         page.reload()
         expect(page.locator("input.comment")).to_have_value("affiché sans accent")
-        follow(page, "Tout le reste est juste")
+        go_on(page, "Tout le reste est juste")
         step_is(page, "02 ·")
+        acknowledge()  # now, because its time runs while the second person enters
 
     with window(browser, bypass_csp=True) as context:
         page = enter(context, site.invite(BY_HAND, name="Karim"))
         follow(page, "Recette")
         follow(page, "Reprendre")
-        acknowledge()
         expect(page.locator(".events")).to_contain_text("acquitté en")
-        follow(page, "Tout le reste est juste")
+        go_on(page, "Tout le reste est juste")
         step_is(page, "03 · Votre logiciel envoie RS-RR")
         answer = awaited()
         send({"resourcesResponse": answer["resourcesResponse"] | {"response": {}}})
@@ -232,12 +238,14 @@ def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, bro
         follow(page, "≈")
         expect(page.locator("input.comment")).to_be_focused()
         page.keyboard.type("seul choix de notre écran")
-        follow(page, "Suivant")
+        go_on(page, "Suivant")
         for number in ("04", "05", "06", "07"):
             step_is(page, f"{number} ·")
             acknowledge() if number == "06" else send(awaited())
             expect(page.locator(".events")).to_contain_text("acquitté en" if number == "06" else "✓ reçu")
-            follow(page, {"06": "Tout le reste est juste", "07": "Voir le rapport"}.get(number, "Suivant"))
+            if number != "07":
+                go_on(page, "Tout le reste est juste" if number == "06" else "Suivant")
+        follow(page, "Voir le rapport")
         expect(page.locator(".verdict")).to_have_text("Verdict : avec réserves")
         expect(page).to_have_title(re.compile(r"^\d{4}-\d\d-\d\d SAMU 94 Détresse respiratoire renfort annulé$"))
         look(page, "recette-report", "light")
