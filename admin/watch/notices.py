@@ -211,8 +211,17 @@ class Notices:
                 elif reason is not None and message.client not in self._want_notices:
                     self._owed.look_again(message, None, reason)  # the operator's page needs the reason all the same
                 elif reason is not None:
-                    since, has_expired = int(case.unread_since or case.delivered_at), now >= case.expires_at
-                    overdue = Overdue(message.id, message.sender, message.recipient, reason, since, has_expired)
+                    overdue = Overdue(
+                        message.id,
+                        message.sender,
+                        message.recipient,
+                        reason,
+                        since=int(case.unread_since or case.delivered_at),
+                        has_expired=now >= case.expires_at,
+                        use_case=message.use_case,
+                        case_id=self._owed.case_of(message),
+                        delivered_at=int(message.delivered_at),
+                    )
                     notices.append((message, overdue))
                 elif now < case.due_at:  # the next figures may tell otherwise
                     self._owed.look_again(message, min(case.due_at, now + READERS_SECONDS))

@@ -122,6 +122,11 @@ class OwedMessages:
             for event in read_events(self._database, own_id(message.id))
         )
 
+    def case_of(self, message: Owed) -> str:
+        """Return the id of the message's case; "" if its events have none."""
+        own = (each for each in read_events(self._database, message.id) if each.client == message.client)
+        return next((each.case_id for each in own if each.case_id), "")
+
     def look_again(self, message: Owed, at: float | None, noticed: str | None = None) -> None:
         """Set when a message is looked at again; None: never. One that was answered meanwhile stays so."""
         self._database.execute(

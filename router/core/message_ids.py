@@ -20,6 +20,8 @@ _CHARACTERS: Final = "[0-9A-Za-z._:/-]"
 
 look_like_ids: Final = re.compile(rf"{_CHARACTERS}{{0,{MAX_ID_CHARACTERS}}}").fullmatch
 """Matches one id, or several joined, that may be logged unredacted."""
+DIGEST: Final = "sha256:"
+"""Begins what stands for any other id. Senders compute it too (docs/protocol.md#error-report)."""
 
 
 def redact(identifier: str) -> str:
@@ -27,7 +29,7 @@ def redact(identifier: str) -> str:
     short = cut(identifier)
     if look_like_ids(short):
         return short
-    return f"sha256:{sha256(short.encode('utf-8', 'replace')).hexdigest()[:16]}"
+    return f"{DIGEST}{sha256(short.encode('utf-8', 'replace')).hexdigest()[:16]}"
 
 
 class IdField(Struct, frozen=True):

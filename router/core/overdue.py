@@ -13,6 +13,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 
 from router.cause import Cause
+from router.core.message_ids import DIGEST
 
 UNREAD_SECONDS: Final = 10.0
 """The time for a message whose inbox nobody reads, or whose link is down."""
@@ -100,7 +101,7 @@ def judge(case: Situation, now: float) -> Reason | None:
 
 class Overdue(Struct, frozen=True):
     """The watch's request for a notice. Its first two fields are named as in an envelope, where reports look for them.
-    `since` (seconds since 1970) is that of NOT_CONNECTED and LINK_DOWN."""
+    `since` is that of NOT_CONNECTED and LINK_DOWN. Times are seconds since 1970."""
 
     distributionID: str
     senderID: str
@@ -108,6 +109,9 @@ class Overdue(Struct, frozen=True):
     reason: Reason
     since: int = 0
     has_expired: bool = False
+    use_case: str = ""
+    case_id: str = ""
+    delivered_at: int = 0
 
 
 _WHY: Final = {
@@ -134,12 +138,26 @@ _EXPIRED: Final = (
     "Le message peut encore arriver, mais seulement s'il a déjà été pris : il a expiré.",
     "The message may still arrive, but only if it was taken already: it has expired.",
 )
+_WHICH: Final = (
+    "Il s'agit du message {use_case} passé par le hub à {delivered_at}. Son distributionID a des caractères"
+    " inhabituels : cet avis n'en donne que l'empreinte SHA-256.",
+    "This is about the {use_case} message that passed the hub at {delivered_at}. Its distributionID has unusual"
+    " characters: this notice gives only its SHA-256 digest.",
+)
+_CASE: Final = ("Dossier : {case_id}.", "Case: {case_id}.")
 _CALL: Final = ("Téléphone : {phone}.", "Telephone: {phone}.")
 
 
 def overdue_cause(overdue: Overdue, phone: str) -> Cause:
     """Return the notice's `errorCause`. `phone` is the recipient's telephone number, or ""."""
-    outlook = _EXPIRED if overdue.has_expired else _MAY_ARRIVE
-    french, english = map(" ".join, zip(_WHY[overdue.reason], outlook, *[_CALL] * bool(phone), strict=True))
-    since = f"{datetime.fromtimestamp(overdue.since, UTC):%Y-%m-%d %H:%M:%S} UTC"
-    return Cause.of_sentences((french, english), {"recipient": overdue.recipient, "since": since, "phone": phone})
+    sentences = [_WHY[overdue.reason], _EXPIRED if overdue.has_expired else _MAY_ARRIVE]
+    if overdue.distributionID.startswith(DIGEST):
+        sentences += [_WHICH, _CASE] if overdue.case_id else [_WHICH]
+    french, english = map(" ".join, zip(*sentences, *[_CALL] * bool(phone), strict=True))
+    facts = {"recipient": overdue.recipient, "use_case": overdue.use_case, "case_id": overdue.case_id, "phone": phone}
+    times = {"since": _utc(overdue.since), "delivered_at": _utc(overdue.delivered_at)}
+    return Cause.of_sentences((french, english), facts | times)
+
+
+def _utc(seconds: int) -> str:
+    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S} UTC"

@@ -6,7 +6,9 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from client.messages import use_case_of
 from router.core.clients import Client, Format
+from router.core.message_ids import redact
 from router.core.overdue import Deadline
 from tests.support.hub import FENCE, Hub
 from tests.support.messages import in_seconds
@@ -72,6 +74,7 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
         declines.send(declines.message(to))
     bodies = {to: sender.message(to) for to in (ANSWERS, NEVER, TAKES, ABSENT, HUNG, ELSEWHERE, "fr.fire.far")}
     bodies[BEHIND] = sender.message(BEHIND) | {"dateTimeExpires": in_seconds(9)}
+    bodies[ABSENT]["distributionID"] += " Mme Durand"
     for to, body in bodies.items():
         sender.send(body)
         if to == ANSWERS:
@@ -88,7 +91,7 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
         HUNG: "is connected and does not read",
         TAKES: "who has not acknowledged it",
     }
-    recipients = {body["distributionID"]: to for to, body in bodies.items()}
+    recipients = {redact(body["distributionID"]): to for to, body in bodies.items()}
     causes: dict[str, str] = {}
     while causes.keys() < expected.keys():
         arrived = sender.take("info", 120)
@@ -100,6 +103,9 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
     hub.party(HUNG).close()
     assert {to: words in causes[to] for to, words in expected.items()} == dict.fromkeys(expected, True), causes
     assert PHONE in causes[ABSENT] and "Telephone" not in causes[HUNG]
+    case_id = use_case_of(bodies[ABSENT])["createCase"]["caseId"]
+    assert "the RC-EDA message that passed the hub at 20" in causes[ABSENT]
+    assert f"Case: {case_id}." in causes[ABSENT] and "Case" not in causes[HUNG]
     wait_until(
         "the operator is told who hangs, although its sender declines notices",
         lambda: any(

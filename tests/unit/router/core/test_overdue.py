@@ -12,6 +12,7 @@ from router.core.clients import Client, Format
 from router.core.decide import decide
 from router.core.decisions import Discard
 from router.core.delivery import Role
+from router.core.message_ids import redact
 from router.core.overdue import (
     Deadline,
     Overdue,
@@ -104,6 +105,15 @@ def test_a_repeated_notice_has_the_same_id_and_goes_to_the_sender_behind_a_partn
 def test_a_notice_about_an_expired_message_says_so() -> None:
     overdue = Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_READING, has_expired=True)
     assert "only if it was taken already: it has expired" in overdue_cause(overdue, "")
+
+
+@pytest.mark.parametrize("case_id", ("", "fr.health.case-1"))
+def test_a_notice_describes_a_message_whose_id_the_watch_does_not_know(case_id: str) -> None:
+    known = Overdue("its-id", SENDER, RECIPIENT, Reason.TAKEN, use_case="RS-DR", case_id=case_id, delivered_at=90)
+    hidden = msgspec.structs.replace(known, distributionID=redact("its id"))
+    for language in overdue_cause(hidden, "").split(" / "):
+        assert all(word in language for word in ("RS-DR", "1970-01-01 00:01:30 UTC", "SHA-256", case_id))
+    assert ("Case:" in overdue_cause(hidden, "")) is bool(case_id) and "RS-DR" not in overdue_cause(known, "")
 
 
 def test_a_client_cannot_ask_for_a_notice() -> None:
