@@ -67,8 +67,8 @@ class Inboxes:
     true`.
     """
 
-    def __init__(self, connection: AbstractConnection, login: Login, client: Client) -> None:
-        self._connection, self._login, self._client = connection, login, client
+    def __init__(self, connection: AbstractConnection, login: Login, client: Client, prefetch: int = PREFETCH) -> None:
+        self._connection, self._login, self._client, self._prefetch = connection, login, client, prefetch
         self._kinds = {client.inbox(kind): kind for kind in names.KINDS}
         self._arrived: asyncio.Queue[Received | ClientError] = asyncio.Queue()
         self._channel: AbstractChannel | None = None
@@ -91,6 +91,11 @@ class Inboxes:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         await self._close()
+
+    @property
+    def arrived(self) -> int:
+        """How many calls of `next` would not wait."""
+        return self._arrived.qsize()
 
     async def next(self) -> Received:
         """Wait for the next message of any inbox. Cancelling is safe.
@@ -123,7 +128,7 @@ class Inboxes:
                 timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False
             )
             channel.on_consumer_cancel_callbacks.add(self._on_cancel)
-            await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
+            await channel.basic_qos(prefetch_count=self._prefetch, timeout=RPC_TIMEOUT_SECONDS)
             held = asyncio.Event()
             for queue, kind in self._kinds.items():
                 await channel.basic_consume(

@@ -22,7 +22,8 @@ from client.inboxes import Inboxes, LongSilence, Received
 from client.messages import Summary, summary, use_case_of
 from client.send import kind_of, publish
 from ihm.parties import Parties, Party
-from ihm.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, vehicles_for
+from ihm.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, too_large_to_answer, vehicles_for
+from ihm.robot.turns import MOST_WAITING, Turns
 from router import names
 from router.broker.connection import cancel_all
 from router.observe.crash_output import traceback_of
@@ -36,6 +37,8 @@ VEHICLE_SECONDS: Final = 3.0
 MOST_RESCUES: Final = 5
 """For one guest at a time, so that a load test is not answered by three times its messages."""
 MOST_REMEMBERED: Final = 10_000
+PREFETCH: Final = 2 * MOST_WAITING
+"""More than may wait, so that the robot sees what lies behind a flood."""
 
 
 class Behaviour(StrEnum):
@@ -147,14 +150,13 @@ class Robots:
         while True:
             try:
                 login = client_login(self._parties.config, robot.client.id, robot.vhost)
-                async with connected(login) as connection, Inboxes(connection, login, robot.client) as inboxes:
+                async with (
+                    connected(login) as connection,
+                    Inboxes(connection, login, robot.client, PREFETCH) as inboxes,
+                ):
                     async with refusals(login):
                         self._channels[robot.name] = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), login
-                    while True:
-                        received = await inboxes.next()
-                        with surviving():
-                            await self._react(robot, received)
-                        await inboxes.done(received)
+                    await self._serve(robot, inboxes)
             except LongSilence:
                 continue
             except (ClientError, SettingsError, sqlite3.Error) as error:
@@ -162,6 +164,25 @@ class Robots:
             finally:
                 self._channels.pop(robot.name, None)
             await asyncio.sleep(AGAIN_SECONDS)
+
+    async def _serve(self, robot: Party, inboxes: Inboxes) -> None:
+        """Treat the guests' messages in turn, until an error. Those that still wait are then delivered again."""
+        turns = Turns()
+        while True:
+            for _ in range(max(inboxes.arrived, 0 if turns else 1)):
+                for surplus in turns.add(await inboxes.next()):
+                    await inboxes.done(surplus)
+            received = turns.take()
+            with surviving():
+                try:
+                    await self._react(robot, received)
+                except MessageTooLarge:
+                    await self._give_up(robot, received.read)
+            await inboxes.done(received)
+
+    async def _give_up(self, robot: Party, read: Summary) -> None:
+        limit_bytes = self._parties.config.delivery.max_message_bytes
+        await self.send(robot, too_large_to_answer(robot.client, self._parties.packs[robot.vhost], read, limit_bytes))
 
     async def _react(self, robot: Party, received: Received) -> None:
         pack, guest = self._parties.packs[robot.vhost], received.publisher
@@ -189,7 +210,7 @@ class Robots:
         if (opens_case or (guest, rescue) not in self._answered) and len(rescues) < MOST_RESCUES:
             self._remember(guest, rescue)
             vehicles = vehicles_for(robot.client, await self._parties.directory(robot.vhost), pack, read, case)
-            task = asyncio.create_task(self._send_slowly(robot, vehicles, copies))
+            task = asyncio.create_task(self._send_slowly(robot, read, vehicles, copies))
             rescues.add(task)
             task.add_done_callback(rescues.discard)
 
@@ -198,13 +219,17 @@ class Robots:
         if len(self._answered) > MOST_REMEMBERED:
             self._answered.popitem(last=False)
 
-    async def _send_slowly(self, robot: Party, bodies: Iterable[bytes], copies: int) -> None:
+    async def _send_slowly(self, robot: Party, about: Summary, bodies: Iterable[bytes], copies: int) -> None:
         """Send one message every few seconds. Each is tried for a minute, so that a broker may restart."""
         await asyncio.sleep(VEHICLE_SECONDS)
         for body in bodies:
             until = time.monotonic() + 60
             while time.monotonic() < until:
-                with suppress(ClientError, MessageTooLarge):
-                    await self.send(robot, body, copies)
+                with suppress(ClientError):
+                    try:
+                        await self.send(robot, body, copies)
+                    except MessageTooLarge:
+                        await self._give_up(robot, about)
+                        return
                     until = 0
                 await asyncio.sleep(VEHICLE_SECONDS)

@@ -7,6 +7,7 @@ from client.messages import Summary
 from ihm import stories
 from router.core.clients import Client
 from router.core.directory import Directory
+from router.core.error_codes import Code, cut
 from validators import Pack
 
 CALLS_FOR_VEHICLES: Final = ("RC-EDA", "RS-EDA", "RS-DR")
@@ -41,6 +42,17 @@ def vehicles_for(
             resource |= {"requestId": request_id} if request_id else {}
         if body := _valid(stories.wrap(content, pack, robot.id, read.sender, stories.kind_of(name), read.status), pack):
             yield body
+
+
+def too_large_to_answer(robot: Client, pack: Pack, read: Summary, limit_bytes: int) -> bytes:
+    """Return the error report about a message whose ids are so long that the robot's answer cannot be sent."""
+    error = {
+        "errorCode": {"statusCode": int(Code.INVALID_MESSAGE), "statusString": Code.INVALID_MESSAGE.name},
+        "errorCause": f"La réponse du robot dépasserait {limit_bytes} octets : raccourcissez vos identifiants."
+        f" / The robot's answer would exceed {limit_bytes} bytes: shorten your ids.",
+        "referencedDistributionID": cut(read.distribution_id),
+    }
+    return stories.wrap({"error": error}, pack, robot.id, read.sender, "Error", read.status)
 
 
 def _valid(body: bytes, pack: Pack) -> bytes | None:
