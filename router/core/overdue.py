@@ -124,15 +124,19 @@ _WHY: Final = {
         "{recipient} is connected and does not read its messages.",
     ),
     Reason.TAKEN: (
-        "Le message a été pris pour {recipient}, qui ne l'a pas acquitté.",
-        "The message was taken for {recipient}, who has not acknowledged it.",
+        "Le message a été pris pour {recipient}. Le hub n'a pas trace d'un acquittement.",
+        "The message was taken for {recipient}. The hub has no record of an acknowledgement.",
     ),
     Reason.LINK_DOWN: (
         "La liaison vers {recipient} est coupée ou bloquée, au moins depuis {since}.",
         "The link to {recipient} is down or blocked, at least since {since}.",
     ),
-    Reason.UNKNOWN: ("{recipient} n'a pas acquitté le message.", "{recipient} has not acknowledged the message."),
+    Reason.UNKNOWN: (
+        "Le hub n'a pas trace d'un acquittement de {recipient}.",
+        "The hub has no record of an acknowledgement by {recipient}.",
+    ),
 }
+"""None says that the recipient has not acknowledged: a killed worker may have lost that event."""
 _MAY_ARRIVE: Final = ("Le message peut encore arriver.", "The message may still arrive.")
 _EXPIRED: Final = (
     "Le message peut encore arriver, mais seulement s'il a déjà été pris : il a expiré.",

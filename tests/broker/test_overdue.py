@@ -89,7 +89,7 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
         ELSEWHERE: "is not connected",
         "fr.fire.far": "The link to fr.fire.far is down",
         HUNG: "is connected and does not read",
-        TAKES: "who has not acknowledged it",
+        TAKES: "was taken for",
     }
     recipients = {redact(body["distributionID"]): to for to, body in bodies.items()}
     causes: dict[str, str] = {}
@@ -148,4 +148,4 @@ def test_no_notice_is_sent_about_an_acknowledgement_that_waits_unread(hub: Hub, 
         watch.spawn()
     error = error_of(json.loads(sender.take("info", 120).body))
     assert error["referencedDistributionID"] == bodies[-1]["distributionID"]
-    assert "who has not acknowledged it" in error["errorCause"]
+    assert "was taken for" in error["errorCause"]

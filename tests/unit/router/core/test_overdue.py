@@ -102,6 +102,12 @@ def test_a_repeated_notice_has_the_same_id_and_goes_to_the_sender_behind_a_partn
     assert first["descriptor"]["explicitAddress"]["explicitAddressValue"] == "fr.fire.behind"
 
 
+@pytest.mark.parametrize("reason", (Reason.TAKEN, Reason.UNKNOWN))
+def test_a_notice_claims_only_that_no_acknowledgement_is_known(reason: Reason) -> None:
+    text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason), "")
+    assert "n'a pas trace d'un acquittement" in text and "has no record of an acknowledgement" in text
+
+
 def test_a_notice_about_an_expired_message_says_so() -> None:
     overdue = Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_READING, has_expired=True)
     assert "only if it was taken already: it has expired" in overdue_cause(overdue, "")
