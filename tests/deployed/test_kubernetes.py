@@ -86,7 +86,9 @@ def test_the_cron_job_brings_a_revocation_to_the_broker(site: Site) -> None:
         timeout 5 openssl s_client -quiet -connect $address:5671 -cert {made}/tls/clients/{GONE}.pem 2>&1 || true"""
     assert "revoked" not in site.run(login)
     site.run(f"""daemon lists python -m http.server 8000 --directory {made}/tls/crl
-        kubectl create configmap revocation-sources --from-literal url=http://10.244.0.1:8000/$(ls {made}/tls/crl)
+        url=http://10.244.0.1:8000/$(ls {made}/tls/crl)
+        curl -fsS --retry 100 --retry-delay 1 --retry-connrefused $url  # the job tries only once
+        kubectl create configmap revocation-sources --from-literal url=$url
         start lists
         kubectl wait --for=condition=Complete job --all --timeout=300s""")
     assert ": new, until" in site.run("logs lists")
