@@ -10,7 +10,8 @@ from zlib import crc32
 POISON_CRASHES: Final = 2
 """One crash proves nothing: a worker that is killed from outside usually has some message in hand."""
 SLOTS: Final = 16_384
-MARKS_BYTES: Final = 8 * SLOTS
+MARKS_BYTES: Final = 8 * (SLOTS + 1)
+"""The slot after the last says whether a worker was killed."""
 _CRASHES_MASK: Final = 0b11
 
 
@@ -29,6 +30,14 @@ class CrashMarks:
     def __init__(self, memory: memoryview | None = None) -> None:
         self._slots = (memoryview(bytearray(MARKS_BYTES)) if memory is None else memory).cast("Q")
         self._marked: int | None = None
+
+    @property
+    def has_seen_a_kill(self) -> bool:
+        """Whether a signal or a hang has ended a worker of this replica."""
+        return bool(self._slots[SLOTS])
+
+    def note_kill(self) -> None:
+        self._slots[SLOTS] = 1
 
     def mark(self, seed: int, body: bytes) -> int:
         """Count a crash on a message in advance; return the number of earlier ones, `POISON_CRASHES` at most.

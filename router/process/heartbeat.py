@@ -192,7 +192,12 @@ def supervised_workers(environ: Mapping[str, str]) -> int:
 def crash_marks(environ: Mapping[str, str]) -> CrashMarks:
     """Return the marks that this supervisor's workers share, or private ones for a worker run by hand."""
     named = environ.get(MARKS_VARIABLE)
-    return CrashMarks(memoryview(mmap.mmap(int(named), MARKS_BYTES)) if named else None)
+    return marks_in(int(named)) if named else CrashMarks()
+
+
+def marks_in(fd: int) -> CrashMarks:
+    """Return the marks in a memory that `new_marks_memory` made."""
+    return CrashMarks(memoryview(mmap.mmap(fd, MARKS_BYTES)))
 
 
 def new_marks_memory() -> int:

@@ -19,9 +19,9 @@ from typing import Any
 from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.process.child import Child, Supervision
-from router.process.heartbeat import REFUSED, new_marks_memory, new_replica_name
+from router.process.heartbeat import REFUSED, marks_in, new_marks_memory, new_replica_name
 from router.process.supervisor_metrics import WorkerMetrics
-from router.status.health import HubStatus, Phase
+from router.status.health import Cause, HubStatus, Phase
 
 LONGEST_TURN_SECONDS = 1.0
 LATE_SECONDS = 1.0  # a turn so late means that the supervisor or the machine was stopped
@@ -38,6 +38,7 @@ class Supervisor:
         self._replica = new_replica_name()
         self.metrics = WorkerMetrics()
         self._marks_fd = new_marks_memory()
+        self._marks = marks_in(self._marks_fd)
         self._children = [
             Child(index, rules, self.metrics, self._replica, self._marks_fd) for index in range(rules.workers)
         ]
@@ -126,6 +127,8 @@ class Supervisor:
         running = self._phase is Phase.RUNNING
         refused = running and code == REFUSED and not child.restarts
         cause, alive_seconds = child.gone(now, again=running and not refused)
+        if cause is not Cause.EXIT:
+            self._marks.note_kill()
         # SIGTERM kills a worker that has no handler for it yet, and no message either.
         expected = not running and (code == 0 or (code == -signal.SIGTERM and not beaten))
         self._clean = self._clean and (running or expected)

@@ -118,7 +118,8 @@ class Pipeline:
         if delivery.redelivered:
             if delivery.exchange in names.DEAD_QUEUES and self._requeue_to_count(delivery):
                 return
-            if delivery.delivery_count >= POISON_ALONE_COUNT and not delivery.is_poison and self.prefetch != 1:
+            is_suspect = delivery.delivery_count >= POISON_ALONE_COUNT and not delivery.is_poison
+            if is_suspect and self.prefetch != 1 and not shared.marks.has_seen_a_kill:
                 self._resubscribe(1)
                 return
         self.pending.popleft()
@@ -157,6 +158,8 @@ class Pipeline:
         shared.unsettled_bytes += len(delivery.body)
         wall = shared.wall()
         delivery.crashes = shared.marks.mark(self._seed, delivery.body)
+        if delivery.delivery_count and not delivery.crashes and shared.marks.has_seen_a_kill:
+            delivery.delivery_count = 0  # crashes on other messages raised it (docs/delivery.md#poison-messages)
         try:
             rules = shared.rules
             decision = park(delivery, rules, parking) if parking else decide(delivery, rules, wall)

@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from router.observe.metrics import Counts
-from router.process.heartbeat import SupervisorLink, refuse, supervised_workers
+from router.process.heartbeat import SupervisorLink, crash_marks, refuse, supervised_workers
 
 BEAT_SECONDS = 0.1
 WHY_REFUSED = f"model pack 'v9': {'; '.join(f'file-{number}.json: a schema is due' for number in range(200))}"
@@ -80,6 +80,8 @@ def main() -> int:
     behaviours = os.environ["FAKE_WORKER"].split(",")
     behaviour = behaviours[options.index % len(behaviours)]
     note(options.index, "born")
+    if crash_marks(os.environ).has_seen_a_kill:
+        note(options.index, "knows of a kill")
     if behaviour == "crashes":
         return 3
     if behaviour == "refuses" or (behaviour == "refuses_later" and births(options.index) > 1):

@@ -1,4 +1,4 @@
-"""One poison message among many neighbours at full prefetch."""
+"""Poison messages among many neighbours at full prefetch."""
 
 import json
 from collections.abc import Callable
@@ -32,21 +32,23 @@ def log_in(hub: Hub, client: Client) -> Amqp:
     return Amqp(target.address.host, target.address.port, target.address.vhost, client.id, target.clients_password)
 
 
-@pytest.mark.parametrize("before", (0, MESSAGES // 3))
-def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub], before: int) -> None:
+@pytest.mark.parametrize("before, count", ((0, 3), (MESSAGES // 3, 1)))
+def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub], before: int, count: int) -> None:
     """At the head of its queue the poison kills a worker before the messages of its other queues are confirmed."""
     hub = make_hub(CLIENTS + 1)
     *neighbours, killer = hub.clients
-    poison = message(killer.id, neighbours[0].id)
-    poison["descriptor"]["explicitAddress"]["explicitAddressScheme"] = POISON.decode()
+    poisons = [message(killer.id, neighbours[0].id) for _ in range(count)]
+    for poison in poisons:
+        poison["descriptor"]["explicitAddress"]["explicitAddressScheme"] = POISON.decode()
     with hub.load(neighbours, count=MESSAGES, rate=2000.0, read_live=False) as load:
         if before:
             load.start()
             load.wait_confirmed(before)
         with log_in(hub, killer) as amqp:
             properties = Properties(content_type="application/json", delivery_mode=2)
-            amqp.publish(names.ENTRANCE, killer.publish_keys[0], encoded(poison), properties)
-            assert amqp.confirm()
+            for poison in poisons:
+                amqp.publish(names.ENTRANCE, killer.publish_keys[0], encoded(poison), properties)
+                assert amqp.confirm()
         if not before:
             load.start()
         load.wait_sent(PATIENCE_SECONDS)
@@ -59,10 +61,10 @@ def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub], before: in
     assert report is not None
     error = json.loads(report.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
     assert error["errorCode"]["statusCode"] == 500
-    assert error["referencedDistributionID"] == poison["distributionID"]
+    assert error["referencedDistributionID"] in [poison["distributionID"] for poison in poisons]
     assert "poison" in error["errorCause"]
-    assert len(hub.events("notice", name="worker_ended", level="error")) == POISON_CRASHES
+    assert len(hub.events("notice", name="worker_ended", level="error")) <= count * POISON_CRASHES
     headers = [each["properties"]["headers"] for each in parked(hub.bench.api, hub.vhost)]
     # Twice, if a worker ended between the confirm of the parked copy and its acknowledgement.
     told = {(each[names.HEADER_REASON], each[names.HEADER_REFERENCE]) for each in headers}
-    assert told == {(names.REASON_POISON, poison["distributionID"])}, headers
+    assert told == {(names.REASON_POISON, poison["distributionID"]) for poison in poisons}, headers

@@ -41,6 +41,7 @@ def test_a_killed_worker_is_restarted_at_once_and_its_signal_is_logged(tmp_path:
         assert ended["facts"]["restart_in_seconds"] == 0
         hub.wait_ready()
         assert hub.metric('hubex_worker_restarts_total{cause="signal",worker="0"}') == 1
+        assert hub.words(0).count("knows of a kill") == 1
 
 
 def test_a_worker_that_crashes_at_boot_is_restarted_with_back_off(tmp_path: Path) -> None:
@@ -49,6 +50,7 @@ def test_a_worker_that_crashes_at_boot_is_restarted_with_back_off(tmp_path: Path
         ended = hub.notices("worker_ended")[:3]
         assert [n["facts"]["exit_code"] for n in ended] == [3, 3, 3]
         assert [n["facts"]["restart_in_seconds"] for n in ended] == [0, 0.4, 0.8]
+        assert "knows of a kill" not in hub.words(1)
         answer = hub.ready()
         assert not answer["ready"] and answer["why"][0].startswith("worker 1: ")
         hub.signal(signal.SIGTERM)

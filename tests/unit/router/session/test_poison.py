@@ -31,11 +31,23 @@ def test_a_redelivered_message_is_poison_after_two_crashes_on_it(crashes: int, r
     assert stage.kinds == [first]
 
 
+@pytest.mark.parametrize("count, first", ((7, "forward"), (8, "park")))
+def test_one_crash_on_a_message_that_came_eight_times_makes_poison(count: int, first: str) -> None:
+    payload = message("a")
+    stage = after_crashes(1, payload)
+    stage.shared.marks.note_kill()
+    stage.deliver(stage.pipelines[0], payload, redelivered=True, headers={"x-delivery-count": count})
+    assert stage.kinds == [first]
+
+
 def test_the_neighbours_of_poison_are_forwarded_however_often_they_come() -> None:
-    stage, neighbour = after_crashes(2, message("poison")), message("neighbour")
-    for _ in range(4):
-        stage.deliver(stage.pipelines[0], neighbour, redelivered=True, headers={"x-delivery-count": 2})
-    assert stage.kinds == ["forward"] * 4
+    poison, neighbour = message("poison"), message("neighbour")
+    stage = after_crashes(2, poison)
+    stage.shared.marks.note_kill()
+    stage.deliver(stage.pipelines[0], poison, redelivered=True, headers={"x-delivery-count": 2})
+    for count in (2, 3, 8, 19):
+        stage.deliver(stage.pipelines[0], neighbour, redelivered=True, headers={"x-delivery-count": count})
+    assert stage.kinds == ["park", *["forward"] * 4] and stage.isolated == []
 
 
 @pytest.mark.parametrize("count", (3, 4, 7))
