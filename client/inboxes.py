@@ -94,7 +94,7 @@ class Inboxes:
 
     @property
     def arrived(self) -> int:
-        """How many calls of `next` would not wait."""
+        """The number of messages and errors that `next` has ready."""
         return self._arrived.qsize()
 
     async def next(self) -> Received:

@@ -313,7 +313,7 @@ def take(run: Run, read: Summary, content: dict[str, Any], now: float) -> int | 
         french, english = "Reçu deux fois, compté une fois.", "It came twice, and counts once."
         run.attempts[earlier].remark(now, french, english, distribution_id)
         return earlier
-    at = _step_made_good(run, content) or (run.awaited if wants(run, content) else None)
+    at = _corrected_step(run, content) or (run.awaited if wants(run, content) else None)
     if content.keys() & REFERENCES.keys():
         _take_answer(run, read, content, now, is_awaited=at is not None)
     elif at is None:
@@ -341,9 +341,11 @@ def _is_receipt(content: dict[str, Any]) -> bool:
     return reference is not None and not reference.get("refused") and reference.get("step", RECEIVED) == RECEIVED
 
 
-def _step_made_good(run: Run, content: dict[str, Any]) -> int | None:
-    """Return the step that wanted this acknowledgement, and took an earlier one that only had another `step`: software
-    may say INTEGRE on its way to CONSULTE."""
+def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
+    """Return the step that this acknowledgement corrects: its only difference is the `step` of an earlier one.
+
+    Software may send INTEGRE before the CONSULTE that the book awaits.
+    """
     about, said = step_that_sent(run, reference_in(content)), content.get("reference", {}).get("step")
     if about is None or about + 1 == len(run.attempts):
         return None

@@ -11,12 +11,12 @@ POISON_CRASHES: Final = 2
 """One crash proves nothing: a worker that is killed from outside usually has some message in hand."""
 SLOTS: Final = 16_384
 MARKS_BYTES: Final = 8 * (SLOTS + 1)
-"""The slot after the last says whether a worker was killed."""
+"""Eight bytes for each slot, and eight more for the flag `has_seen_a_kill`."""
 _CRASHES_MASK: Final = 0b11
 
 
 def seed_of(vhost: str, queue: str) -> int:
-    """Return the number that tells equal bodies in different queues apart, which workers may decide on at once."""
+    """Return a queue's checksum seed. Two workers may decide on equal bodies at once, but not in the same queue."""
     return crc32(f"{vhost} {queue}".encode())
 
 
@@ -37,15 +37,16 @@ class CrashMarks:
         return bool(self._slots[SLOTS])
 
     def note_kill(self) -> None:
+        """Set `has_seen_a_kill` for all workers of the replica."""
         self._slots[SLOTS] = 1
 
     def mark(self, seed: int, body: bytes) -> int:
-        """Count a crash on a message in advance; return the number of earlier ones, `POISON_CRASHES` at most.
+        """Mark a message as in hand. Return how many workers died on it before, `POISON_CRASHES` at most.
 
-        Poison keeps its mark for good. A message whose slot another one has taken gets none.
+        Poison keeps its mark. If another message holds the slot, set no mark and return 0.
         """
         if self._marked is not None:
-            self.survived()  # one decision has led to another: only the inner one is in hand now
+            self.survived()  # a decision can start another one, which replaces its mark
         checksum = crc32(body, seed)
         slot, key = checksum % SLOTS, checksum << 32 | len(body) << 2
         found = self._slots[slot] or key

@@ -20,7 +20,7 @@ NORMAL_PRIORITY_MAX: Final = 4
 POISON_ALONE_COUNT: Final = 3
 """From this delivery count on a message is decided alone, with prefetch 1 (docs/delivery.md#poison-messages)."""
 POISON_PARK_COUNT: Final = 8
-"""From this delivery count on a message is poison, although no crash mark says so."""
+"""From this delivery count on a message is poison. After a worker was killed, it also needs one crash mark."""
 AGAIN_SECONDS: Final = 1.0
 """The pause between two attempts of a held message, equal to the first retry delay."""
 HELD_MAX_SECONDS: Final = 60.0
@@ -150,7 +150,7 @@ class Delivery(Struct, eq=False):
 
     @property
     def is_poison(self) -> bool:
-        """Whether it must not be decoded (docs/delivery.md#poison-messages). A first delivery always gets its chance:
+        """Whether it must not be decoded (docs/delivery.md#poison-messages). A first delivery is never poison:
         an operator may have replayed it."""
         return self.redelivered and (self.crashes >= POISON_CRASHES or self.delivery_count >= POISON_PARK_COUNT)
 
