@@ -9,6 +9,8 @@ from msgspec import Meta, Struct
 
 from router import names
 
+_HEALTH_FORCE: Final = names.HEALTH_PREFIX.removesuffix(".")
+
 
 class Naming(StrEnum):
     """How a client's queues and keys are called."""
@@ -32,7 +34,8 @@ class Ordering(StrEnum):
 
 
 class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One client of the hub. `id` is also its user on the broker and the CN of its certificate."""
+    """One client of the hub. `id` is its address and names its inboxes. It is also the default of `logins`, `key` and
+    `force` (docs/protocol.md#names)."""
 
     id: str
     editor: str = ""
@@ -45,7 +48,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     vhosts: tuple[str, ...] = ()
     """Where it may connect and send. A file may leave them out (`routes.with_routes_kept`)."""
     receives: tuple[str, ...] = ()
-    """Where it receives: one of `vhosts` for each perimeter. Empty: on all of them."""
+    """Those of `vhosts` on which it receives. Empty: all of them. Of several in one perimeter, each gets what is sent on
+    it, and the last one gets the rest."""
     groups: tuple[str, ...] = ()
     """The groups by which the sharing policy may refer to it (`group:<name>`)."""
     blocked: bool = False
@@ -64,6 +68,30 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     real_peers: tuple[str, ...] = ()
     """For a test client, the real clients with which it may exchange messages. A partner hub stands for all the
     parties behind it."""
+    logins: tuple[str, ...] = ()
+    """The common names of the certificates that may publish and read for it. Several clients may share one."""
+    key: str = ""
+    """The name in its routing keys."""
+    force: Annotated[str, Meta(pattern=r"^([a-z0-9-]+\.[a-z0-9-]+)?$")] = ""
+    """Its force, as the first two words of that force's ids: `fr.fire`."""
+    reports: bool = True
+    """False: it does not read its `info` inbox. Error reports to it are recorded instead, and the operator is alerted."""
+    declines: tuple[str, ...] = ()
+    """The use cases that it must not get, as they are sent or as they would arrive."""
+
+    @property
+    def users(self) -> tuple[str, ...]:
+        """Its users on the broker: its logins, or else its id."""
+        return self.logins or (self.id,)
+
+    @property
+    def key_name(self) -> str:
+        return self.key or self.id
+
+    @property
+    def force_prefix(self) -> str:
+        """Its force, as `force_of` writes it."""
+        return f"{self.force}." if self.force else force_of(self.id)
 
     @property
     def wire_format(self) -> Format:
@@ -73,14 +101,14 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
 
     @property
     def is_health(self) -> bool:
-        return self.id.startswith(names.HEALTH_PREFIX)
+        return self.force == _HEALTH_FORCE if self.force else self.id.startswith(names.HEALTH_PREFIX)
 
     @property
     def publish_keys(self) -> tuple[str, ...]:
         """The routing keys that it may publish with, which bind its dispatch queue."""
         if self.naming is Naming.FLAT:
-            return (self.id,)
-        return tuple(names.in_out_key(self.id, kind) for kind in names.KINDS)
+            return (self.key_name,)
+        return tuple(names.in_out_key(self.key_name, kind) for kind in names.KINDS)
 
     @property
     def inboxes(self) -> tuple[str, ...]:
@@ -163,7 +191,7 @@ class DirectoryError(ValueError):
         self.faults = tuple(faults)
 
 
-ID_PATTERN: Final = re.compile(r"[a-z0-9]+([.-][a-z0-9]+)*")
+ID_PATTERN: Final = re.compile(r"[A-Za-z0-9]+([.-][A-Za-z0-9]+)*")
 _CONTROL = re.compile("[\x00-\x20\x7f\ud800-\udfff\ufffe\uffff]")
 """Control characters, spaces, and characters that UTF-8 or XML cannot encode. A routing key may be any bytes."""
 _LONGEST_SUFFIX_BYTES = len(".out.message")

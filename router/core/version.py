@@ -15,6 +15,7 @@ from msgspec.structs import fields, replace
 from router.core.assignment import SHARDS_MAX
 from router.core.clients import Client, force_of
 from router.core.directory import Directory
+from router.core.listing import Listing
 from router.core.overdue import Deadline
 from router.core.routes import Routes, with_routes_kept
 from router.core.sharing import Policy
@@ -27,7 +28,7 @@ FORMER_SECONDS: Final = 24 * 3600
 switch over."""
 REMOVALS_KEPT: Final = 1000
 
-Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Policy | int
+Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Listing | Policy | int
 
 
 def name_of(entry: Entry) -> str:
@@ -41,12 +42,14 @@ def name_of(entry: Entry) -> str:
             return f"perimeter {entry.name}"
         case Deadline():
             return f"deadline {entry.use_case}"
+        case Listing():
+            return f"listing {entry.id}"
         case PartnerLink():
             return f"link {entry.client} ({entry.vhost})"
     return SHARING if isinstance(entry, Policy) else SHARDS
 
 
-class Content(Struct, frozen=True, forbid_unknown_fields=True):
+class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """What operators decide on. The encoded names are the tables and keys of the file."""
 
     clients: tuple[Client, ...] = field(default=(), name="client")
@@ -60,21 +63,22 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True):
     """Dispatch queues in each vhost."""
     deadlines: tuple[Deadline, ...] = field(default=(), name="deadline")
     """Beside the default ones."""
+    listings: tuple[Listing, ...] = field(default=(), name="listing")
 
     @classmethod
     def of(cls, entries: Iterable[Entry]) -> "Content":
         """Make the content that has these entries. They include one policy and one number of shards."""
-        kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Policy, int)
+        kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Listing, Policy, int)
         found: dict[type, list[Any]] = {kind: [] for kind in kinds}
         for entry in entries:
             found[type(entry)].append(entry)
-        clients, vhosts, perimeters, links, deadlines, (sharing,), (shards,) = map(tuple, found.values())
-        return cls(clients, sharing, vhosts, perimeters, links, shards, deadlines)
+        clients, vhosts, perimeters, links, deadlines, listings, (sharing,), (shards,) = map(tuple, found.values())
+        return cls(clients, sharing, vhosts, perimeters, links, shards, deadlines, listings)
 
     @property
-    def tables(self) -> tuple[Vhost | Perimeter | PartnerLink | Deadline, ...]:
+    def tables(self) -> tuple[Vhost | Perimeter | PartnerLink | Deadline | Listing, ...]:
         """The entries that are neither clients nor the policy."""
-        return (*self.vhosts, *self.perimeters, *self.links, *self.deadlines)
+        return (*self.vhosts, *self.perimeters, *self.links, *self.deadlines, *self.listings)
 
     def entries(self) -> dict[str, Entry]:
         """Return all entries, by `name_of`."""
@@ -138,7 +142,7 @@ class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unkn
         routes, perimeters = content.routes(hub_id), perimeters_by_name(content.perimeters)
         return {
             vhost.name: Directory(
-                content.clients, vhost.name, former, hub_id, perimeters[vhost.perimeter], routes, vhost.pack
+                content.clients, vhost.name, former, hub_id, vhost.carrying(perimeters), routes, vhost.pack
             )
             for vhost in content.vhosts
         }

@@ -28,7 +28,7 @@ _FREE_CONTENT: Final = ("customContent", "TECHNICAL*")
 SHIPPED_PERIMETERS: Final = (
     Perimeter(HEALTH, ("RS-*", "RPIS", "RC-*", "EMSI", "GEO-*", *_FREE_CONTENT)),
     Perimeter(FIRE, ("RC-*", "RS-DR", "RS-RR", "RS-INFO", "EMSI", "GEO-*", *_FREE_CONTENT)),
-    Perimeter("15-SMUR", ("RS-EDA", "RS-EDA-MAJ", "RS-RI", "RS-SR", "RS-ER", "RS-BPV", "RS-RPIS", "RS-URL")),
+    Perimeter("15-SMUR", ("RS-EDA", "RS-EDA-MAJ", "RS-RI", "RS-SR", "RS-ER", "RS-BPV", "RS-RPIS", "RS-URL", "GEO-*")),
     Perimeter("15-GPS", ("GEO-*",)),
     Perimeter("15-SAS", ("RS-SAS-RDV",)),
 )
@@ -39,12 +39,18 @@ def perimeters_by_name(own: Iterable[Perimeter]) -> dict[str, Perimeter]:
     return {perimeter.name: perimeter for perimeter in (*SHIPPED_PERIMETERS, *own)}
 
 
-class Vhost(Struct, frozen=True, forbid_unknown_fields=True):
+class Vhost(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """One perimeter in one version of the models. A directory without `perimeter` is refused, with its other faults."""
 
     name: Annotated[str, Meta(min_length=1, max_length=255)]
     pack: Annotated[str, Meta(pattern=PACK_NAME)]
     perimeter: str = ""
+    use_cases: tuple[str, ...] = ()
+    """What it carries in place of its perimeter's use cases. Empty: those."""
+
+    def carrying(self, perimeters: Mapping[str, Perimeter]) -> Perimeter:
+        """Return its perimeter, with the use cases that this vhost carries."""
+        return Perimeter(self.perimeter, self.use_cases) if self.use_cases else perimeters[self.perimeter]
 
 
 class PartnerLink(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):

@@ -25,6 +25,7 @@ _KEYS: Final = {
     "link": ("client", "vhost"),
     "deadline": ("use_case",),
     "client": ("id",),
+    "listing": ("id",),
 }
 """The lists of tables in the order in which they are written, and the keys that identify a table."""
 
