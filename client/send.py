@@ -42,7 +42,7 @@ class Sent(Struct, frozen=True):
 
 def publish_key(client: Client, kind: str) -> str:
     """Return the client's routing key for a kind of message."""
-    return client.id if client.naming is Naming.FLAT else names.in_out_key(client.id, kind)
+    return client.key_name if client.naming is Naming.FLAT else names.in_out_key(client.key_name, kind)
 
 
 def fresh_body(body: bytes, client_id: str, recipient: str = "", now: datetime | None = None) -> bytes:

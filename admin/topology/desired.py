@@ -1,11 +1,12 @@
 """What the broker should have, by the configuration and the directory. Pure."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
 
 from admin.topology.links import link_shovels
+from admin.topology.rights import NOTHING, login_rights, login_topic_rights
 from router import names
 from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights
 from router.broker.queues import (
@@ -24,20 +25,20 @@ from router.settings.config import Config
 MONITORING: Final = "monitoring"
 """The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may enter, so it gets
 rights there that allow nothing."""
-NOTHING: Final = "^$"
 EVENTS_ONLY: Final = names.exactly(names.EVENTS)
 EVERYTHING: Final = ".*"
 ROUTER_WRITE: Final = r"^hub\."
 ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|cases|parked))$"
 DIRECTORY_READ: Final = names.exactly(names.DIRECTORY)
-CLIENT_WRITE: Final = names.exactly(names.ENTRANCE)
 
 
 class DesiredVhost(Struct, frozen=True):
-    """All objects of one vhost. A blocked client has no rights."""
+    """All objects of one vhost. `logins` has the clients that each login acts for, with their former namings. Nobody
+    acts for a blocked client."""
 
     name: str
     clients: Mapping[str, Client]
+    logins: Mapping[str, Sequence[Client]]
     exchanges: tuple[Exchange, ...]
     queues: tuple[Queue, ...]
     bindings: tuple[Binding, ...]
@@ -64,6 +65,7 @@ def _own_vhost(config: Config) -> DesiredVhost:
     return DesiredVhost(
         name=config.hub.vhost,
         clients={},
+        logins={},
         exchanges=(Exchange(names.EVENTS, "fanout"),),
         # Two watches would get half of the events each.
         queues=(DIRECTORY_STREAM, Queue(names.EVENTS, single_active=True)),
@@ -84,12 +86,16 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
         if client.id in ids:
             renamed[client.id].append(client)
     removed = tuple({client.id: client for client in former if client.id not in ids}.values())
-    let_in = tuple(client for client in here if not client.blocked)
+    logins: dict[str, list[Client]] = {}
+    for client in here:
+        for login in () if client.blocked else client.users:
+            logins.setdefault(login, []).extend((client, *renamed[client.id]))
     shards = tuple(names.shard_queue(shard) for shard in range(version.content.shards))
     inboxes = (inbox for client in (*here, *former) for inbox in client.inboxes)
     return DesiredVhost(
         name=name,
         clients={client.id: client for client in here},
+        logins=logins,
         exchanges=tuple(hub_exchanges()),
         queues=(*hub_queues(shards), *map(Queue, dict.fromkeys(inboxes))),
         bindings=tuple(
@@ -107,31 +113,11 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),
             Rights(config.watch.user, NOTHING, names.exactly(names.OVERDUE), NOTHING),
             *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
-            *(client_rights(client, *renamed[client.id]) for client in let_in),
+            *(login_rights(login, namings) for login, namings in logins.items()),
         ),
-        topic_rights=tuple(client_topic_rights(client, *renamed[client.id]) for client in let_in),
-        shovels=tuple(link_shovels(config.hub.id, version.content.links, name, {client.id: client for client in here})),
+        topic_rights=tuple(login_topic_rights(login, namings) for login, namings in logins.items()),
+        shovels=tuple(link_shovels(config.hub.id, version.content, name)),
     )
-
-
-def client_rights(*namings: Client) -> Rights:
-    """Return a client's permissions: declare nothing, publish only to `hubsante`, read only its own inboxes.
-
-    `namings` are the client and its former namings whose queues still exist.
-    """
-    inboxes = dict.fromkeys(inbox for client in namings for inbox in client.inboxes)
-    return Rights(namings[0].id, NOTHING, CLIENT_WRITE, names.exactly(*inboxes))
-
-
-def client_topic_rights(*namings: Client) -> TopicRights:
-    """Return the topic permissions that limit a client to its own routing keys."""
-    keys = dict.fromkeys(key for client in namings for key in client.publish_keys)
-    return TopicRights(namings[0].id, names.ENTRANCE, names.exactly(*keys), NOTHING)
-
-
-def is_client_permission(rights: Rights) -> bool:
-    """Return whether these are client permissions."""
-    return rights.configure == NOTHING and rights.write == CLIENT_WRITE
 
 
 def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:

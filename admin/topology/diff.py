@@ -1,7 +1,7 @@
 """Compares what the broker has with what it should have, and lists the operations between the two in order. Pure.
 
 The order lets a command die after any step without stopping the hub:
-1. Blocked and removed clients are locked out.
+1. Logins lose the clients that are blocked, removed or no longer theirs.
 2. The objects that the next version of the directory needs are made, policies before the queues that they limit.
 3. (`change` writes the version, and the routers learn its clients.)
 4. Clients are let in: the exchange `hubsante`, its bindings, users, and their rights last.
@@ -9,14 +9,15 @@ The order lets a command die after any step without stopping the hub:
 """
 
 import re
-from collections.abc import Iterable, Mapping, Set
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence, Set
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from admin.topology import operations
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
-from admin.topology.desired import DIRECTORY_READ, MONITORING, DesiredVhost, desired_vhosts, is_client_permission
+from admin.topology.desired import DIRECTORY_READ, MONITORING, DesiredVhost, desired_vhosts
 from admin.topology.faults import (
     budget_faults,
     client_faults,
@@ -26,12 +27,13 @@ from admin.topology.faults import (
     vhost_faults,
 )
 from admin.topology.operations import Operation
+from admin.topology.rights import is_client_permission, login_rights, login_topic_rights, named_in, permitted
 from router import names
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Binding, Rights, UserLimits
 from router.broker.queues import INBOX_PATTERN, POLICY_PREFIX
 from router.core.assignment import shard_number
-from router.core.version import ChangeKind, Version, content_of
+from router.core.version import Version, content_of
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
 
@@ -72,6 +74,7 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     faults = [*client_faults(config, content.clients, actual), *monitor_faults(config, actual)]
     for dropped in (each for each in content_of(before).vhosts if content.vhost(each.name) is None):
         faults += dropped_vhost_faults(content_of(before), actual.vhosts[dropped.name])
+    served = Counter(login for client in content.clients for login in client.users)
     making: list[Operation] = []
     lock_out: list[Operation] = []
     take_away: list[Operation] = []
@@ -84,17 +87,18 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
             now = replace(now, bindings=frozenset(each for each in now.bindings if not is_dispatching(each)))
         elif content_of(before).vhost(vhost.name) is None:
             faults += shard_faults(now, content.shards)
-        making += _make(vhost, now, actual, config)
-        lock_out += _lock_outs(vhost, now)
+        losses = (*_lock_outs(vhost, now), *_narrowings(vhost, now))
+        lock_out += losses
+        making += _make(vhost, _after(losses, now), actual, config, served)
         take_away += _take(vhost, now)
         left_alone += _left_alone(vhost, now)
         overruling += find_overruling_policies(
             vhost.name, vhost.policies, now.policies, now.operator_policies, vhost.queues
         )
-    take_away += _users_to_delete(desired, actual, version)
+    take_away += _users_to_delete(config, actual, version, before)
     if any(_uses_disk(operation) for operation in making):
         faults += budget_faults(config, content, actual)
-    known = {*config.own_users, *(client.id for client in content_of(before).clients)}
+    known = {*config.own_users, *(served.keys() - _logins_with_new_clients(version, before))}
     making = list(_unique_users(making))
     return Plan(
         lock_out=tuple(lock_out),
@@ -105,6 +109,11 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
         overruled=tuple(overruling),
         left_alone=tuple(left_alone),
     )
+
+
+def _logins_with_new_clients(version: Version, before: Version | None) -> set[str]:
+    had = {(login, client.id) for client in content_of(before).clients for login in client.users}
+    return {login for client in version.content.clients for login in client.users if (login, client.id) not in had}
 
 
 def _lets_in(operation: Operation, known: Set[str]) -> bool:
@@ -128,7 +137,10 @@ def _lets_in(operation: Operation, known: Set[str]) -> bool:
 # ---- making ---------------------------------------------------------------------------------------
 
 
-def _make(desired: DesiredVhost, actual: ActualVhost, broker: Actual, config: Config) -> Iterable[Operation]:
+def _make(
+    desired: DesiredVhost, actual: ActualVhost, broker: Actual, config: Config, served: Mapping[str, int]
+) -> Iterable[Operation]:
+    """Yield what a vhost lacks. `served` has the number of clients of each login, on the whole hub."""
     name = desired.name
     if not actual.exists:
         yield operations.CreateVhost(name)
@@ -147,8 +159,7 @@ def _make(desired: DesiredVhost, actual: ActualVhost, broker: Actual, config: Co
         yield operations.CreateUser(
             user, _has_password(config, user), MONITORING if user == config.monitor.user else ""
         )
-    let_in = (client.id for client in desired.clients.values() if not client.blocked)
-    yield from _set_limits(let_in, broker.user_limits, config)
+    yield from _set_limits({login: served[login] for login in desired.logins}, broker.user_limits, config)
     # Before the rights: a user with write rights and without topic rights may use any routing key.
     topics = {(rights.user, rights.exchange): rights for rights in actual.topic_rights}
     for topic in desired.topic_rights:
@@ -161,11 +172,14 @@ def _make(desired: DesiredVhost, actual: ActualVhost, broker: Actual, config: Co
             yield operations.PutShovel(name, shovel, is_new=shovel.name not in shovels)
 
 
-def _set_limits(clients: Iterable[str], limits: Mapping[str, UserLimits] | None, config: Config) -> Iterable[Operation]:
+def _set_limits(
+    served: Mapping[str, int], limits: Mapping[str, UserLimits] | None, config: Config
+) -> Iterable[Operation]:
+    """Give a login the limits of all its clients together: a platform may connect once for each."""
     if limits is None:
         return
-    wanted = UserLimits(config.topology.client_max_connections, config.topology.client_max_channels)
-    for user in clients:
+    for user, count in served.items():
+        wanted = UserLimits(count * config.topology.client_max_connections, count * config.topology.client_max_channels)
         if limits.get(user) != wanted:
             yield operations.SetUserLimits(user, wanted, limits.get(user))
 
@@ -204,12 +218,39 @@ def _uses_disk(operation: Operation) -> bool:
 # ---- taking away ----------------------------------------------------------------------------------
 
 
-def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
-    """Return a lock-out for each user with client permissions that is blocked or no longer a client."""
+def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operations.LockOut]:
+    """Return a lock-out for each user with client permissions that acts for nobody any more."""
     let_in = {rights.user for rights in desired.rights}
     have = {rights.user for rights in actual.rights if is_client_permission(rights)}
     have |= {rights.user for rights in actual.topic_rights if rights.exchange == names.ENTRANCE}
     return (operations.LockOut(user, desired.name) for user in sorted(have - let_in))
+
+
+def _narrowings(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operations.LockOut | operations.Narrow]:
+    """Yield what stops each login that stays from reading inboxes that are not its own. It gains no client yet."""
+    reads = {rights.user: rights.read for rights in actual.rights}
+    # What a command left undone: see `lockout.narrow`.
+    unclosed = {topic.user: named_in(topic.read) for topic in actual.topic_rights if topic.exchange == names.ENTRANCE}
+    going = {queue.name for queue in _unwanted_queues(desired, actual) if not _in_use(queue)}
+    queues = {queue.name for queue in actual.queues} - going
+    for login, namings in desired.logins.items():
+        read, own = reads.get(login, ""), {inbox for client in namings for inbox in client.inboxes}
+        readable = queues.intersection(named) if (named := named_in(read)) else permitted(read, queues)
+        if lost := tuple(sorted({*readable, *unclosed.get(login, ())} - own)):
+            ids = {client.id for client in namings if permitted(read, client.inboxes)}
+            if kept := [client for client in namings if client.id in ids]:
+                yield operations.Narrow(desired.name, login_rights(login, kept), login_topic_rights(login, kept), lost)
+            else:
+                yield operations.LockOut(login, desired.name)
+
+
+def _after(losses: Sequence[operations.LockOut | operations.Narrow], actual: ActualVhost) -> ActualVhost:
+    """Return a vhost as it is after these operations."""
+    narrowed = [each for each in losses if isinstance(each, operations.Narrow)]
+    users = {each.user if isinstance(each, operations.LockOut) else each.rights.user for each in losses}
+    rights = {each for each in actual.rights if each.user not in users} | {each.rights for each in narrowed}
+    topics = {each for each in actual.topic_rights if each.user not in users} | {each.topic for each in narrowed}
+    return replace(actual, rights=frozenset(rights), topic_rights=frozenset(topics))
 
 
 def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
@@ -256,12 +297,14 @@ def _in_use(queue: ActualQueue) -> bool:
     return queue.messages != 0 or queue.consumers != 0
 
 
-def _users_to_delete(desired: Iterable[DesiredVhost], actual: Actual, version: Version) -> Iterable[Operation]:
-    """Return deletions for former clients' users, except those with tags or with permissions in other vhosts."""
-    kept = {*actual.other_rights, *(client_id for vhost in desired for client_id in vhost.clients)}
-    kept |= {rights.user for vhost in desired for rights in vhost.rights}
+def _users_to_delete(config: Config, actual: Actual, version: Version, before: Version | None) -> Iterable[Operation]:
+    """Return deletions for the logins of no client, except those with tags or with permissions in other vhosts."""
+    kept = {*actual.other_rights, *config.own_users}
+    kept |= {login for client in version.content.clients for login in client.users}
     had = {rights.user for vhost in actual.vhosts.values() for rights in vhost.rights if is_client_permission(rights)}
-    had |= {change.name for change in version.changes if change.did is ChangeKind.REMOVED}
+    # The login of a blocked client has no permissions to know it by.
+    former = (each.client for each in (*version.former, *(before.former if before else ())))
+    had |= {login for client in (*content_of(before).clients, *former) for login in client.users}
     return (operations.DeleteUser(user) for user in sorted(had - kept) if not actual.users.get(user, ("?",)))
 
 

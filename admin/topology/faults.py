@@ -5,7 +5,8 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from admin.topology.broker_state import Actual, ActualVhost
-from admin.topology.desired import MONITORING, DesiredVhost, is_client_permission
+from admin.topology.desired import MONITORING, DesiredVhost
+from admin.topology.rights import is_client_permission, named_in
 from router import names
 from router.broker.queues import CASES_MAX_BYTES, DIRECTORY_MAX_BYTES, PROBE_MAX_BYTES
 from router.core.assignment import shard_number
@@ -28,12 +29,13 @@ def vhost_faults(desired: DesiredVhost, actual: ActualVhost, *, is_first: bool) 
 
 def client_faults(config: Config, clients: tuple[Client, ...], actual: Actual) -> Iterable[SettingsFault]:
     for client in clients:
-        if client.id in config.own_users:
-            yield SettingsFault(f"client {client.id}", "has the name of one of the hub's own users", "another id")
-        elif tags := actual.users.get(client.id):
-            yield SettingsFault(
-                f"client {client.id}", f"its broker user has the tags {','.join(tags)}", "a user without tags"
-            )
+        for login in client.users:
+            place = f"client {client.id}" + (f", login {login}" if client.logins else "")
+            if login in config.own_users:
+                other = "another login" if client.logins else "another id"
+                yield SettingsFault(place, "has the name of one of the hub's own users", other)
+            elif tags := actual.users.get(login):
+                yield SettingsFault(place, f"its broker user has the tags {','.join(tags)}", "a user without tags")
 
 
 def monitor_faults(config: Config, actual: Actual) -> Iterable[SettingsFault]:
@@ -54,14 +56,17 @@ def shard_faults(actual: ActualVhost, shards: int) -> Iterable[SettingsFault]:
 
 def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
     """Yield the clients and links that the broker has and the first version lacks: its file may be an old copy."""
-    unknown = [
-        f"client {each.user}"
-        for each in actual.rights
-        if is_client_permission(each) and each.user not in desired.clients
-    ]
+    logins = {login for client in desired.clients.values() for login in client.users}
+    inboxes = {inbox for client_id in desired.clients for inbox in names.all_inboxes(client_id)}
+    unknown = []
+    for each in filter(is_client_permission, actual.rights):
+        ids = {names.reader_of(inbox) for inbox in named_in(each.read) if inbox not in inboxes}
+        unknown += [f"client {client_id}" for client_id in ids]
+        if not ids and each.user not in logins:
+            unknown.append(f"login {each.user}")
     if not desired.shovels and any(shovel.name.startswith(names.LINK_PREFIX) for shovel in actual.shovels):
         unknown.append("a link")
-    for what in sorted(unknown):
+    for what in sorted(set(unknown)):
         allowed = "`hubex topology apply` first, with the file that was applied last"
         yield SettingsFault(f"[{actual.name}] {what}", "is on the broker, and not in the directory here", allowed)
 

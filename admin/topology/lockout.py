@@ -1,6 +1,7 @@
-"""Takes a user's rights and closes its connections, at once.
+"""Takes a user's rights, or a part of them, and closes its connections, at once.
 
-The rights go first, so that a client that reconnects cannot enter. The user stays, so that it can get its rights back.
+The broker checks the right to read only when a consumer subscribes, so taking it is not enough. The rights go first, so
+that a client that reconnects cannot enter. The user stays, so that it can get its rights back.
 """
 
 import contextlib
@@ -8,7 +9,11 @@ import time
 from collections.abc import Callable, Collection, Iterable
 from typing import Final
 
+from msgspec.structs import replace
+
+from router import names
 from router.broker.management import Management, ManagementError, NotFound, Unreachable
+from router.broker.objects import Rights, TopicRights
 
 CLOSED_WITHIN_SECONDS: Final = 10.0
 """Usually one second is enough; a node under an alarm answers later."""
@@ -48,6 +53,45 @@ def lock_out(
             raise ManagementError(f"{len(left)} connections of {user} are still open: run the command again")
         sleep(POLL_SECONDS)
     return closed
+
+
+def narrow(
+    api: Management,
+    vhost: str,
+    rights: Rights,
+    topic: TopicRights,
+    lost: Collection[str],
+    *,
+    sleep: Callable[[float], None] = time.sleep,
+) -> set[str]:
+    """Give a login these smaller rights, and close the connections that it opened with the larger ones. It may connect
+    again at any moment. Returns the names of the closed connections; raises as `lock_out`.
+
+    Until they are closed, the topic permission's `read` names the `lost` inboxes. That permits nothing, because a
+    client cannot bind, and it tells the next command what is left to do if this one dies.
+    """
+    put_topic_rights(api, vhost, replace(topic, read=names.exactly(*lost)))
+    put_rights(api, vhost, rights)
+    sleep(QUIET_READINGS * POLL_SECONDS)  # a connection that was opened just before is listed by now
+    old, closed = connections_of(api, rights.user, vhost), set[str]()
+    for _ in range(round(CLOSED_WITHIN_SECONDS / POLL_SECONDS)):
+        closed |= close(api, old - closed)
+        old &= connections_of(api, rights.user, vhost)
+        if old <= closed:
+            put_topic_rights(api, vhost, topic)
+            return closed
+        sleep(POLL_SECONDS)
+    raise ManagementError(f"{len(old - closed)} connections of {rights.user} are still open: run the command again")
+
+
+def put_rights(api: Management, vhost: str, rights: Rights) -> None:
+    patterns = {"configure": rights.configure, "write": rights.write, "read": rights.read}
+    api.put("permissions", vhost, rights.user, body=patterns)
+
+
+def put_topic_rights(api: Management, vhost: str, topic: TopicRights) -> None:
+    patterns = {"exchange": topic.exchange, "write": topic.write, "read": topic.read}
+    api.put("topic-permissions", vhost, topic.user, body=patterns)
 
 
 def connections_of(api: Management, user: str, vhost: str = "") -> set[str]:

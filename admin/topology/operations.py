@@ -4,7 +4,7 @@ from typing import ClassVar
 
 from msgspec import Struct
 
-from admin.topology.lockout import lock_out
+from admin.topology.lockout import lock_out, narrow, put_rights, put_topic_rights
 from router.broker.management import Management, NotFound
 from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights, UserLimits
 from router.settings.config import Config
@@ -188,8 +188,7 @@ class SetTopicRights(Operation, frozen=True):
         return f"{sign} [{self.vhost}] keys of {self.rights.user}: {self.rights.write}"
 
     def perform(self, api: Management, config: Config) -> None:
-        patterns = {"exchange": self.rights.exchange, "write": self.rights.write, "read": self.rights.read}
-        api.put("topic-permissions", self.vhost, self.rights.user, body=patterns)
+        put_topic_rights(api, self.vhost, self.rights)
 
 
 class SetRights(Operation, frozen=True):
@@ -204,8 +203,7 @@ class SetRights(Operation, frozen=True):
         return f"{sign} [{self.vhost}] rights of {rights.user}: {patterns}"
 
     def perform(self, api: Management, config: Config) -> None:
-        patterns = {"configure": self.rights.configure, "write": self.rights.write, "read": self.rights.read}
-        api.put("permissions", self.vhost, self.rights.user, body=patterns)
+        put_rights(api, self.vhost, self.rights)
 
 
 class PutShovel(Operation, frozen=True):
@@ -235,7 +233,7 @@ class DeleteShovel(Operation, frozen=True):
 
 
 class LockOut(Operation, frozen=True):
-    """A blocked or removed client loses its rights and connections, in one vhost or (`vhost` "") in all."""
+    """A login that has no client left loses its rights and connections, in one vhost or (`vhost` "") in all."""
 
     user: str
     vhost: str = ""
@@ -245,6 +243,22 @@ class LockOut(Operation, frozen=True):
 
     def perform(self, api: Management, config: Config) -> None:
         lock_out(api, self.user, vhost=self.vhost)
+
+
+class Narrow(Operation, frozen=True):
+    """A login loses the inboxes `lost` and its connections, and keeps the rights of its other clients."""
+
+    vhost: str
+    rights: Rights
+    topic: TopicRights
+    lost: tuple[str, ...]
+
+    def __str__(self) -> str:
+        lost = ", ".join(self.lost[:3]) + " …" * (len(self.lost) > 3)
+        return f"- [{self.vhost}] connections of {self.rights.user}, and its rights to {lost}"
+
+    def perform(self, api: Management, config: Config) -> None:
+        narrow(api, self.vhost, self.rights, self.topic, self.lost)
 
 
 class DeleteUser(Operation, frozen=True):

@@ -12,7 +12,7 @@ def applied(config: Config, now: Version, *users: str) -> Actual:
     """A broker that has just what this version wants, in each vhost; and these users."""
     vhosts = {vhost.name: _applied_vhost(vhost) for vhost in desired_vhosts(config, now)}
     tags: dict[str, tuple[str, ...]] = {"hubex-admin": ("administrator",), "hubex-router": (), "hubex-watch": ()}
-    tags |= {client.id: () for client in now.content.clients} | {user: () for user in users}
+    tags |= dict.fromkeys((*(login for client in now.content.clients for login in client.users), *users), ())
     return Actual(vhosts=vhosts, users=tags, disk_free_bytes=100 * GIB)
 
 

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
-from admin.topology.desired import DIRECTORY_READ, client_rights, desired_vhost
+from admin.topology.desired import DIRECTORY_READ, desired_vhost
 from admin.topology.diff import Plan, plan
 from admin.topology.operations import (
     Bind,
@@ -18,6 +18,7 @@ from admin.topology.operations import (
     DeleteQueue,
     DeleteUser,
     LockOut,
+    Narrow,
     Operation,
     PutPolicy,
     SetRights,
@@ -25,6 +26,7 @@ from admin.topology.operations import (
     SetUserLimits,
     Unbind,
 )
+from admin.topology.rights import login_rights
 from router import names
 from router.broker.objects import Binding, Policy, Queue, Rights, UserLimits
 from router.core.assignment import shard_of
@@ -121,9 +123,9 @@ def test_wrong_rights_and_lost_bindings_are_mended(config: Config) -> None:
         bindings=vhost.bindings - {lost},
         rights=frozenset(right for right in vhost.rights if right.user != A.id) | {wide},
     )
-    bind, rights = repaired(config, broken, A).operations
+    narrow, bind = repaired(config, broken, A).operations
     assert bind == Bind(VHOST, lost)
-    assert isinstance(rights, SetRights) and rights.before == wide and str(rights).startswith("~ ")
+    assert isinstance(narrow, Narrow) and narrow.rights in vhost.rights, "and it stops reading the hub's queues"
 
 
 def test_stray_bindings_of_the_hubs_exchanges_go_and_others_stay(config: Config) -> None:
@@ -288,7 +290,7 @@ def test_an_inbox_that_is_nobodys_stays_while_it_is_in_use(config: Config, busy:
 
 def test_a_client_with_rights_only_is_locked_out_and_removed(config: Config) -> None:
     actual = applied(config, version(A), C.id)
-    more = changed(actual, rights=actual.vhosts[VHOST].rights | {client_rights(C)})
+    more = changed(actual, rights=actual.vhosts[VHOST].rights | {login_rights(C.id, [C])})
     assert repaired(config, more, A).operations == (LockOut(C.id, VHOST), DeleteUser(C.id))
 
 
