@@ -13,7 +13,7 @@ from router import names
 from router.amqp.properties import encode_halves, own, pack_number
 from router.core.clients import Client
 from router.core.decide import decide, refused_sandbox
-from router.core.decisions import Convert, Forward, Refuse, Relay, Retry, Rules
+from router.core.decisions import Convert, Discard, Forward, Refuse, Relay, Retry, Rules
 from router.core.delivery import Delivery, Role
 from router.core.relay import convert_for_reader
 from validators.documents import judge
@@ -39,7 +39,7 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
     """Describe the route to a recipient, and which use cases the sharing policy forbids on it."""
     directory = rules.directory
     route = directory.route(recipient)
-    if not (sender.startswith(directory.force) or recipient.startswith(directory.force)):
+    if not (directory.routes.is_own(sender) or directory.routes.is_own(recipient)):
         why = f"501: neither the sender nor the recipient is of this hub's force ({directory.force})"
         return Answer(False, [("refused", why), *_reports(rules, client)])
     if route is None:
@@ -58,6 +58,7 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
         if refused := rules.sharing.refused(client.id, sender, route.reader.id, recipient, (use_case,), False):
             forbidden.setdefault(refused.rule, []).append(use_case)
     facts += [("forbidden", f"{', '.join(use_cases)} (rule {rule})") for rule, use_cases in forbidden.items()]
+    facts += [("declined", ", ".join(route.reader.declines))] * bool(route.reader.declines)
     return Answer(True, [*facts, *_reports(rules, client)])
 
 
@@ -79,10 +80,14 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
             conversion = f"{decision.conversion}, {decision.format}"
             facts = [("inbox", f"{decision.queue} in {decision.vhost}"), ("conversion", conversion)]
             return Answer(True, [*facts, *_listed("lost", decision.lost), *_listed("filled", decision.filled)])
+        case Discard():
+            return Answer(False, [("recorded", f"{decision.unread_by} reads no reports")])
     return Answer(False, [("retried", decision.reason)])
 
 
-def decision_about(rules: Rules, client: Client, message: bytes, now: datetime) -> Forward | Relay | Refuse | Retry:
+def decision_about(
+    rules: Rules, client: Client, message: bytes, now: datetime
+) -> Forward | Relay | Refuse | Retry | Discard:
     """Return the router's decision if the client published this message now, as it stands and with the fitting key."""
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
@@ -91,7 +96,7 @@ def decision_about(rules: Rules, client: Client, message: bytes, now: datetime) 
     decision = decide(delivery, rules, now.timestamp())
     if isinstance(decision, Convert):
         return convert_for_reader(decision, None, rules)
-    assert isinstance(decision, Forward | Refuse | Retry)  # the client is known, and it is a first delivery
+    assert isinstance(decision, Forward | Refuse | Retry | Discard)  # a first delivery of a known client
     return decision
 
 
@@ -110,7 +115,7 @@ def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: date
 
 def _reports(rules: Rules, client: Client) -> Iterable[tuple[str, str]]:
     route = rules.directory.report_route(client)
-    yield "reports to", f"{route.inboxes[names.INFO]} in {route.vhost}"
+    yield "reports to", f"{route.inboxes[names.INFO]} in {route.vhost}" if client.reports else "the log: it reads none"
 
 
 def _listed(label: str, fields: Iterable[str]) -> list[tuple[str, str]]:

@@ -15,7 +15,7 @@ from router.settings.config import Config
 
 
 def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: str = "") -> Client:
-    """Return the client receiving on `to`, and no longer on its other vhost of that perimeter, nor on `away_from`.
+    """Return the client receiving on `to`, and no longer on its other vhosts of that perimeter, nor on `away_from`.
 
     Raises NotPossible.
     """
@@ -33,9 +33,9 @@ def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: s
     if away_from and perimeters.get(away_from) not in served_perimeters([to], perimeters):
         reached = " and ".join(filter(None, (perimeter, CROSSINGS.get(perimeter))))
         raise NotPossible(f"{to} cannot take the place of {away_from!r}: it receives only what is sent in {reached}")
-    stays = (name for name in client.vhosts if client.receives_on(name) and perimeters[name] != perimeter)
-    receives = {to, *(name for name in stays if name != away_from)}
-    return replace(client, receives=tuple(name for name in client.vhosts if name in receives))
+    stays = (name for name in client.receives or client.vhosts if perimeters[name] != perimeter and name != away_from)
+    order = [perimeters[name] for name in client.vhosts]
+    return replace(client, receives=tuple(sorted((*stays, to), key=lambda name: order.index(perimeters[name]))))
 
 
 def move(config: Config, api: Management, client_id: str, to: str, away_from: str, force: bool, say: Say) -> None:

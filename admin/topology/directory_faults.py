@@ -1,21 +1,22 @@
 """Finds all that is wrong with a directory, without a broker. Pure."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Sequence
 
 from msgspec.structs import replace
 
-from router.core.clients import Client, faults_of
+from router.core.clients import Client, Naming, faults_of
 from router.core.routes import served_perimeters
 from router.core.sharing import GROUP, policy_faults
 from router.core.version import Content, Former, name_of
-from router.core.vhosts import perimeters_by_name
+from router.core.vhosts import PartnerLink, perimeters_by_name
+from router.names import KINDS
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
 
 
 def directory_faults(
-    config: Config, content: Content, former: Iterable[Former], in_force: Content | None = None
+    config: Config, content: Content, former: Sequence[Former], in_force: Content | None = None
 ) -> Iterable[object]:
     """Yield every fault of a completed content. Former clients count too, because nobody may get their names yet.
 
@@ -29,6 +30,7 @@ def directory_faults(
             yield SettingsFault(name, "is listed more than once", "one table")
     yield from _vhost_faults(config, content)
     yield from faults_of((*content.clients, *removed.values()), config.ids)
+    yield from _reused_keys(content, (*(each.client for each in former), *(in_force or Content()).clients))
     known = set(_all_route_faults(in_force or Content()))
     yield from (fault for fault in _all_route_faults(content) if fault not in known)
     yield from _link_faults(content)
@@ -48,11 +50,30 @@ def kept_faults(in_force: Content, wanted: Content, kept: Iterable[Client]) -> I
             yield SettingsFault(place, f"has unread messages and would stay, with the parties of {other}", allowed)
 
 
+def declined_faults(clients: Iterable[Client], known: Collection[str]) -> Iterable[SettingsFault]:
+    """Yield a fault for each declined use case that is not `known`: misspelt, it would be delivered."""
+    for client in clients:
+        for use_case in (each for each in client.declines if each not in known):
+            yield SettingsFault(f"client {client.id}", f"declines the unknown {use_case!r}", "names such as RS-DR")
+
+
 def _rules_against(client: Client, content: Content) -> set[str]:
     """Return the names of the refusing rules that name a client, or one of its groups."""
     own = {client.id, *(GROUP + group for group in client.groups)}
     refusing = (rule for rule in content.sharing.rule if not rule.allow)
     return {rule.name for rule in refusing if own & {*(rule.senders or ()), *(rule.recipients or ())}}
+
+
+def _reused_keys(content: Content, earlier: Iterable[Client]) -> Iterable[SettingsFault]:
+    """Yield a fault for each id or key under which messages of another client may still be on their way."""
+    had = {(name, each.id) for each in earlier for name in (each.id, each.key_name)}
+    now = {name: client.id for client in content.clients for name in (client.id, client.key_name)}
+    for name, other in sorted(had):
+        if now.get(name, other) != other:
+            problem = f"takes {name!r}, which is or lately was the id or key of {other}"
+            yield SettingsFault(
+                f"client {now[name]}", problem, "another key; or this one, a day after the other left it"
+            )
 
 
 def _vhost_faults(config: Config, content: Content) -> Iterable[SettingsFault]:
@@ -73,7 +94,7 @@ def _all_route_faults(content: Content) -> Iterable[SettingsFault]:
 
 
 def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[SettingsFault]:
-    """Yield what keeps a client from receiving on exactly one vhost for each of its perimeters."""
+    """Yield what leaves open where a client receives in one of its perimeters."""
     place, vhosts = f"client {client.id}", ", ".join(perimeters)
     if not client.vhosts:
         yield SettingsFault(place, "names no vhosts", vhosts)
@@ -87,9 +108,11 @@ def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[Settin
     served = served_perimeters(receives, perimeters)
     for perimeter in dict.fromkeys(perimeters[name] for name in client.vhosts if name in perimeters):
         there = [name for name in receives if perimeters[name] == perimeter]
-        if len(there) > 1 or perimeter not in served:
-            problem = f"receives {perimeter} on {' and '.join(there) or 'no vhost'}"
-            yield SettingsFault(place, problem, "`receives` with one vhost of each perimeter")
+        if perimeter not in served:
+            yield SettingsFault(place, f"receives {perimeter} on no vhost", "`receives` with a vhost of each perimeter")
+        elif len(there) > 1 and not client.receives:
+            problem = f"may connect to {' and '.join(there)}, and does not say where it receives {perimeter}"
+            yield SettingsFault(place, problem, "`receives` with one or several of them")
 
 
 def _link_faults(content: Content) -> Iterable[SettingsFault]:
@@ -104,3 +127,19 @@ def _link_faults(content: Content) -> Iterable[SettingsFault]:
             yield SettingsFault(name_of(link), "no such client is on this vhost", "a client with speaks_for")
         elif not client.speaks_for:
             yield SettingsFault(name_of(link), "its client speaks for nobody", 'speaks_for, such as ["fr.fire"]')
+        else:
+            yield from _far_faults(link, client)
+
+
+def _far_faults(link: PartnerLink, client: Client) -> Iterable[SettingsFault]:
+    """Yield what is wrong with the queues and the key that a link names at the partner's."""
+    place, queues = name_of(link), link.far_queues
+    if link.far_key and not link.sends:
+        yield SettingsFault(place, "has far_key, but only fetches", "the client's `key` for what is fetched")
+    if queues and not link.fetches:
+        yield SettingsFault(place, "has far_queues, but only sends", 'way = "fetch" or "both"')
+    elif len(set(queues)) < len(queues):
+        yield SettingsFault(place, "has a queue twice in far_queues", "each queue once")
+    elif queues and client.naming is not Naming.FLAT and len(queues) != len(KINDS):
+        allowed = f'naming = "flat" for the client, or three queues in the order {", ".join(KINDS)}'
+        yield SettingsFault(place, "has far_queues with several kinds, but its client has a key for each kind", allowed)

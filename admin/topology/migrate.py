@@ -77,7 +77,7 @@ def _notes(config: Config, content: Content) -> Iterable[str]:
     for client in content.clients:
         if client.receives:
             yield f"check: {client.id} will receive only on {', '.join(client.receives)}; it must read there"
-        if not client.speaks_for and not client.id.startswith(force_of(config.hub.id)):
+        if not client.speaks_for and not client.is_of(force_of(config.hub.id)):
             yield f"check: {client.id} will speak only for itself; if it is a hub, give it speaks_for"
 
 

@@ -81,7 +81,7 @@ def describe(status: Status) -> Message:
         distribution_id=subject.distribution_id,
         state=_state_text(status),
         outcome=status.state,
-        cause=status.events[-1].cause if status.state is State.REFUSED else "",
+        cause=status.events[-1].cause if status.state in (State.REFUSED, State.PARKED) else "",
         vhost=subject.vhost,
         inbox_vhost=subject.inbox_vhost,
         sender=subject.sender,
@@ -101,7 +101,8 @@ def _state_text(status: Status) -> str:
     if status.answer is not None:
         return f"delivered and {_answered(status.answer)} ({status.answer.distribution_id})"
     if last.dead_in:
-        return f"not delivered: {last.reason} in {last.dead_in}, its sender was told (500)"
+        told = "was told (500)" if last.queue else "was not told"
+        return f"not delivered: {last.reason} in {last.dead_in}, its sender {told}"
     return {
         State.SENT: "in the router's hands",
         State.DELIVERED: IN_INBOX,
@@ -144,9 +145,10 @@ def stage_of(event: MessageEvent) -> Stage:
             at=event.at, what=_received(event), queue=event.queue, replica=replica, detail=_received_how(event)
         )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
+    is_untold = event.action == Action.REFUSED and not event.queue
     return Stage(
         at=at,
-        what=_BECAME.get(event.action, event.action),
+        what="refused, sender not told" if is_untold else _BECAME.get(event.action, event.action),
         queue=event.queue,
         replica=replica,
         duration_ms=event.duration_ns / 1e6 if event.duration_ns else None,

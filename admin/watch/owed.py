@@ -9,9 +9,10 @@ from typing import Final
 from msgspec import Struct
 
 from admin.watch.recent import read_events
-from admin.watch.state import State, Status
+from admin.watch.state import State, Status, is_answer
 from router.conversions.context import own_id
 from router.core.overdue import DEADLINE_MAX_SECONDS
+from router.names import REASON_REPORT_REFUSED
 from router.observe.events import Action, MessageEvent
 from router.observe.stream import ENDED, STALL_SECONDS
 
@@ -58,7 +59,8 @@ ON CONFLICT DO UPDATE SET at = excluded.at, missed_seconds = 0 WHERE excluded.at
 
 def is_accepted_answer(event: MessageEvent) -> bool:
     """Return whether an event says that the hub has an answer, even if that has not reached its inbox yet."""
-    return bool(event.references) and event.action in (Action.FORWARDED, Action.RETRIED, Action.PARKED)
+    is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason != REASON_REPORT_REFUSED
+    return is_answer(event) or (bool(event.references) and is_on_its_way)
 
 
 class Owed(Struct, frozen=True):

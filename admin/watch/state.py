@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from router.core.message_ids import ERROR_STEP
+from router.names import REASON_READS_NO_REPORTS
 from router.observe.events import Action, MessageEvent
 
 
@@ -29,7 +30,7 @@ class State(StrEnum):
     RETRIED = "retried"
     PARKED = "parked"
     REFUSED = "refused"
-    """Its sender got an error report."""
+    """Its sender got an error report, unless it reads none."""
     EXPIRED = "expired"
     DISCARDED = "discarded"
     UNKNOWN = "unknown"
@@ -80,8 +81,9 @@ def statuses(events: Iterable[MessageEvent]) -> list[Status]:
 
 
 def is_answer(event: MessageEvent) -> bool:
-    """Return whether an event says that an acknowledgement or an error report reached an inbox."""
-    return bool(event.references) and event.action == Action.FORWARDED
+    """Return whether an event says that an acknowledgement or an error report reached an inbox, or was recorded for
+    a client that reads no reports."""
+    return bool(event.references) and (event.action == Action.FORWARDED or event.reason == REASON_READS_NO_REPORTS)
 
 
 def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], int]:

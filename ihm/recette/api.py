@@ -98,7 +98,7 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
 
 async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
     """Return how the client's software names itself, by vhost; None if the broker cannot be asked."""
-    found = await asyncio.to_thread(software_connections, hub.parties.config, party.client.id)
+    found = await asyncio.to_thread(software_connections, hub.parties.config, party.client)
     return None if found is None else {each.vhost: each.software for each in found}
 
 
@@ -155,6 +155,7 @@ async def start(request: Request, hub: Hub, party: Party) -> Response:
         software=next(earlier, "") if asked.software is None else asked.software,
         connected_as=connected_as,
         people=[guest.name],
+        health_side=where.health_side,
     )
     Audit.of(hub.parties.config, guest.person).note("ihm recette", guest=guest.name, client=run.client, id=run.id)
     _runner(request).start(run)

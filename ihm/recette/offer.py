@@ -32,6 +32,8 @@ class Offer(Struct, frozen=True):
     pack: str = ""
     partner: str = ""
     why: tuple[str, str] = ("", "")
+    health_side: tuple[str, ...] = ()
+    """Those of the client and its partner that are of the health force."""
 
 
 async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:
@@ -70,4 +72,5 @@ def _offer_on(case: Case, stage: Stage, is_about_fire: bool) -> Offer:
             robots = [robot for robot in robots if robot.client.is_health and party.client.is_health]
         if not robots:
             return Offer(why=(f"{model} reste entre acteurs de santé.", f"{model} stays among health actors."))
-    return Offer(party.vhost, party.pack, robots[0].client.id)
+    health_side = tuple(each.client.id for each in (party, robots[0]) if each.client.is_health)
+    return Offer(party.vhost, party.pack, robots[0].client.id, health_side=health_side)

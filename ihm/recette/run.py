@@ -34,7 +34,6 @@ from ihm.recette.values import (
     renew,
     select,
 )
-from router.core.clients import force_of
 from router.core.message_ids import ERROR_STEP
 
 MOST_REMARKS: Final = 20
@@ -127,6 +126,8 @@ class Run(Struct):
     """As it names itself to the broker."""
     people: list[str] = []
     changed_at: float = 0.0
+    health_side: tuple[str, ...] = ()
+    """Those of `client` and `partner` that are of the health force."""
 
     @property
     def ids(self) -> Ids:
@@ -226,7 +227,7 @@ def _fixed(run: Run, at: int) -> dict[Place, str]:
 
 def _ignored(run: Run, step: Step) -> tuple[str | None, ...]:
     author, reader = (run.client, run.partner) if step.type == "send" else (run.partner, run.client)
-    is_reduced = force_of(author) != force_of(reader) and author.startswith("fr.health.")
+    is_reduced = author in run.health_side and reader not in run.health_side
     return (*(step.ignored or ()), *(_STAYS_IN_THE_FORCE if is_reduced else ()))
 
 

@@ -32,7 +32,7 @@ def vehicles_for(
 ) -> Iterator[bytes]:
     """Yield the messages in which vehicles leave for a case and arrive. Each is dated when it is asked for."""
     request_id = case.get("request", {}).get("requestId")
-    to_health = Client(read.sender).is_health
+    to_health = directory.routes.clients.get(read.sender, Client(read.sender)).is_health
     if robot.is_health and not directory.carries("RS-RI"):
         to_health = False  # on the fire service's vhost, a SAMU gets RC-RI too
     for name in _VEHICLES.get((robot.is_health, to_health), ()):

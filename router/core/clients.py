@@ -9,8 +9,6 @@ from msgspec import Meta, Struct
 
 from router import names
 
-_HEALTH_FORCE: Final = names.HEALTH_PREFIX.removesuffix(".")
-
 
 class Naming(StrEnum):
     """How a client's queues and keys are called."""
@@ -48,8 +46,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     vhosts: tuple[str, ...] = ()
     """Where it may connect and send. A file may leave them out (`routes.with_routes_kept`)."""
     receives: tuple[str, ...] = ()
-    """Those of `vhosts` on which it receives. Empty: all of them. Of several in one perimeter, each gets what is sent on
-    it, and the last one gets the rest."""
+    """Those of `vhosts` on which it receives. Empty: all of them. Of several in one perimeter, each gets what is sent
+    on it, and the last one gets the rest."""
     groups: tuple[str, ...] = ()
     """The groups by which the sharing policy may refer to it (`group:<name>`)."""
     blocked: bool = False
@@ -75,7 +73,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     force: Annotated[str, Meta(pattern=r"^([a-z0-9-]+\.[a-z0-9-]+)?$")] = ""
     """Its force, as the first two words of that force's ids: `fr.fire`."""
     reports: bool = True
-    """False: it does not read its `info` inbox. Error reports to it are recorded instead, and the operator is alerted."""
+    """False: it does not read its `info` inbox. Error reports to it are only recorded, and alert the operator."""
     declines: tuple[str, ...] = ()
     """The use cases that it must not get, as they are sent or as they would arrive."""
 
@@ -101,7 +99,11 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
 
     @property
     def is_health(self) -> bool:
-        return self.force == _HEALTH_FORCE if self.force else self.id.startswith(names.HEALTH_PREFIX)
+        return self.is_of(names.HEALTH_PREFIX)
+
+    def is_of(self, force: str) -> bool:
+        """Return whether it belongs to a force, given as `force_of` writes it."""
+        return f"{self.force}." == force if self.force else self.id.startswith(force)
 
     @property
     def publish_keys(self) -> tuple[str, ...]:
@@ -131,6 +133,11 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         if self.test == other.test:
             return True
         return other.id in self.real_peers if self.test else self.id in other.real_peers
+
+
+def clients_of_login(login: str, clients: Iterable[Client]) -> list[str]:
+    """Return the ids of the clients that name a login, blocked ones too."""
+    return [client.id for client in clients if login in client.users]
 
 
 def force_of(party: str) -> str:
@@ -169,8 +176,10 @@ class Rule(StrEnum):
     RESERVED = "reserved"
     DUPLICATE = "duplicate"
     COLLISION = "collision"
+    KEY = "key"
     SPEAKS_FOR = "speaks_for"
     REAL_PEERS = "real_peers"
+    LOGIN = "login"
 
 
 class DirectoryFault(Struct, frozen=True):
@@ -219,9 +228,19 @@ def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[Dire
     faults = [
         fault
         for client in clients
-        for fault in (*_faults_of_id(client.id, ids), *_faults_of_prefixes(client, force_of(ids.hub_id)))
+        for fault in (
+            *_faults_of_id(client.id, ids),
+            *_faults_of_key(client, ids),
+            *_faults_of_prefixes(client, force_of(ids.hub_id)),
+        )
     ]
-    return (*faults, *collisions(clients), *_shared_prefixes(clients), *_faults_of_real_peers(clients))
+    return (
+        *faults,
+        *collisions(clients),
+        *_shared_prefixes(clients),
+        *_faults_of_real_peers(clients),
+        *_faults_of_logins(clients),
+    )
 
 
 def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
@@ -245,13 +264,18 @@ def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
         yield DirectoryFault(client_id, Rule.RESERVED, f"the names {reserved} are the hub's own")
 
 
+def _faults_of_key(client: Client, ids: IdRules) -> Iterable[DirectoryFault]:
+    for fault in _faults_of_id(client.key, ids) if client.key else ():
+        yield DirectoryFault(client.id, Rule.KEY, f"its key {client.key!r} is written like an id, and {fault.detail}")
+
+
 def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
     """Yield the faults of a client's `speaks_for`. `own` is the id prefix of the hub's own force.
 
     Parties behind a partner hub have no queues, so they may use characters that client ids may not.
     """
-    if client.speaks_for and client.id.startswith(own):
-        detail = f"speaks_for is for partner hubs, and this client is of the hub's own force ({own}*)"
+    if client.speaks_for and client.is_of(own):
+        detail = f"speaks_for is for partner hubs, and this client is of the hub's own force ({own}*): set its `force`"
         yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
     for party in client.speaks_for:
         if not party or _CONTROL.search(party) or "*" in party or party.endswith("."):
@@ -260,6 +284,17 @@ def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
         elif f"{party}.".startswith(own) or own.startswith(f"{party}."):
             detail = f"speaks_for has {party!r}: actors of the hub's own force ({own}*) are clients themselves"
             yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
+
+
+def _faults_of_logins(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
+    """Yield a fault for each login that no certificate has as its CN, or that no URL or file can be named by."""
+    for client in clients:
+        for login in client.logins:
+            if not login.isprintable() or login != login.strip() or login[:1] in ("", "."):
+                detail = f"logins has {login!r}: a login is printable, has no blank at either end, and no dot first"
+                yield DirectoryFault(client.id, Rule.LOGIN, detail)
+            elif len(login.encode()) > names.NAME_MAX_BYTES:
+                yield DirectoryFault(client.id, Rule.LOGIN, f"a login has at most {names.NAME_MAX_BYTES} bytes")
 
 
 def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
@@ -285,14 +320,21 @@ def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
 
 
 def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each id or inbox that two clients share, under either naming."""
+    """Yield a fault for each id, key or inbox that two clients share, under either naming.
+
+    No key may be another client's id either: the hub's own copies of a message name their publisher by its id.
+    """
     seen: set[str] = set()
+    keys: dict[str, str] = {}
     inboxes: dict[str, str] = {}
     for client in clients:
         if client.id in seen:
             yield DirectoryFault(client.id, Rule.DUPLICATE, "is listed more than once")
             continue
         seen.add(client.id)
+        for name in dict.fromkeys((client.id, client.key_name)):
+            if (owner := keys.setdefault(name, client.id)) != client.id:
+                yield DirectoryFault(client.id, Rule.COLLISION, f"{name!r} is also the id or key of client {owner!r}")
         for name in names.all_inboxes(client.id):
             owner = inboxes.setdefault(name, client.id)
             if owner != client.id:

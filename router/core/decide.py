@@ -57,15 +57,14 @@ from router.core.message_ids import (
     redact,
 )
 from router.core.overdue import Overdue, overdue_cause
-from router.core.perimeter import count_strings, kept_inside, must_reduce
+from router.core.perimeter import count_strings, kept_inside, must_reduce, stays_in_health
 from router.core.routes import Route
 from router.core.sharing import EXERCISE, Sharing
 from router.core.vhosts import IN_ALL_PERIMETERS
 from validators import LEFT_OUT
 
 _NOTHING: Final = Facts()
-_HEALTH: Final = names.HEALTH_PREFIX  # looked up once, as in `delivery`
-_XML: Final = Format.XML
+_XML: Final = Format.XML  # looked up once, as in `delivery`
 ERROR_KIND: Final = "Error"
 ERROR_REPORT: Final = "RS-ERROR"
 
@@ -80,7 +79,12 @@ def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
 def park(delivery: Delivery, rules: Rules, reason: str, facts: Facts = _NOTHING) -> Park:
     """Decide to park a delivery without decoding its body; its id is scanned from the raw bytes."""
     client, client_id = _reported_to(delivery, rules)
-    return Park(reason, facts.reference or scan_reference(delivery.body), client, client_id, facts)
+    return Park(reason, facts.reference or scan_reference(delivery.body), _if_listening(client), client_id, facts)
+
+
+def park_refused_report(refused: Refuse) -> Park:
+    """Decide to park an error report that was refused: its sender cannot be told, so an operator must see it."""
+    return Park(names.REASON_REPORT_REFUSED, refused.reference, None, refused.client_id, refused.facts, refused)
 
 
 def unroutable(forward: Forward | Relay) -> Refuse:
@@ -117,9 +121,13 @@ def _refuse_unread(code: Code, text: str, reference: str, client: Client, delive
 def _reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
     """Return the client that gets reports about a message (None: nobody), and the id of its publisher."""
     owner = _owner(delivery, rules)
-    if owner is None or is_error_report(delivery.body):
+    if owner is None:
         return None, delivery.publisher
-    return owner.client, owner.client.id
+    return None if is_error_report(delivery.body) else owner.client, owner.client.id
+
+
+def _if_listening(client: Client | None) -> Client | None:
+    return client if client is not None and client.reports else None
 
 
 def _owner(delivery: Delivery, rules: Rules) -> KeyOwner | None:
@@ -208,6 +216,9 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
     assert route is not None  # `_check_recipient`
     life_ms = min(message.life_ms, delivery.left_ms(message.now)) if delivery.believed else message.life_ms
     expiration_ms = (int(life_ms) or 1) if life_ms < rules.inbox_ttl_ms else None
+    if message.kind == names.INFO and not route.reader.reports:
+        code = read_reference(found.envelope.content).code
+        return Discard(names.REASON_READS_NO_REPORTS, client.id, facts, unread_by=route.reader.id, status_code=code)
     queue = route.inboxes[message.kind]
     if route.vhost != rules.vhost:
         other = rules.other_vhosts.get(route.vhost)
@@ -237,7 +248,7 @@ def _write_for_reader(
     found, text, rewrite = message.reading, message.reading.text, route.format is not form
     lost: tuple[str, ...] = ()
     filled: tuple[str, ...] = ()
-    if must_reduce(found, message.owner.client, route.reader.id, rules.directory.force):
+    if must_reduce(found, message.owner.client, route.reader):
         text, lost, filled = reduce_message(text)
         may_have_comments = form is _XML and ERROR_REPORT in found.use_cases
         # The parser keeps the last of two equal fields, so the first could hide anything.
@@ -281,15 +292,15 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
 def _check_sender(message: _Message, rules: Rules) -> Refusal | None:
     """Refuse a message that its client may not send in this name, or in this way."""
     envelope, owner, directory = message.reading.envelope, message.owner, rules.directory
-    sender, client = envelope.senderID, owner.client
-    if not (sender.startswith(directory.force) or message.recipient.startswith(directory.force)):
+    sender, client, routes = envelope.senderID, owner.client, directory.routes
+    if not (routes.is_own(sender) or routes.is_own(message.recipient)):
         return Refusal(Code.UNROUTABLE_MESSAGE, cause("no_own_actor", force=directory.force))
     if sender != client.id:
         if not client.speaks_for:
             return Refusal(Code.SENDER_INCONSISTENCY, cause("sender", client=client.id))
-        if sender in directory.routes.clients and not sender.startswith(directory.force):
+        if sender in routes.clients and not routes.is_own(sender):
             return Refusal(Code.SENDER_INCONSISTENCY, cause("sender_taken", sender=cut(sender)))
-        if not directory.routes.speaks_for(client, sender):
+        if not routes.speaks_for(client, sender):
             return Refusal(Code.SENDER_INCONSISTENCY, cause("sender_carried", senders=", ".join(client.speaks_for)))
     elif owner.is_own:
         if message.delivery.transient:
@@ -325,15 +336,10 @@ def _check_force(message: _Message, rules: Rules) -> Refusal | None:
 
     A message for another vhost is checked after its conversion (`relay`).
     """
-    route = message.route
-    if message.recipient.startswith(_HEALTH) and (route is None or route.reader.id.startswith(_HEALTH)):
+    route, reading = message.route, message.reading
+    if route is None or route.vhost != rules.vhost or stays_in_health(route.reader, message.recipient):
         return None
-    if route is not None and route.vhost != rules.vhost:
-        return None
-    reading, reader_id = message.reading, message.recipient if route is None else route.reader.id
-    if reading.use_cases == (ERROR_REPORT,) and must_reduce(
-        reading, message.owner.client, reader_id, rules.directory.force
-    ):
+    if reading.use_cases == (ERROR_REPORT,) and must_reduce(reading, message.owner.client, route.reader):
         return None  # `_send` removes its texts
     kept = kept_inside(reading, message.delivery.body, rules.pack)
     return None if kept is None else Refusal(Code.UNROUTABLE_MESSAGE, kept)
@@ -353,16 +359,16 @@ def _check_sandbox(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_recipient(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse a message that has no route."""
+    """Refuse a message that has no route, or that its reader declines."""
     if message.route is not None:
-        return None
+        return refused_by_reader(message.reading.use_cases, message.route.reader)
     directory, recipient = rules.directory, message.recipient
     if recipient in directory.routes.clients or directory.routes.partner_of(recipient) is not None:
         text = cause("no_route", recipient=cut(recipient), perimeter=directory.perimeter.name)
     elif recipient in directory.removed:
         text = cause("removed", recipient=recipient)
     else:
-        text = cause("no_inbox", queue=names.in_out_inbox(cut(recipient), message.kind))
+        text = cause("unknown_recipient", recipient=cut(recipient))
     return Refusal(Code.UNROUTABLE_MESSAGE, text)
 
 
@@ -417,6 +423,14 @@ def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
     if client.test:
         return Refusal(Code.UNROUTABLE_MESSAGE, cause("test_to_real", client=client.id, reader=reader.id))
     return Refusal(Code.UNROUTABLE_MESSAGE, cause("real_to_test", client=client.id, reader=reader.id))
+
+
+def refused_by_reader(use_cases: Sequence[str], reader: Client) -> Refusal | None:
+    """Refuse a use case that the client that would read it declines."""
+    for use_case in reader.declines:
+        if use_case in use_cases:
+            return Refusal(Code.UNROUTABLE_MESSAGE, cause("declined", reader=reader.id, use_case=use_case))
+    return None
 
 
 def refused_size(body: bytes, reader: Client) -> Refusal | None:
@@ -482,7 +496,7 @@ def _from_dead_parked(delivery: Delivery, rules: Rules, now: float) -> Decision:
     Both are tried for two days only: a sender whose inbox stayed full that long reads nothing.
     """
     client, client_id = _reported_to(delivery, rules)
-    properties = delivery.properties
+    client, properties = _if_listening(client), delivery.properties
     reference = properties.text(names.HEADER_REFERENCE) if properties is not None else ""
     reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
     facts = Facts(distribution_id=redact(reference))

@@ -140,10 +140,10 @@ class Relay(Struct, frozen=True):
 
 
 class Refuse(Struct, frozen=True):
-    """Send an RS-ERROR to `client`.
+    """Send an RS-ERROR to `client`, or only record it if that client reads no reports.
 
-    `client` is None if the message is an error report itself, or if its key is invalid. `rule` is the rule of the
-    sharing policy that refused the message, or "" if another check did.
+    `client` is None if the message is an error report itself, or if its key is invalid: then the message is parked.
+    `rule` is the rule of the sharing policy that refused the message, or "" if another check did.
     """
 
     code: Code
@@ -176,17 +176,20 @@ class Retry(Struct, frozen=True):
 
 
 class Park(Struct, frozen=True):
-    """Park the input and, where `client` is known, report that to it (500)."""
+    """Park the input and, unless `client` is None, report that to it (500)."""
 
     reason: str
     reference: str
     client: Client | None
     client_id: str
     facts: Facts
+    refused: Refuse | None = None
+    """The refusal that its sender could not be told of."""
 
 
 class Discard(Struct, frozen=True):
-    """Acknowledge and count a message without forwarding it: a dead report, or an expired parked message.
+    """Acknowledge and count a message without forwarding it: a dead report, an expired parked message, or a report
+    for a client that reads none.
 
     `report` is the error report about it, if its sender needs one.
     """
@@ -195,6 +198,10 @@ class Discard(Struct, frozen=True):
     client_id: str
     facts: Facts
     report: Refuse | None = None
+    unread_by: str = ""
+    """The client that this report is for, and that reads none."""
+    status_code: int = 0
+    """The code in that report."""
 
 
 Decision = Forward | Convert | Relay | Refuse | Wait | Retry | Park | Discard

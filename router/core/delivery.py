@@ -145,7 +145,7 @@ class Delivery(Struct, eq=False):
 
     @property
     def publisher(self) -> str:
-        """The id of the client that published it, whether the directory knows it or not."""
+        """The name in its client's routing key; on the hub's own copies, that client's id. Most have one for both."""
         return names.sender_of(self.publish_key)[0]
 
     @property

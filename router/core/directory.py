@@ -61,9 +61,13 @@ class Directory:
         self.senders = (*self.clients, *left.values())
         """All clients, current or former, whose messages may be in this vhost's queues."""
         self.removed = frozenset(client.id for client in former if client.id not in now)
-        self.owners = {key: owner for client in self.senders for key, owner in self._owned_keys(client)}
-        """By routing key: the client that publishes with it here, or did so lately."""
-        self.strict_ids = frozenset(client.id for client in self.senders if client.ordering is Ordering.STRICT)
+        senders = {client.id: client for client in self.senders}
+        named = {each.key_name: senders[each.id] for each in (*former, *self.senders) if each.id in senders} | senders
+        self.owners = {key: owner for name, client in named.items() for key, owner in self._owned_keys(name, client)}
+        """By routing key: the client that publishes with it here, or did so lately. The keys of its id are among them,
+        because the hub's own copies of a message name their publisher by its id."""
+        self.strict_ids = frozenset(name for name, client in named.items() if client.ordering is Ordering.STRICT)
+        """The ids and the keys of the clients in strict order."""
 
     def __len__(self) -> int:
         return len(self.clients)
@@ -73,7 +77,7 @@ class Directory:
 
     def route(self, party: str) -> Route | None:
         """Return the route of what is sent to a party in this vhost; None if it has none."""
-        return self.routes.find(self.perimeter.name, party)
+        return self.routes.find(self.vhost, party)
 
     def report_route(self, client: Client) -> Route:
         """Return the route of a report about a message that a client published in this vhost.
@@ -86,9 +90,9 @@ class Directory:
             return Route.to(client, self.vhost)
         return self.route(client.id) or Route.to(now, (now.receives or now.vhosts)[0])
 
-    def _owned_keys(self, client: Client) -> Iterable[tuple[str, KeyOwner]]:
+    def _owned_keys(self, name: str, client: Client) -> Iterable[tuple[str, KeyOwner]]:
         """Yield the keys of both namings: a message may have been published before its client's naming changed."""
-        is_own = client.id.startswith(self.force)
-        yield client.id, KeyOwner(client, "", is_own)
+        is_own = client.is_of(self.force)
+        yield name, KeyOwner(client, "", is_own)
         for kind in names.KINDS:
-            yield names.in_out_key(client.id, kind), KeyOwner(client, kind, is_own)
+            yield names.in_out_key(name, kind), KeyOwner(client, kind, is_own)

@@ -56,6 +56,9 @@ class Envelope(Struct, forbid_unknown_fields=True):
 
 STATUSES: Final = frozenset(("Actual", "Exercise"))
 
+_NO_JSON: Final = ("json", "utf8")
+"""The rules of the faults that say that a body cannot be parsed."""
+
 _decode = msgspec.json.Decoder(Envelope).decode
 _QUOTES: Final = msgspec.json.encode(
     Envelope("", "", "", "", "", "", Descriptor("", ExplicitAddress("", "")), Raw(b"0"))
@@ -228,7 +231,7 @@ def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope
 
 
 def read_json(text: bytes, pack: Pack, explain: Callable[[Sequence[Fault]], str] = cause_of) -> Reading | Unread:
-    """Parse a JSON body and validate it. An invalid one gets code 300, a valid but unreadable one 102."""
+    """Parse a JSON body and validate it. An invalid one gets code 300, one that cannot be read 102."""
     if is_crowded_json(text):
         quick = fast_read(text)
         reference = cut(quick[0].distributionID) if quick else scan_reference(text)
@@ -250,7 +253,10 @@ def read_json(text: bytes, pack: Pack, explain: Callable[[Sequence[Fault]], str]
             faults = refused.faults
     faults = faults or pack.check_message(text)
     if faults:
-        return _refused(text, quick, explain(faults))
+        refused = _refused(text, quick, explain(faults))
+        return (
+            structs.replace(refused, code=Code.UNRECOGNIZED_MESSAGE_FORMAT) if faults[0].rule in _NO_JSON else refused
+        )
     slow = slow_read(text)
     if slow is None:
         return Unread(Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None)

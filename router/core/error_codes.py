@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from router.cause import Cause
 from validators import Fault, Pack, error_cause
+from validators.limits import RULES as LIMIT_RULES
 
 MAX_ID_CHARACTERS: Final = 256
 """Ids in logs, headers and causes are cut here: the models set no limit, a header and a log line need one."""
@@ -148,6 +149,14 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Le destinataire n'a pas de file {queue} sur ce hub.",
         "The recipient has no queue {queue} on this hub.",
     ),
+    "unknown_recipient": (
+        "Le destinataire {recipient} est inconnu de ce hub.",
+        "The recipient {recipient} is unknown to this hub.",
+    ),
+    "declined": (
+        "{reader} n'accepte pas {use_case}.",
+        "{reader} does not accept {use_case}.",
+    ),
     "removed": (
         "Le destinataire {recipient} a été retiré de ce hub.",
         "The recipient {recipient} has been removed from this hub.",
@@ -187,7 +196,7 @@ _LOGGED_FAULTS: Final = 10
 _LOGGED_CHARACTERS: Final = 2_000
 """In each language. The pages show this cause to a sender whose own software has taken the error report."""
 _RULES_OF_KNOWN_FIELDS: Final = frozenset(
-    ("type", "required", "enum", "pattern", "format", "min_items", "max_items", "use_case", "model")
+    ("type", "required", "enum", "pattern", "format", "min_items", "max_items", "use_case", "model", *LIMIT_RULES)
 )
 _RULES_OF_UNKNOWN_FIELDS: Final = frozenset(("unknown", "attribute"))
 _LAST_JSON_STEP: Final = re.compile(r'(?:\[".*|\.[^."]*)\Z', re.DOTALL)

@@ -20,18 +20,13 @@ FORMATS: Final = {JSON_TYPE: Format.JSON, XML_TYPE: Format.XML}
 
 
 def written_in(properties: Properties | None, client: Client | None) -> Format | None:
-    """Return the format that a client's content type declares, or None if it is neither JSON nor XML."""
+    """Return the format that a client's content type declares, or None if it is neither JSON nor XML. From another
+    force, all that is not JSON counts as XML."""
     content_type = properties.content_type if properties is not None else None
     if content_type in FORMATS:
         return FORMATS[content_type]
-    if _is_partners_xml(content_type):
-        return Format.XML if client is not None and not client.is_health else None
-    return FORMATS.get(_plain(content_type))
-
-
-def _is_partners_xml(content_type: str | None) -> bool:
-    """Return whether the content type means XML when it comes from a partner hub: `text/xml`, or none."""
-    return not content_type or _plain(content_type) == "text/xml"
+    is_health = client is None or client.is_health
+    return FORMATS.get(_plain(content_type), None if is_health else Format.XML)
 
 
 def _plain(content_type: str | None) -> str:

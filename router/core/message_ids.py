@@ -69,11 +69,13 @@ ABOUT_ANOTHER: Final = frozenset(kind for kind, inbox in KIND_OF_DISTRIBUTION.it
 
 
 class Reference(Struct, frozen=True, gc=False):
-    """The distributionID that a message is `about`. `refused` and `step` come from an acknowledgement."""
+    """The distributionID that a message is `about`. `refused` and `step` come from an acknowledgement, `code` from an
+    error report."""
 
     about: str = ""
     refused: bool = False
     step: str = ""
+    code: int = 0
 
 
 class _Reference(Struct, gc=False):
@@ -82,8 +84,13 @@ class _Reference(Struct, gc=False):
     step: str = ""
 
 
+class _ErrorCode(Struct, frozen=True, gc=False):
+    statusCode: object = 0
+
+
 class _Error(Struct, gc=False):
     referencedDistributionID: str = ""
+    errorCode: _ErrorCode = _ErrorCode()
 
 
 class _Message(Struct):
@@ -118,5 +125,7 @@ def read_reference(content: Raw) -> Reference:
         if (found := message.reference) is not None:
             return Reference(own_id(found.distributionID), found.refused, found.step if found.step in STEPS else "")
         if message.error is not None:
-            return Reference(own_id(message.error.referencedDistributionID))
+            code = message.error.errorCode.statusCode
+            logged = code if isinstance(code, int) and 100 <= code <= 999 else 0  # a longer number could be anything
+            return Reference(own_id(message.error.referencedDistributionID), code=logged)
     return ABOUT_NONE

@@ -127,7 +127,7 @@ def record(delivery: Delivery, body: bytes) -> Output:
 def build_refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> Output | None:
     """Return the publish of an error report, or None if nobody gets one."""
     client = decision.client
-    if client is None:
+    if client is None or not client.reports:
         return None
     return _report(OutputKind.REPORT, delivery, client, decision, rules, now)
 
@@ -214,7 +214,8 @@ def _history(delivery: Delivery, reason: str, now: float) -> bytes:
 
 def encode_publisher_headers(delivery: Delivery) -> bytes:
     """Encode the headers that say who published an input and how, and the client's own."""
-    client_id, kind = names.sender_of(delivery.publish_key)
+    name, kind = names.sender_of(delivery.publish_key)
+    client_id = delivery.decision.client_id or name
     said = [kind] * bool(kind) + [names.PUBLISHED_COPIES] * delivery.has_copies
     said += [names.PUBLISHED_TRANSIENT] * delivery.transient
     client = entry(names.HEADER_CLIENT, client_id) + (delivery.properties or _NO_PROPERTIES).all_client_headers()
@@ -228,11 +229,12 @@ def encode_publisher_headers(delivery: Delivery) -> bytes:
 def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> int | None:
     """Return a parked copy's TTL: until `dateTimeExpires`, within the hub's 24 hours. None means the queue's TTL.
 
-    The cap also protects the channel, which the broker closes for a TTL of more than a century.
+    The cap also protects the channel, which the broker closes for a TTL of more than a century. A refused report
+    stays for an operator whatever its own expiry.
     """
     most_ms = max(1, delivery.left_ms(now))
     form = written_in(delivery.properties, decision.client)
-    if form is not None and decision.reason not in names.REASONS_UNDECODED:
+    if form is not None and decision.refused is None and decision.reason not in names.REASONS_UNDECODED:
         read = read_envelope(delivery.body, form, pack)
         if read is not None:
             return min(max(1, int((read[1] - now) * 1000)), most_ms)

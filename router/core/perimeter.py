@@ -76,12 +76,17 @@ _ESCAPE: Final = re.compile(rb"\\.")
 _ESCAPED_LETTER: Final = re.compile(rb"\\u00[4-7]").search  # JSON can spell a field's name with these
 
 
-def must_reduce(found: Reading, client: Client, reader_id: str, force: str) -> bool:
+def stays_in_health(reader: Client, recipient: str) -> bool:
+    """Return whether a message stays in the health force. The directory gives the force of the client that reads it;
+    behind a health partner hub, the recipient must be of that force too."""
+    return reader.is_health and (recipient == reader.id or recipient.startswith(HEALTH_PREFIX))
+
+
+def must_reduce(found: Reading, client: Client, reader: Client) -> bool:
     """Return whether a health client's error report, or a case that may have a `customMap`, leaves the health force
     here. On another force's hub, what comes from the health force's hub has left already."""
-    envelope, use_cases = found.envelope, found.use_cases
-    stays = reader_id.startswith(HEALTH_PREFIX) and envelope.recipient.startswith(HEALTH_PREFIX)
-    if stays or not envelope.senderID.startswith(HEALTH_PREFIX) or (force != HEALTH_PREFIX and client.speaks_for):
+    use_cases = found.use_cases
+    if stays_in_health(reader, found.envelope.recipient) or client.speaks_for or not client.is_health:
         return False
     if _ERROR_REPORT in use_cases:
         return True

@@ -12,15 +12,15 @@ import orjson
 from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.vehicles import Fleet
-from router.core.decide import ERROR_KIND, refused_sharing, refused_size, refused_use_case
+from router.core.decide import ERROR_KIND, refused_by_reader, refused_sharing, refused_size, refused_use_case
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted
 from router.core.field_names import mask_unknown_names
 from router.core.fleets import fits
 from router.core.formats import convert_format
-from router.core.perimeter import kept_inside, must_reduce
-from router.names import HEALTH_PREFIX, NO_REFERENCE
+from router.core.perimeter import kept_inside, must_reduce, stays_in_health
+from router.names import NO_REFERENCE
 
 _FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
 """The models whose conversion needs earlier messages, and their root elements."""
@@ -59,7 +59,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
     wanted = convert.reader.wire_format
     bodies = []
     # A conversion to the fire service's models reduces a message itself. Another force may also read the health models.
-    is_leaving = must_reduce(convert.reading, convert.client, convert.reader.id, rules.directory.force)
+    is_leaving = must_reduce(convert.reading, convert.client, convert.reader)
     reduces = is_leaving and not (other.conversion.changes_perimeter and other.conversion.target.is_fire)
     try:
         made = other.conversion.convert(convert.reading.text, fleet)
@@ -112,12 +112,14 @@ def _refuse(convert: Convert, code: Code, why: str) -> Refuse:
 
 def _kept(found: Reading, convert: Convert, rules: Rules) -> str | None:
     """Return why a converted message may not reach its recipient, or None."""
-    envelope = found.envelope
-    recipient, reader = envelope.recipient, convert.reader.id
-    is_inside = recipient.startswith(HEALTH_PREFIX) and reader.startswith(HEALTH_PREFIX)
+    reader = convert.reader
+    is_inside = stays_in_health(reader, found.envelope.recipient)
     kept = None if is_inside else kept_inside(found, found.text, convert.other.pack)
     if kept is not None:
         return kept
-    refusal = refused_use_case(found.use_cases, convert.other.directory)
-    refusal = refusal or refused_sharing(found, convert.client_id, reader, rules.sharing)
+    refusal = (
+        refused_use_case(found.use_cases, convert.other.directory)
+        or refused_sharing(found, convert.client_id, reader.id, rules.sharing)
+        or refused_by_reader(found.use_cases, reader)
+    )
     return None if refusal is None else refusal.cause

@@ -31,29 +31,54 @@ class Route(Struct, frozen=True):
 class Routes:
     """All routes of one version of the directory. `force` is how the ids of the hub's own force begin."""
 
-    __slots__ = ("_deepest", "_force", "_partners", "_routes", "clients")
+    __slots__ = ("_by_perimeter", "_by_vhost", "_deepest", "_force", "_own", "_partners", "clients", "perimeters")
 
     def __init__(self, clients: Iterable[Client], vhosts: Iterable[Vhost], force: str) -> None:
         self.clients: Mapping[str, Client] = {client.id: client for client in clients}
         """All clients of the hub, by id."""
+        self.perimeters: Mapping[str, str] = {vhost.name: vhost.perimeter for vhost in vhosts}
+        """The perimeter of each vhost."""
         self._force = force
+        self._own = {client.id: client.is_of(force) for client in self.clients.values()}
         self._partners = {party: client for client in self.clients.values() for party in client.speaks_for}
         self._deepest = max((party.count(".") + 1 for party in self._partners), default=0)
-        vhosts = tuple(vhosts)
-        direct: dict[str, dict[str, Route]] = {vhost.perimeter: {} for vhost in vhosts}
-        for vhost in vhosts:
-            for client in self.clients.values():
-                if client.receives_on(vhost.name):
-                    direct[vhost.perimeter][client.id] = Route.to(client, vhost.name)
-        self._routes = {name: direct.get(CROSSINGS.get(name, ""), {}) | own for name, own in direct.items()}
+        here: dict[str, dict[str, Route]] = {name: {} for name in self.perimeters}
+        last: dict[str, dict[str, Route]] = {perimeter: {} for perimeter in self.perimeters.values()}
+        for client in self.clients.values():
+            for name in client.receives or client.vhosts or here:
+                if name in here:
+                    here[name][client.id] = last[self.perimeters[name]][client.id] = Route.to(client, name)
+        self._by_perimeter = {name: last.get(CROSSINGS.get(name, ""), {}) | own for name, own in last.items()}
+        self._by_vhost = {name: self._by_perimeter[self.perimeters[name]] | own for name, own in here.items()}
 
-    def find(self, perimeter: str, party: str) -> Route | None:
-        """Return the route to a party for what is sent in this perimeter; None if it has none."""
-        routes = self._routes[perimeter]
+    def find(self, vhost: str, party: str) -> Route | None:
+        """Return the route to a party for what is sent on this vhost; None if it has none.
+
+        It leads to this vhost if the party receives there, else to its last one of the perimeter, else across
+        `CROSSINGS`.
+        """
+        return self._found(self._by_vhost[vhost], party)
+
+    def _found(self, routes: Mapping[str, Route], party: str) -> Route | None:
         route = routes.get(party)
         if route is None and (partner := self.partner_of(party)) is not None:
             return routes.get(partner.id)
         return route
+
+    def describe(self, perimeter: str, party: str) -> str:
+        """Return where a party receives what is sent in a perimeter, for people."""
+        last = self._found(self._by_perimeter.get(perimeter, {}), party)
+        if last is None:
+            return "none"
+        reader = last.reader
+        others = (name for name in reader.receives if name != last.vhost and self.perimeters.get(name) == perimeter)
+        places = " and ".join((*others, last.vhost))
+        return places if reader.id == party else f"{places} by {reader.id}"
+
+    def is_own(self, party: str) -> bool:
+        """Return whether a party is of the hub's own force. Its id tells only if it is no client."""
+        is_own = self._own.get(party)
+        return party.startswith(self._force) if is_own is None else is_own
 
     def partner_of(self, party: str) -> Client | None:
         """Return the partner hub that speaks for a party, by the longest prefix. A client speaks for itself, and nobody
@@ -88,11 +113,21 @@ def with_routes_kept(client: Client, before: Client | None, vhosts: Iterable[Vho
     own = client.vhosts or (before.vhosts if before else tuple(perimeters) if len(perimeters) == 1 else ())
     receives = client.receives
     if not receives and before is not None:
-        left = {perimeters.get(name) for name in before.receives or before.vhosts if name not in own}
-        kept = [name for name in own if before.receives_on(name) or perimeters.get(name) in left]
-        served = served_perimeters(kept, perimeters)
-        receives = tuple(name for name in own if name in kept or perimeters.get(name) not in served)
-    return replace(client, vhosts=own, receives=() if {*receives} == {*own} else receives)
+        was = before.receives or before.vhosts or own
+        kept = [name for name in was if name in own]
+        left = {perimeters.get(name) for name in was} - {perimeters.get(name) for name in kept}
+        served = served_perimeters((*kept, *(name for name in own if perimeters.get(name) in left)), perimeters)
+        added = [name for name in own if perimeters.get(name) in left or perimeters.get(name) not in served]
+        # Between several new vhosts of one perimeter the operator must choose: `directory_faults` asks for that.
+        receives = () if share_a_perimeter(added, perimeters) else tuple(dict.fromkeys((*kept, *added)))
+    is_implied = {*receives} == {*own} and not share_a_perimeter(own, perimeters)
+    return replace(client, vhosts=own, receives=() if is_implied else receives)
+
+
+def share_a_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> bool:
+    """Return whether two of these vhosts are of one perimeter."""
+    listed = set(vhosts)
+    return len({perimeters.get(name, name) for name in listed}) < len(listed)
 
 
 def first_of_each_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> tuple[str, ...]:
@@ -109,22 +144,11 @@ def served_perimeters(receives: Iterable[str], perimeters: Mapping[str, str]) ->
     return direct | {CROSSINGS[name] for name in direct if name in CROSSINGS}
 
 
-def changed_routes(
-    before: Routes, after: Routes, perimeters_before: Iterable[str], perimeters_after: Iterable[str]
-) -> Iterable[str]:
+def changed_routes(before: Routes, after: Routes) -> Iterable[str]:
     """Yield a line for each route that changes. The first routes of a new client are no change."""
-    was, now = set(perimeters_before), set(perimeters_after)
     clients = (*before.clients.values(), *after.clients.values())
     for party in dict.fromkeys(party for client in clients for party in (client.id, *client.speaks_for)):
-        is_new = party not in before.clients and before.partner_of(party) is None
-        for perimeter in sorted(was):
-            old = _shown(before.find(perimeter, party), party)
-            new = _shown(after.find(perimeter, party) if perimeter in now else None, party)
-            if old != new and not is_new:
-                yield f"{party}, {perimeter}: {old} -> {new}"
-
-
-def _shown(route: Route | None, party: str) -> str:
-    if route is None:
-        return "none"
-    return route.vhost if route.reader.id == party else f"{route.vhost} by {route.reader.id}"
+        if party in before.clients or before.partner_of(party) is not None:
+            for perimeter in sorted({*before.perimeters.values()}):
+                if (old := before.describe(perimeter, party)) != (new := after.describe(perimeter, party)):
+                    yield f"{party}, {perimeter}: {old} -> {new}"

@@ -11,7 +11,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct, field
 
 from router.core.clients import ID_PATTERN, Client, force_of
-from router.names import DEFAULT_HUB_ID
+from router.names import DEFAULT_HUB_ID, HEALTH_PREFIX
 
 GROUP: Final = "group:"
 ANYTHING_BELOW: Final = ".*"
@@ -169,7 +169,7 @@ class _Side:
                     table, key = self._exact, party
                 table[key] = table.get(key, 0) | 1 << number
         self._deepest = max((prefix.count(".") + 1 for prefix in self._prefixes), default=0)
-        self._known = {client.id: self._found(client.id) for client in clients}
+        self._known = {client.id: self._of_client(client) for client in clients}
         for client in clients:
             for group in client.groups:
                 self._known[client.id] |= groups.get(group, 0)
@@ -178,10 +178,16 @@ class _Side:
         """Return the mask of the rules that match a party. One that is not in the directory is matched by its
         prefixes."""
         known = self._known.get(party)
-        return self._found(party) if known is None else known
+        return self._everybody | self._exact.get(party, 0) | self._by_prefixes(party) if known is None else known
 
-    def _found(self, party: str) -> int:
-        found = self._everybody | self._exact.get(party, 0)
+    def _of_client(self, client: Client) -> int:
+        """Match a client by its force too. One of another force is not among `fr.health.*`, whatever its id."""
+        has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
+        found = self._everybody | self._exact.get(client.id, 0) | self._by_prefixes(f"{client.force}.")
+        return found if has_health_id_only else found | self._by_prefixes(client.id)
+
+    def _by_prefixes(self, party: str) -> int:
+        found = 0
         at = -1
         for _ in range(self._deepest):
             at = party.find(".", at + 1)

@@ -75,8 +75,11 @@ METRICS: Final = (
         "hubex_nomenclature_warnings_total", _C, ("vhost", "field", "list"),
         "Codes outside their nomenclature in forwarded messages, which are no fault",
     ),
-    Metric("hubex_unreported_total", _C, ("vhost",), "Error reports with nobody left to go to"),
     # By whom, of what, where to: labels of the directory, the pack and the broker's queues.
+    Metric(
+        "hubex_unreported_total", _C, ("vhost", "sender"),
+        "Failed messages of which no error report told their sender", most_series=OF_CLIENTS,
+    ),
     Metric(
         "hubex_sender_messages_total", _C, ("vhost", "sender", "editor", "outcome"),
         "Inputs settled, by the client whose key they came with and what became of them (forwarded, refused,"

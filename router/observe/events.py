@@ -106,6 +106,8 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
 """The level, text and ECS outcome of each action."""
 LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
 """The text for a message whose EDXL-DE envelope has elements that the models do not know."""
+UNTOLD_TEXT: Final = "message refused, its sender not told"
+UNREAD_TEXT: Final = "error report recorded: its recipient reads none"
 
 
 class MessageEvent(Event):

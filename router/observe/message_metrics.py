@@ -51,12 +51,17 @@ class MessageMetrics:
         self._decide = counts.latency("hubex_decide_seconds", vhost)
         self._by_id: dict[str, Client] = {}
         self._dead: dict[str, Cell] = {}
+        self._unreported: dict[str, Cell] = {}
         self.know(clients)
 
-    def know(self, clients: Iterable[Client]) -> None:
-        """Set the clients of the directory. Their series begin at 0, because `increase` ignores the first value of a
-        series."""
-        clients = tuple(clients)
+    def know(self, everybody: Iterable[Client]) -> None:
+        """Set the clients of the whole hub. The series of those on this vhost begin at 0, because `increase` ignores
+        the first value of a series."""
+        everybody = tuple(everybody)
+        clients = [client for client in everybody if client.is_on(self._vhost)]
+        # A message of a client that reads no reports can fail in any vhost that it was converted for.
+        named = (OTHER, *(client.id for client in everybody if client.is_on(self._vhost) or not client.reports))
+        self._unreported = {name: self._counts.cell("hubex_unreported_total", self._vhost, name) for name in named}
         self._by_id = {client.id: client for client in clients}
         self._dead = {
             inbox: self._counts.cell("hubex_dead_letters_total", self._vhost, inbox)
@@ -100,8 +105,12 @@ class MessageMetrics:
         client = said.client if isinstance(said, Forward | Refuse | Park) else None
         self._sender(self._by_id.get(decision.client_id), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
-        if client is not None:  # its error report is one more message in an inbox
+        if client is not None and client.reports:  # its error report is one more message in an inbox
             self._inbox(client.inbox(INFO) if client.id in self._by_id else OTHER).n += 1
+
+    def unreported(self, client_id: str) -> None:
+        """Count a failed message of which its client was not told."""
+        self._unreported.get(client_id, self._unreported[OTHER]).n += 1
 
     def dead_letter(self, inbox: str) -> None:
         """Count a message that expired or was rejected in an inbox."""

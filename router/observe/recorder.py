@@ -47,7 +47,6 @@ class Recorder:
         self._received = counts.cell("hubex_messages_received_total", vhost)
         self._forwarded = counts.cell("hubex_messages_forwarded_total", vhost)
         self._marked = counts.cell("hubex_possible_duplicates_total", vhost)
-        self._unreported = counts.cell("hubex_unreported_total", vhost)
         self._expired = counts.cell("hubex_messages_expired_total", vhost)
         self._delivery = counts.latency("hubex_delivery_seconds", vhost)
         self._confirm = counts.latency("hubex_confirm_seconds", vhost)
@@ -69,7 +68,7 @@ class Recorder:
             self._counts.cell("hubex_messages_parked_total", self._vhost, reason)
 
     def know(self, clients: Iterable[Client]) -> None:
-        """Set the clients of the directory."""
+        """Set the clients of the whole hub."""
         self._tallies.know(clients)
 
     def received(self, delivery: Delivery, wall: float) -> None:
@@ -200,13 +199,19 @@ class Recorder:
             self._counts.cell("hubex_messages_parked_total", self._vhost, decision.reason).n += 1
             code = int(Code.DEAD_LETTER_QUEUED) if decision.client is not None else 0
             action, fields = Action.PARKED, {"queue": names.PARKED, "status_code": code, "reason": decision.reason}
+            if decision.refused is not None:
+                fields |= {"status_code": int(decision.refused.code), **self._why_refused(decision.refused)}
         elif isinstance(decision, Discard):
             self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
             action, fields = Action.DISCARDED, {"reason": decision.reason}
             if decision.reason == names.REASON_PARKED_EXPIRED:
                 action = Action.EXPIRED
                 self._expired.n += 1
-                self._unreported.n += decision.report is None
+                if decision.report is None and not is_error_report(delivery.body):
+                    self._tallies.unreported(decision.client_id)
+            elif decision.unread_by:
+                self._tallies.unreported(decision.unread_by)
+                fields |= {"status_code": decision.status_code, "level": "warning", "text": events.UNREAD_TEXT}
         else:
             delay = names.RETRY_QUEUES[min(delivery.attempt, len(names.RETRY_QUEUES) - 1)].name
             self._counts.cell("hubex_messages_retried_total", self._vhost, delay).n += 1
@@ -238,24 +243,25 @@ class Recorder:
     def _count_refusal(self, delivery: Delivery, refusal: Refuse) -> dict[str, Any]:
         """Count a refusal, and return the fields that only its event has."""
         self._counts.cell("hubex_messages_refused_total", self._vhost, str(int(refusal.code))).n += 1
-        fields: dict[str, Any] = {"status_code": int(refusal.code), "reason": refusal.code.name, "rule": refusal.rule}
-        if isinstance(refusal.cause, Cause):
-            fields["cause"] = refusal.cause.logged
+        fields = {"status_code": int(refusal.code), "reason": refusal.code.name, **self._why_refused(refusal)}
         if refusal.reference == names.NO_REFERENCE:  # nothing else tells this message from another
             fields["body_sha256"] = sha256(delivery.body).hexdigest()
-        if refusal.client is not None:
+        if refusal.client is not None and refusal.client.reports:
             fields["queue"] = refusal.client.inbox(names.INFO)
-        elif is_error_report(delivery.body):
-            fields["text"] = "error report refused: nobody gets a report about a report"
         else:
-            self._unreported.n += 1
-        if refusal.rule:
-            self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
+            fields["text"] = events.UNTOLD_TEXT
+            self._tallies.unreported(refusal.client_id)
         if delivery.role is Role.DEAD_INBOX:
             reason, inbox = delivery.death()
             self._tallies.dead_letter(inbox)
             fields |= {"reason": cut(reason), "dead_in": cut(inbox)}
         return fields
+
+    def _why_refused(self, refusal: Refuse) -> dict[str, Any]:
+        """Return the cause and the rule of a refusal as fields of an event, and count that rule."""
+        if refusal.rule:
+            self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
+        return {"rule": refusal.rule, "cause": refusal.cause.logged if isinstance(refusal.cause, Cause) else ""}
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
         """Count the outcome of a publish."""
@@ -265,10 +271,10 @@ class Recorder:
     def replaced(self, output: Output, outcome: Outcome, step: Step) -> None:
         """Log a failed publish if nothing else will: an undeliverable report, or full parking."""
         if step is Step.DONE_UNREPORTED:
-            self._unreported.n += 1
+            self._tallies.unreported(output.delivery.decision.client_id)
             self.notice("warning", "report_undeliverable", "an error report has no inbox to go to", queue=output.queue)
         elif step is Step.RETURN_TO_SENDER:
-            text = "there is no room to park a message: its sender is told that it will not be delivered"
+            text = "there is no room to park a message"
             self.notice("warning", "parking_full", text, distribution_id=output.delivery.decision.facts.distribution_id)
 
     def held(self, delivery: Delivery, reason: str) -> None:

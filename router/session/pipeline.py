@@ -382,18 +382,26 @@ class Pipeline:
             self._park(delivery, "retry_queue_full", wall)
         elif step is Step.RETURN_TO_SENDER:
             assert isinstance(decision, Park)
-            delivery.only_here = True
-            if decision.client is None:
-                self._retry(delivery, decision.reason, wall)
-            else:
-                delivery.decision = refused = not_stored(decision)
-                self._report(delivery, refused, wall)
+            self._return_to_sender(delivery, decision, wall)
         elif step is Step.OPEN_BREAKER:
             shared.breaker.open.add(output.queue)
             shared.outbox.requests.append(Broken(Failure.SILENT, "a confirm did not come: inbox suspect"))
         elif step is Step.RECONNECT:
             why = "the retry queue or the parking queue does not store"
             shared.outbox.requests.append(Broken(Failure.NOT_STORED, why))
+
+    def _return_to_sender(self, delivery: Delivery, parked: Park, wall: float) -> None:
+        """Deal with a message for which parking has no room (docs/delivery.md#dead-letters-and-parking)."""
+        if parked.refused is not None:  # it would be refused again and again, and fill the retry queues
+            delivery.decision = parked.refused
+            self._settle(delivery)
+            return
+        delivery.only_here = True
+        if parked.client is None:
+            self._retry(delivery, parked.reason, wall)
+        else:
+            delivery.decision = refused = not_stored(parked)
+            self._report(delivery, refused, wall)
 
     def _leave_unreported(self, report: Output, outcome: Outcome) -> None:
         """Settle the input although its report reached nobody, unless the message is stored nowhere else."""

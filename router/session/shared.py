@@ -7,11 +7,12 @@ from typing import NamedTuple, Protocol
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
 from router.core.crash_marks import CrashMarks
+from router.core.decide import park_refused_report
 from router.core.decisions import Refuse, Rules
 from router.core.delivery import Delivery, Role
 from router.core.fleets import Fleets
 from router.core.outcomes import CircuitBreaker, Outcome, OutputKind, Step
-from router.core.outputs import Output, build_refusal
+from router.core.outputs import Output, build_parked_copy, build_refusal
 from router.session.outbox import Outbox
 
 
@@ -90,7 +91,11 @@ class Shared:
         """The size of the inputs that are decided but not settled, and of outputs that have their own body."""
 
     def build_report(self, delivery: Delivery, refused: Refuse, wall: float) -> Output | None:
-        """Return the error report about a delivery, or None if nobody gets one."""
-        if refused.client is not None and refused.client.inbox(names.INFO) in self.breaker.open:
+        """Return the error report about a delivery, or None if its client reads none. If the delivery is an error
+        report itself, decide to park it and return that copy."""
+        if refused.client is None:
+            delivery.decision = parked = park_refused_report(refused)
+            return build_parked_copy(delivery, parked, self.rules, wall)
+        if refused.client.inbox(names.INFO) in self.breaker.open:
             delivery.possible_duplicate = True
         return build_refusal(delivery, refused, self.rules, wall)

@@ -200,7 +200,7 @@ def test_30_even_what_is_no_message_at_all(hub: Hub) -> None:
         parked = hub.admin.take("hub.parked")
         assert parked is not None and parked.body == payload
         assert parked.headers["x-hub-reason"] == "unknown_key"
-        assert parked.headers["x-hub-reference"] == "distributionID_could_not_be_extracted"
+        assert parked.headers["x-hub-reference"] == "distributionId_could_not_be_extracted"
     hub.nothing_waits()
 
 

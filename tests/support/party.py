@@ -26,7 +26,7 @@ STATUS = {
     501: "UNROUTABLE_MESSAGE",
     600: "MESSAGE_CONVERSION_ERROR",
 }
-UNAVAILABLE = "distributionID_could_not_be_extracted"
+UNAVAILABLE = "distributionId_could_not_be_extracted"
 _REPORT_ID = re.compile(r"fr\.health\.hub_[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 _DAY_SECONDS = 86_400
 
@@ -50,7 +50,7 @@ class Party:
     def another_connection(self) -> Amqp:
         """One more, the caller's to close."""
         host, port, vhost, secret = self._address
-        return Amqp(host, port, vhost, self.id, secret)
+        return Amqp(host, port, vhost, self.client.users[0], secret)
 
     def close(self) -> None:
         if self._amqp is not None:
@@ -63,7 +63,8 @@ class Party:
 
     def key(self, kind: str) -> str:
         """The publish key, by the protocol's table."""
-        return self.id if self.client.naming is Naming.FLAT else f"{self.id}.out.{kind}"
+        name = self.client.key or self.id
+        return name if self.client.naming is Naming.FLAT else f"{name}.out.{kind}"
 
     # ---- sending ---------------------------------------------------------------------------------
 

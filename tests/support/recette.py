@@ -60,7 +60,9 @@ def _steps(folder: Path, number: int) -> Iterator[dict[str, Any]]:
 def new_run(case: Case, *, is_attended: bool = False, partner: str = ROBOT) -> Run:
     attempts = [Attempt() for _ in case.steps]
     edition = Edition("essai", "a" * 64, "b" * 64)
-    return Run("r1", EDITOR, partner, "v", "v3", edition, 0, case, attempts, NOW, 60.0, is_attended, people=["Marie"])
+    run = Run("r1", EDITOR, partner, "v", "v3", edition, 0, case, attempts, NOW, 60.0, is_attended, people=["Marie"])
+    run.health_side = tuple(each for each in (EDITOR, partner) if each.startswith("fr.health."))
+    return run
 
 
 def case_of(*steps: tuple[str, str], **more: Any) -> Case:

@@ -42,10 +42,10 @@ groups:
           summary: '{{ $value | humanize }} messages expired or were rejected in {{ $labels.queue }} of {{ $labels.vhost }}'
           runbook_url: '{{ $externalLabels.runbooks }}#hubdeadletters'
       - alert: HubReportsUndeliverable
-        expr: sum by (vhost) (increase(hubex_unreported_total[15m])) > 0
-        labels: {severity: warning, team: hub}
+        expr: sum by (vhost, sender) (increase(hubex_unreported_total[15m])) > 0
+        labels: {severity: critical, team: hub}
         annotations:
-          summary: '{{ $value | humanize }} error reports on {{ $labels.vhost }} had nobody left to go to'
+          summary: 'Messages of {{ $labels.sender }} failed on {{ $labels.vhost }}, and it was not told'
           runbook_url: '{{ $externalLabels.runbooks }}#hubreportsundeliverable'
       - alert: HubRefusals
         expr: |

@@ -109,7 +109,7 @@ def test_acknowledgements_and_error_reports_are_not_acknowledged(hub: Hub) -> No
     assert done.returncode == 0 and "without distributionID" in done.stdout
     got = recv(hub, S, "--ack", "--count", "1")
     assert f"{S}.in.info  RS-ERROR  Error  fr.health.hub_" in got.stdout
-    assert "(300 INVALID_MESSAGE distributionID_could_not_be_extracted)" in got.stdout
+    assert "(300 INVALID_MESSAGE distributionId_could_not_be_extracted)" in got.stdout
     assert "acknowledged" not in got.stdout
 
 

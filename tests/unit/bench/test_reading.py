@@ -65,7 +65,7 @@ def test_a_report_is_about_its_reference() -> None:
 
 
 def test_a_report_without_a_usable_reference_is_nothing() -> None:
-    for reference in ("distributionID_could_not_be_extracted", f"{A}_x"):
+    for reference in ("distributionId_could_not_be_extracted", f"{A}_x"):
         body = report_body(A, Code.INVALID_MESSAGE, "cause", reference, "fr.health.hub_123", 1.0)
         assert read(b"", body) is None
 

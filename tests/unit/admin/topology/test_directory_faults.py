@@ -5,12 +5,13 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from admin.topology.directory_faults import directory_faults, kept_faults
-from router.core.clients import Client
+from admin.topology.directory_faults import declined_faults, directory_faults, kept_faults
+from router.core.clients import Client, Naming
 from router.core.sharing import Policy, SharingRule
 from router.core.version import Content, Former
 from router.core.vhosts import HEALTH, Perimeter, Vhost
 from router.names import HUB_VHOST
+from router.settings.pack_folders import shipped_use_cases
 from tests.unit.admin.topology.support import AT, FIRE, LINK, A, config_in
 
 VHOSTS = (
@@ -35,26 +36,44 @@ def faults(*clients: Client, former: tuple[Former, ...] = (), **others: Any) -> 
         ("v fire", "fire", ""),
         ("", "", "names no vhosts"),
         ("v typo", "", "is on an unknown vhost 'typo'"),
-        ("v w", "", "receives 15-15 on v and w"),
+        ("v w", "w v", ""),
+        ("v w", "", "may connect to v and w, and does not say where it receives 15-15"),
         ("v gps", "v", "receives 15-GPS on no vhost"),
         ("v", "w", "receives on 'w', which is not in its vhosts"),
     ],
 )
-def test_a_client_receives_on_one_vhost_for_each_of_its_perimeters(vhosts: str, receives: str, fault: str) -> None:
+def test_a_client_must_say_where_it_receives_in_each_of_its_perimeters(vhosts: str, receives: str, fault: str) -> None:
     client = replace(A, vhosts=tuple(vhosts.split()), receives=tuple(receives.split()))
     assert faults(client) == ([f"client {A.id}: {fault}"] if fault else [])
 
 
 def test_all_faults_are_named_at_once() -> None:
     vhosts = (*VHOSTS, VHOSTS[0], Vhost("x", "v3"), Vhost("y", "v3", "15-X"), Vhost(HUB_VHOST, "v3", HEALTH))
-    *of_vhosts, of_id, of_route = faults(Client("A", vhosts=("v", "w")), vhosts=vhosts)
+    *of_vhosts, of_id, of_route = faults(Client("a_", vhosts=("v", "w")), vhosts=vhosts)
     assert of_vhosts == [
         "vhost v: is listed more than once",
         "vhost x: names no perimeter",
         "vhost y: has the unknown perimeter '15-X'",
         f"vhost {HUB_VHOST}: is the hub's own (hub.vhost)",
     ]
-    assert of_id.startswith("client 'A': an id matches") and of_route == "client A: receives 15-15 on v and w"
+    assert of_id.startswith("client 'a_': an id matches") and of_route.startswith("client a_: may connect to v and w")
+
+
+def test_a_key_is_refused_while_another_client_has_it_or_had_it_lately() -> None:
+    keyed, other = replace(A, key="fr.fire.sga", vhosts=("v",)), Client("fr.health.b", vhosts=("v",))
+    assert faults(keyed, other) == []
+    assert "is also the id or key of client" in faults(keyed, replace(other, key="fr.fire.sga"))[0]
+    assert "is also the id or key of client" in faults(keyed, replace(other, key=A.id))[0]
+    assert "would bind other clients' keys" in faults(replace(keyed, key="fr.#"))[-1]
+    in_force = Content((keyed, other), vhosts=VHOSTS)
+    moved = Content((replace(keyed, key=""), replace(other, key="fr.fire.sga")), vhosts=VHOSTS)
+    (fault,) = directory_faults(config_in(), moved, (), in_force)
+    assert f"lately was the id or key of {A.id}" in str(fault)
+
+
+def test_a_misspelt_declined_use_case_is_refused() -> None:
+    (fault,) = declined_faults([replace(A, declines=("RS-DR", "RS-dr"))], shipped_use_cases())
+    assert "declines the unknown 'RS-dr'" in str(fault)
 
 
 def test_a_directory_needs_a_vhost_and_may_have_perimeters_of_its_own() -> None:
@@ -70,6 +89,22 @@ def test_a_link_needs_its_vhost_and_there_a_client_that_speaks_for_others() -> N
     for clients in ((), (replace(partner, vhosts=("w",)),)):
         assert faults(*clients, links=(LINK,)) == [f"{place}: no such client is on this vhost"]
     assert faults(replace(partner, speaks_for=()), links=(LINK,)) == [f"{place}: its client speaks for nobody"]
+
+
+@pytest.mark.parametrize(
+    ("naming", "keys", "fault"),
+    [
+        (Naming.FLAT, {"far_queues": ("all",), "far_key": "k"}, ""),
+        (Naming.IN_OUT, {"far_queues": ("m", "a", "i")}, ""),
+        (Naming.IN_OUT, {"far_queues": ("all",)}, "its client has a key for each kind"),
+        (Naming.FLAT, {"far_queues": ("all", "all")}, "has a queue twice"),
+        (Naming.FLAT, {"far_queues": ("all",), "way": "send"}, "but only sends"),
+        (Naming.FLAT, {"far_key": "k", "way": "fetch"}, "but only fetches"),
+    ],
+)
+def test_far_queues_and_key_must_fit_the_way_and_the_client(naming: Naming, keys: dict[str, Any], fault: str) -> None:
+    found = faults(replace(FIRE, vhosts=("v",), naming=naming), links=(replace(LINK, **keys),))
+    assert [fault in each for each in found] == [True] * bool(fault)
 
 
 def test_nobody_gets_the_inboxes_of_a_removed_client_but_another_partner_gets_its_parties() -> None:

@@ -88,7 +88,7 @@ MESSAGES: Final = (
     Case("HubRetryLadder", {f'hubex_messages_retried_total{{{VHOST},rung="hub.retry.1s"}}': "0x10 1+1x10 11x30"},
          10, 20, 35),
     once("HubDeadLetters", f"hubex_dead_letters_total{{{VHOST},{INBOX_ONLY}}}"),
-    once("HubReportsUndeliverable", f"hubex_unreported_total{{{VHOST}}}"),
+    once("HubReportsUndeliverable", f'hubex_unreported_total{{{VHOST},sender="fr.health.fire"}}'),
     Case(
         "HubRefusals",
         {

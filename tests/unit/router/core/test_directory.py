@@ -85,7 +85,17 @@ def test_good_ids(client_id: str) -> None:
     assert rules(Client(client_id)) == []
 
 
-@pytest.mark.parametrize("client_id", ["Fr.x", "fr_x", "fr..x", ".fr", "fr.", "fr.-x", "fr.é", "fr/x", "a{b}"])
+def test_an_id_may_have_capitals_and_a_login_is_any_common_name() -> None:
+    logins = ("SAMU_76 Rouen/é", SAMU.id)
+    assert rules(SAMU, Client("fr.health.samu76A", logins=logins), Client("fr.health.samu76a", logins=logins)) == []
+
+
+@pytest.mark.parametrize("login", ["", " a", "a ", "a\nb", "a\0", "..", "\udcff", "é" * 128])
+def test_a_login_that_cannot_be_named_is_refused(login: str) -> None:
+    assert rules(Client(SAMU.id, logins=("fine", login))) == [Rule.LOGIN]
+
+
+@pytest.mark.parametrize("client_id", ["fr_x", "fr..x", ".fr", "fr.", "fr.-x", "fr.é", "fr/x", "a{b}"])
 def test_an_odd_id_is_refused_by_its_name_unless_it_is_allowed_one_by_one(client_id: str) -> None:
     (fault,) = faults_of((Client(client_id),))
     assert fault.rule is Rule.CHARACTERS and client_id in str(fault) and "extra_ids" in str(fault)
@@ -136,7 +146,7 @@ def test_inboxes_that_collide_in_either_naming_are_named_with_both_clients(namin
 
 
 def test_all_faults_are_listed_not_just_the_first() -> None:
-    assert rules(Client("A"), Client("hub.b"), Client("c"), Client("c")) == [
+    assert rules(Client("a_"), Client("hub.b"), Client("c"), Client("c")) == [
         Rule.CHARACTERS,
         Rule.RESERVED,
         Rule.DUPLICATE,

@@ -63,7 +63,7 @@ def test_nothing_passes_through_a_hub(client: Client, sender: str, recipient: st
 
 def test_a_health_actor_of_our_own_force_is_behind_nobody() -> None:
     found = decided(HEALTH, TO_FIRE, SDIS, "fr.health.nobody")
-    assert isinstance(found, Refuse) and "fr.health.nobody.in.message" in found.cause
+    assert isinstance(found, Refuse) and "fr.health.nobody is unknown" in found.cause
 
 
 @pytest.mark.parametrize("sender", ("fr.fire.sdis-50", SAMU.id))

@@ -38,7 +38,12 @@ from tests.unit.validators.support import PACKS, header, pack
 from validators.model import Array, Node, Object
 
 XML_SDIS = Client("fr.fire.xml", format=Format.XML)
-HUBS = (*CLIENTS, XML_SDIS)
+LOOK_ALIKES = (
+    Client("fr.healthy.samu"),
+    Client("fr.health"),
+    Client("fr.health.fire", force="fr.fire", speaks_for=("fr.cisu", "sga-nexsis")),
+)
+HUBS = (*CLIENTS, XML_SDIS, *LOOK_ALIKES)
 HEALTH_ONLY = [
     (name, case.model, case.root)
     for name in PACKS
@@ -78,7 +83,7 @@ def test_a_health_model_goes_to_health_actors_alone(name: str, model: str, root:
     assert isinstance(decided(parts, SAMU2, name), Forward)
     anybody = Sharing(Policy(None, (SharingRule("all", True),)), HUBS)
     open_hub = (Client(SDIS.id, groups=("santé",)), SAMU)
-    for recipient in (SDIS, FIRE, XML_SDIS, "fr.fire.behind.a-hub", "fr.healthy.samu", "fr.health", "sga-nexsis"):
+    for recipient in (SDIS, FIRE, XML_SDIS, *LOOK_ALIKES, "fr.cisu.behind.a-hub", "sga-nexsis"):
         for text in (
             refused(decided(parts, recipient, name), name),
             refused(decided(parts, recipient, name, sharing=anybody), name),

@@ -118,33 +118,31 @@ def test_11_no_or_another_content_type_is_refused_101(content_type: str | None) 
     assert (decision.code, decision.reference) == (Code.NOT_ALLOWED_CONTENT_TYPE, REFERENCE)
 
 
-def test_11_a_partners_message_without_content_type_is_xml() -> None:
+@pytest.mark.parametrize("content_type", (None, "text/xml", "text/plain", "application/octet-stream"))
+def test_11_another_force_sends_xml_unless_its_content_type_is_json(content_type: str | None) -> None:
     sent = body(SDIS, SAMU)
-    decision = forwarded(pack().xml.write_message(sent), SDIS.publish_keys[0], content_type=None)
+    decision = forwarded(pack().xml.write_message(sent), SDIS.publish_keys[0], content_type=content_type)
     assert (decision.body, decision.converted_to) == (sent, Format.JSON)
-    assert refused(sent, SDIS.publish_keys[0], content_type=None).code == Code.INVALID_MESSAGE
-    assert refused(body(SDIS, SAMU), SDIS.publish_keys[0], content_type="text/plain").code == 101
+    assert refused(sent, SDIS.publish_keys[0], content_type=content_type).code == Code.INVALID_MESSAGE
+    assert refused(body(), content_type=content_type).code == Code.NOT_ALLOWED_CONTENT_TYPE
 
 
 @pytest.mark.parametrize(
-    "payload, content_type",
+    "payload, content_type, code",
     (
-        (body(), "application/xml"),
-        (b"<edxlDistribution><distributionID>fr.health.hub.samu050_1</distributionID>", "application/json"),
+        (body(), "application/xml", 300),
+        (b"<edxlDistribution><distributionID>fr.health.hub.samu050_1</distributionID>", "application/json", 102),
     ),
 )
-def test_12_a_body_of_the_other_type_is_refused_300_with_its_id(payload: bytes, content_type: str) -> None:
+def test_12_a_body_of_the_other_type_is_refused_with_its_id(payload: bytes, content_type: str, code: int) -> None:
     decision = refused(payload, content_type=content_type)
-    assert (decision.code, decision.reference, decision.client) == (Code.INVALID_MESSAGE, REFERENCE, SAMU)
+    assert (decision.code, decision.reference, decision.client) == (code, REFERENCE, SAMU)
 
 
 @pytest.mark.parametrize(
     "payload, found",
     (
         (b"", names.NO_REFERENCE),
-        (b"[]", names.NO_REFERENCE),
-        (b"null", names.NO_REFERENCE),
-        (b"{}", names.NO_REFERENCE),
         (b"\xff\xfe\x00", names.NO_REFERENCE),
         (b"\xef\xbb\xbf" + body(), REFERENCE),
         (body().replace(b"fr-FR", b"fr-\xe9"), REFERENCE),
@@ -152,16 +150,29 @@ def test_12_a_body_of_the_other_type_is_refused_300_with_its_id(payload: bytes, 
         (body()[:-1], REFERENCE),
         (body()[: len(body()) // 2], REFERENCE),
         (body() + b"}", REFERENCE),
-        (b"[" + body() + b"]", REFERENCE),
         (body().replace(b'"Actual"', b"Actual"), REFERENCE),
-        (b"[" * 100_000, names.NO_REFERENCE),
         (body(content=None)[:-1] + b',"content":' + b"[" * 20_000 + b"]" * 20_000 + b"}", REFERENCE),
         (b'{"content":1e999,' + body()[1:], REFERENCE),
         (b'{"content":"\xff",' + body()[1:], REFERENCE),
         (b'{"\\u0063ontent":1e999,' + body()[1:], REFERENCE),
     ),
 )
-def test_13_unreadable_bytes_are_refused_300_with_the_id_that_is_found(payload: bytes, found: str) -> None:
+def test_13_bytes_that_are_no_json_are_refused_102_with_the_id_that_is_found(payload: bytes, found: str) -> None:
+    decision = refused(payload)
+    assert (decision.code, decision.reference, decision.client) == (Code.UNRECOGNIZED_MESSAGE_FORMAT, found, SAMU)
+
+
+@pytest.mark.parametrize(
+    "payload, found",
+    (
+        (b"[]", names.NO_REFERENCE),
+        (b"null", names.NO_REFERENCE),
+        (b"{}", names.NO_REFERENCE),
+        (b"[" + body() + b"]", REFERENCE),
+        (b"[" * 100_000, names.NO_REFERENCE),  # too many values: it is not parsed at all
+    ),
+)
+def test_13_json_that_is_no_message_is_refused_300_with_the_id_that_is_found(payload: bytes, found: str) -> None:
     decision = refused(payload)
     assert (decision.code, decision.reference, decision.client) == (Code.INVALID_MESSAGE, found, SAMU)
 
@@ -272,7 +283,7 @@ def test_22_a_message_that_comes_back_from_its_inbox_is_refused_501() -> None:
 def test_22_a_recipient_that_the_directory_lacks_is_refused_501_whatever_its_name(recipient: str) -> None:
     decision = refused(body(SAMU, recipient))
     assert decision.code == Code.UNROUTABLE_MESSAGE and len(decision.facts.recipient) <= 256
-    assert decision.cause == cause("no_inbox", queue=f"{recipient[:256]}.in.message")
+    assert decision.cause == cause("unknown_recipient", recipient=recipient[:256])
 
 
 @pytest.mark.parametrize("recipient", ("fr.fire.y", "fr.healthy.y", "fr.health", "xfr.health.y"))

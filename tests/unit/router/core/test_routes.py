@@ -1,4 +1,4 @@
-"""One route for each party and perimeter, which only the directory changes (docs/protocol.md#routes)."""
+"""One route for each party and vhost, which only the directory changes (docs/protocol.md#routes)."""
 
 from datetime import UTC, datetime
 from functools import cache
@@ -85,6 +85,38 @@ def test_a_vhost_that_replaces_another_takes_its_routes_and_no_others(
     assert routes_to(A, now) == {"v2": "v3", "v3": "v3", "fire": from_fire, "gps": None}
 
 
+@pytest.mark.parametrize("receives", (("v2", "v3"), ("v3", "v2")))
+def test_a_client_on_several_vhosts_gets_there_what_is_sent_there_and_the_rest_on_the_last(
+    receives: tuple[str, ...],
+) -> None:
+    vhosts = (Vhost("v1", "v1", "15-15"), *VHOSTS)
+    now = version(on(A, "v2", "v3", receives=receives), vhosts=vhosts)
+    expected = {"v1": receives[-1], "v2": "v2", "v3": "v3", "fire": receives[-1], "gps": None}
+    assert routes_to(A, now) == expected
+    assert routes_to(A, version(on(A, "v1", "v3", "v2"), after=now, vhosts=vhosts)) == expected
+    for name, directory in now.directories(names.DEFAULT_HUB_ID).items():
+        assert name == "gps" or directory.report_route(now.content.clients[0]).vhost == expected[name]
+
+
+def test_a_vhost_with_use_cases_of_its_own_carries_only_those() -> None:
+    vhosts = (VHOSTS[0], replace(VHOSTS[1], use_cases=("RS-EDA",)))
+    now = version(on(A, "v2", "v3", receives=("v2", "v3")), on(B, "v3"), vhosts=vhosts)
+    assert isinstance(sent(rules_in("v3", now), A, B, "RS-EDA"), Forward)
+    assert isinstance(sent(rules_in("v2", now), A, A, "RS-RI"), Forward)
+    refused = sent(rules_in("v3", now), A, B, "RS-RI")
+    assert isinstance(refused, Refuse) and "does not carry RS-RI" in refused.cause
+
+
+@pytest.mark.parametrize(("declines", "passes"), (("RC-EDA", False), ("RS-EDA", False), ("RS-RI", True)))
+def test_a_declined_use_case_is_refused_as_it_is_sent_and_as_it_would_arrive(declines: str, passes: bool) -> None:
+    rules = rules_in("fire", version(replace(on(A, "v3"), declines=(declines,)), on(F, "fire")))
+    decision = sent(rules, F, A, "RC-EDA")
+    made = convert_for_reader(decision, None, rules) if isinstance(decision, Convert) else decision
+    assert isinstance(made, Relay if passes else Refuse)
+    if isinstance(made, Refuse):
+        assert made.code == 501 and f"{A} does not accept {declines}" in made.cause
+
+
 def test_a_new_vhost_changes_no_route_of_a_client_that_names_none() -> None:
     before = version(Client(A), vhosts=VHOSTS[:1])
     assert version(Client(A), after=before).content.clients == (Client(A, vhosts=("v2",)),)
@@ -154,11 +186,12 @@ def test_a_message_for_a_vhost_whose_pack_is_missing_is_retried() -> None:
 
 def test_changed_routes_names_each_route_and_no_new_client() -> None:
     before = version(on(A, "v2", "v3", receives=("v2",)), replace(on("fr.fire.hub", "fire"), speaks_for=("fr.fire",)))
-    after = version(on(A, "v2", "v3", receives=("v3",)), before.content.clients[1], on(B, "v3"), on(F, "fire"))
+    after = version(on(A, "v2", "v3", receives=("v3", "v2")), before.content.clients[1], on(B, "v3"), on(F, "fire"))
     was, now = (each.content.routes(names.DEFAULT_HUB_ID) for each in (before, after))
-    assert list(changed_routes(was, now, ["15-15"], ["15-15"])) == [
-        f"{A}, 15-15: v2 -> v3",
+    assert list(changed_routes(was, now)) == [
+        f"{A}, 15-15: v2 -> v3 and v2",
         f"{F}, 15-15: fire by fr.fire.hub -> fire",
+        f"{F}, 15-18: fire by fr.fire.hub -> fire",
     ]
 
 

@@ -6,17 +6,20 @@ from typing import Any
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from router.cause import Cause
-from router.core.decide import decide
+from router.core.decide import decide, park_refused_report
+from router.core.decisions import Refuse
 from router.core.envelope import Unread, read_xml
 from router.core.error_codes import cause, cause_of
 from router.names import REASON_UNKNOWN_KEY
+from router.observe.events import UNTOLD_TEXT
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
 from tests.support.messages import encoded, message
-from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, error, rules, when
+from tests.unit.router.core.making import NOW, SAMU, SDIS, EasyPack, body, delivery, error, rules, when
 from validators import Fault
 
 
@@ -28,22 +31,51 @@ def routes_of(tmp_path: Path, tell: Callable[[Recorder], None]) -> tuple[list[di
     return [msgspec.json.decode(line) for line in (tmp_path / "log").read_bytes().splitlines()], counts
 
 
-def test_a_refused_error_report_is_logged_and_counted_as_such(tmp_path: Path) -> None:
-    """That nobody is told of it is no fault of an inbox: an alert is on those."""
-
+def test_a_refused_error_report_is_logged_as_parked_with_its_cause(tmp_path: Path) -> None:
     def tell(recorder: Recorder) -> None:
         late = body(distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
-        for payload, key in ((late, SAMU.publish_keys[2]), (body(dateTimeExpires=when(-1)), SAMU.publish_keys[0])):
-            taken = delivery(payload, key)
-            taken.decision = decide(taken, rules(EasyPack()), NOW)
-            recorder.settled(taken, 0.001)
+        taken = delivery(late, SAMU.publish_keys[2])
+        refused = decide(taken, rules(EasyPack()), NOW)
+        assert isinstance(refused, Refuse)
+        taken.decision = park_refused_report(refused)
+        recorder.settled(taken, 0.001)
 
-    (report, message), counts = routes_of(tmp_path, tell)
-    assert "nobody gets a report about a report" in report["message"] and "hubex.queue" not in report
-    assert (message["message"], message["hubex.queue"]) == ("message refused, its sender told", SAMU.inbox("info"))
-    assert {report["hubex.client"], message["hubex.client"]} == {SAMU.id}
-    assert counts.cell("hubex_messages_refused_total", "v", "400").n == 2
-    assert counts.cell("hubex_unreported_total", "v").n == 0
+    (line,), counts = routes_of(tmp_path, tell)
+    assert (line["event.action"], line["event.reason"], line["hubex.status_code"]) == ("parked", "report_refused", 400)
+    assert "dateTimeExpires is past" in line["hubex.cause"] and line["hubex.client"] == SAMU.id
+    assert counts.cell("hubex_messages_parked_total", "v", "report_refused").n == 1
+
+
+@pytest.mark.parametrize("reports", (True, False))
+def test_a_refusal_is_counted_as_unreported_if_its_sender_reads_no_reports(tmp_path: Path, reports: bool) -> None:
+    sender = replace(SAMU, reports=reports)
+
+    def tell(recorder: Recorder) -> None:
+        recorder.know((sender,))
+        taken = delivery(body(dateTimeExpires=when(-1)))
+        taken.decision = decide(taken, rules(EasyPack(), (sender,)), NOW)
+        recorder.settled(taken, 0.001)
+
+    (line,), counts = routes_of(tmp_path, tell)
+    told = ("message refused, its sender told", SAMU.inbox("info"))
+    assert (line["message"], line.get("hubex.queue")) == (told if reports else (UNTOLD_TEXT, None))
+    assert counts.cell("hubex_unreported_total", "v", SAMU.id).n == (not reports)
+    assert counts.cell("hubex_inbox_messages_total", "v", SAMU.inbox("info")).n == reports
+
+
+def test_a_report_for_a_client_that_reads_none_is_logged_and_counted_under_that_client(tmp_path: Path) -> None:
+    deaf = replace(SDIS, reports=False)
+
+    def tell(recorder: Recorder) -> None:
+        recorder.know((SAMU, replace(deaf, vhosts=("elsewhere",))))
+        taken = delivery(body(distributionKind="Error", content=[error()]), SAMU.publish_keys[2])
+        taken.decision = decide(taken, rules(EasyPack(), (SAMU, deaf)), NOW)
+        recorder.settled(taken, 0.001)
+
+    (line,), counts = routes_of(tmp_path, tell)
+    assert (line["event.reason"], line["hubex.status_code"]) == ("reads_no_reports", 300)
+    assert line["hubex.references"] == f"{SDIS.id}_1"
+    assert counts.cell("hubex_unreported_total", "v", SDIS.id).n == 1
 
 
 def test_a_message_that_waits_names_its_client(tmp_path: Path) -> None:

@@ -94,11 +94,11 @@ def test_each_pipeline_is_acknowledged_on_its_own_channel(stage: Stage) -> None:
 
 
 def test_what_needs_no_output_is_settled_at_once_but_not_past_what_is_open(stage: Stage) -> None:
-    pipeline = stage.pipelines[0]
-    late_report = message("r", distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
-    stage.deliver(pipeline, late_report, key=SAMU.publish_keys[2])
+    stage.replace_rules(rules(EasyPack(), (replace(SAMU, reports=False), SDIS)))
+    pipeline, late = stage.pipelines[0], message("r", dateTimeExpires=when(-1))
+    stage.deliver(pipeline, late)
     assert stage.published == [] and stage.acked == [(1, 1, True)]
-    stage.consumed([stage.content(pipeline, message("a")), stage.content(pipeline, late_report, SAMU.publish_keys[2])])
+    stage.consumed([stage.content(pipeline, message("a")), stage.content(pipeline, late)])
     assert stage.acked == [(1, 1, True)]
     stage.confirm(1)
     assert stage.acked == [(1, 1, True), (1, 3, True)]
@@ -135,7 +135,32 @@ def test_whatever_becomes_of_an_error_report_nobody_gets_a_report_about_it(stage
     stage.deliver(pipeline, message("late", dateTimeExpires=when(-1), **report), key=key)
     stage.deliver(pipeline, message("poison", **report), key=key, redelivered=True, headers={"x-delivery-count": 8})
     stage.confirm_all()
-    assert stage.kinds == ["forward", "park"] and stage.acked_tags() == [1, 2, 3]
+    assert stage.kinds == ["forward", "park", "park", "park"] and stage.acked_tags()[-1] == 3
+
+
+def test_a_refused_error_report_is_parked_for_a_day_before_it_is_acknowledged(stage: Stage) -> None:
+    late = message("r", distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
+    stage.deliver(stage.pipelines[0], late, key=SAMU.publish_keys[2])
+    parked = stage.last
+    assert (parked.kind, parked.body, stage.acked) == ("park", late, [])
+    assert parked.headers[names.HEADER_REASON] == "report_refused" and not parked.properties.expiration
+    stage.confirm(1)
+    assert stage.kinds == ["park"] and stage.acked_tags() == [1]
+
+
+def test_a_refused_error_report_without_room_to_park_is_recorded_and_stops_nobody(stage: Stage) -> None:
+    late = message("r", distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
+    stage.deliver(stage.pipelines[0], late, key=SAMU.publish_keys[2])
+    stage.confirm(1, stored=False)
+    assert stage.kinds == ["park"] and stage.acked_tags() == [1]
+
+
+def test_a_message_without_room_to_park_is_retried_if_its_sender_reads_no_reports(stage: Stage) -> None:
+    stage.replace_rules(rules(EasyPack(), (replace(SAMU, reports=False), SDIS)))
+    stage.consumed([stage.from_hub(stage.pipelines[0], message("a"), headers={names.HEADER_ATTEMPT: 3})])
+    stage.confirm(1, stored=False)
+    stage.confirm(2, stored=False)
+    assert stage.kinds == ["forward", "park", "retry"] and stage.acked == []
 
 
 def test_27_two_messages_with_one_message_id_are_never_mixed_up(stage: Stage) -> None:
