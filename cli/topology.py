@@ -22,8 +22,8 @@ from router.settings.config import find_config
 Force = Annotated[
     bool, typer.Option("--force", help="Send what the inboxes of removed clients hold back to the senders.")
 ]
-Take = Annotated[bool, typer.Option("--take", help="Put what others changed since into the file first.")]
-Replace = Annotated[bool, typer.Option("--replace", help="Undo what others changed since: the file is right as it is.")]
+Take = Annotated[bool, typer.Option("--take", help="Merge what others changed since into the file first.")]
+Replace = Annotated[bool, typer.Option("--replace", help="Undo what others changed since, except their blocks.")]
 
 
 def register(app: typer.Typer) -> None:
@@ -42,12 +42,12 @@ def plan(
     with failing(ManagementError):
         settings = settings_of(config)
         others = _others(take, replace)
-        edit = edit_of(settings, read_file(settings, others), others)
+        file = read_file(settings, others)
         api = management_of(settings)
         members = planned_members(api)
         for line in members:
             say(line)
-        planned = topology.make_plan(settings, api, edit)
+        planned = topology.make_plan(settings, api, edit_of(settings, file, others), file)
     operations = planned.plan.operations
     for line in map(str, operations) if all_ else format_operations(operations):
         say(line)
@@ -55,7 +55,9 @@ def plan(
         say(f"directory: {change}")
     for route in planned.routes:
         say(f"route of {route}")
-    if not (members or operations or planned.is_new or planned.plan.faults):
+    for note in planned.notes:
+        say(note)
+    if not (members or operations or planned.notes or planned.is_new or planned.plan.faults):
         say(topology.NOTHING_TO_CHANGE)
     for thing in planned.plan.left_alone:
         say(f"  left alone: {thing}")
@@ -70,9 +72,12 @@ def plan(
 def apply(force: Force = False, take: Take = False, replace: Replace = False, config: ConfigFile = None) -> None:
     """Make the broker match the configuration and the directory's file. Running it twice is harmless.
 
-    A file that is older than the hub's directory is refused, with what others changed since. Clients that are gone from
-    the file are removed (`hubex clients remove`); one whose inboxes hold messages is kept, and the command ends with
-    exit code 2. `audit.log` beside the file has each change.
+    A file that is older than the hub's directory is refused, with what others changed since. `--take` merges that with
+    your edits; where both changed the same thing, it shows both and changes nothing. An older file never lets a blocked
+    client in, and `test` changes only while the client's inboxes are empty.
+
+    Clients that are gone from the file are removed (`hubex clients remove`); one whose inboxes hold messages is kept,
+    and the command ends with exit code 2. `audit.log` beside the file has each change.
     """
     with failing(ManagementError), progress_bar() as bar:
         settings = settings_of(config)

@@ -122,25 +122,32 @@ async def client_in(config: Config, client_id: str, vhost: str = "") -> tuple[Cl
     )
 
 
+async def as_in_force(config: Config, client: Client) -> Client:
+    """Return a client as the directory has it now. A reader asks on each new connection, because `test` may have
+    changed meanwhile. Raises as `client_in`."""
+    return (await client_in(config, client.id))[0]
+
+
 def _listed(names: Iterable[str]) -> str:
     return ", ".join(map(repr, names))
 
 
-def client_login(config: Config, client_id: str, vhost: str, connection_name: str = "") -> Login:
+def client_login(config: Config, client: Client, vhost: str, connection_name: str = "") -> Login:
     """Return a client's login, by its certificate or by the clients' shared password.
 
     Raises SettingsError, or ClientError if this machine has neither.
     """
-    name = connection_name or f"hubex client {client_id}"
-    if (tls := client_tls(config, client_id)) is not None:
-        return _login(config, vhost, client_id, "", name, tls)
+    name = connection_name or f"hubex client {client.id}"
+    if (found := client_tls(config, client.users)) is not None:
+        user, tls = found
+        return _login(config, vhost, user, "", name, tls)
     password = config.directory.clients_password()
     if not password or config.broker.has_tls:
         raise ClientError(
             "clients log in by certificate on this broker; to act as one, directory.clients_certificates (without TLS,"
             " directory.clients_password_file) must be set (local broker only)"
         )
-    return _login(config, vhost, client_id, password, name, None)
+    return _login(config, vhost, client.users[0], password, name, None)
 
 
 def router_login(config: Config, vhost: str, name: str) -> Login:

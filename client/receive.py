@@ -13,7 +13,7 @@ from typing import Final
 from aiormq.abc import AbstractChannel
 
 from client.acknowledge import answer_to
-from client.connect import RPC_TIMEOUT_SECONDS, Login, client_in, client_login, connected, refusals
+from client.connect import RPC_TIMEOUT_SECONDS, Login, as_in_force, client_in, client_login, connected, refusals
 from client.inboxes import Inboxes, Received
 from client.messages import printable, printable_body
 from client.reconnect import Retries
@@ -49,14 +49,17 @@ async def receive(
     retries = Retries(say, for_ever=True)
     deadline = None if timeout_seconds is None else asyncio.get_running_loop().time() + timeout_seconds
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost), deadline)
-    login = client_login(config, client_id, directory.vhost)
+    login = client_login(config, client, directory.vhost)
     pack = pack_of(config, directory) if ack else None
     retries.ghost_seconds = GHOST_HEARTBEATS * login.heartbeat_seconds
     settled = 0
 
     async def read() -> None:
         nonlocal settled
-        async with connected(login) as connection, Inboxes(connection, login, client) as inboxes:
+        async with (
+            connected(login) as connection,
+            Inboxes(connection, login, await as_in_force(config, client)) as inboxes,
+        ):
             async with refusals(login):
                 channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)
             retries.connected()

@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from client.connect import ClientError, client_login, connected
+from client.connect import ClientError, as_in_force, client_login, connected
 from client.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from ihm.contents import message_of
 from ihm.history import History
@@ -107,8 +107,11 @@ class Mailboxes:
     async def _read(self, party: Party) -> None:
         while True:
             try:
-                login = client_login(self._parties.config, party.client.id, party.vhost, PAGE_CONNECTION_NAME)
-                async with connected(login) as connection, Inboxes(connection, login, party.client) as inboxes:
+                login = client_login(self._parties.config, party.client, party.vhost, PAGE_CONNECTION_NAME)
+                async with (
+                    connected(login) as connection,
+                    Inboxes(connection, login, await as_in_force(self._parties.config, party.client)) as inboxes,
+                ):
                     self._tell(party.name, Reading(is_on=True))
                     while True:
                         received = await inboxes.next()

@@ -17,10 +17,11 @@ from msgspec.structs import replace
 from admin.topology.broker_state import Actual, read_actual, read_depth, read_vhost
 from admin.topology.broker_version import version_faults
 from admin.topology.diff import Plan, has_directory, plan
-from admin.topology.directory_faults import directory_faults, kept_faults
+from admin.topology.directory_faults import declined_faults, directory_faults, kept_faults
+from admin.topology.marks import changing_sides, closing, inboxes_on_broker, shut_out, unblocked
 from admin.topology.members import repair_members
 from admin.topology.operations import DeleteQueue, Operation
-from admin.topology.summary import SCREEN_LINES, format_operations
+from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients
 from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
@@ -31,6 +32,8 @@ from router.core.version import Content, Former, Version, changes, completed, co
 from router.observe.audit import Audit, AuditError, AuditFact
 from router.observe.person import command_person
 from router.settings.config import Config
+from router.settings.directory_file import DirectoryFile
+from router.settings.pack_folders import shipped_use_cases
 from router.settings.packs import Packs, PacksError
 from router.settings.strict import SettingsError, SettingsFault
 
@@ -101,6 +104,8 @@ class Planned(Struct, frozen=True):
     leaving: tuple[Membership, ...]
     routes: tuple[str, ...]
     """A line for each route that changes."""
+    notes: tuple[str, ...]
+    """A line for each thing in which `wanted` differs from the file, or from the edit."""
 
     @property
     def is_new(self) -> bool:
@@ -125,6 +130,8 @@ class Options(Struct, frozen=True):
     - `read_packs`: check this machine's model packs, and record their digests. The first version always does.
     - `members`: first make the members that queues and streams lack.
     - `resharding`: the number of dispatch queues may change.
+    - `file` is the file that is applied. An older one lets no blocked client in.
+    - `unblocks` names a client that is let in although the directory is lost and the broker has it shut out.
     - `before_write` is called under the lock, before the version is written. It may raise to refuse.
     - `progress(text, share)` shows a long run of operations. These are then summed up, not listed.
     """
@@ -136,6 +143,8 @@ class Options(Struct, frozen=True):
     read_packs: bool = False
     members: bool = False
     resharding: bool = False
+    file: DirectoryFile | None = None
+    unblocks: str = ""
     before_write: Callable[[Writer], None] | None = None
     progress: Callable[[str, float], None] | None = None
 
@@ -146,11 +155,11 @@ def version_in_force(config: Config, api: Management) -> Version | None:
         return _lock_and_read(config, api, writer)
 
 
-def make_plan(config: Config, api: Management, edit: Edit) -> Planned:
+def make_plan(config: Config, api: Management, edit: Edit, file: DirectoryFile | None = None) -> Planned:
     """Return what applying a file would do now; its faults are in `plan.faults`. Raises as `change`."""
     _check_broker_version(api)
     with Writer(config, print, alone=False) as writer:
-        return _planned(config, api, writer, edit, Options(read_packs=True), routes_first=False)
+        return _planned(config, api, writer, edit, Options(read_packs=True, file=file), routes_first=False)
 
 
 def change(config: Config, api: Management, edit: Edit, options: Options, say: Say = print) -> Applied:
@@ -169,10 +178,12 @@ def change(config: Config, api: Management, edit: Edit, options: Options, say: S
         if first.leaving:
             # Check their old inboxes only now: with no route left to them, an empty one stays empty.
             time.sleep(SETTLE_SECONDS)
-            last = _planned(config, api, writer, lambda _: first.wanted, options, routes_first=False)
+            last = _planned(
+                config, api, writer, lambda _: first.wanted, replace(options, file=None), routes_first=False
+            )
             _carry_out(config, api, writer, last, options, say)
             operations += last.plan.operations
-    if not (repaired or operations or first.is_new or last.is_new):
+    if not (repaired or operations or first.notes or first.is_new or last.is_new):
         say(NOTHING_TO_CHANGE)
     return Applied(first.before, last.version, first.wanted, operations, last.kept)
 
@@ -183,6 +194,8 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
         raise TopologyRefused(*todo.faults)
     if todo.operations or planned.is_new:
         _audit(config, planned, options, say)
+    for note in planned.notes:
+        say(note)
     _perform(config, api, writer, (*todo.lock_out, *todo.make), say, options.progress)
     if not writer.is_locked:
         writer.lock()
@@ -190,13 +203,16 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
             raise ManagementError("another command has made the directory meanwhile: run this one again")
     if options.before_write is not None:
         options.before_write(writer)
+    closed = _close_inboxes(config, api, writer, planned, say)
     if planned.is_new:
         say(f"version {version.number} of the directory: {', '.join(planned.changes)}")
         writer.write(version)
         for route in planned.routes:
             say(f"route of {route}")
-    if options.resharding:
-        time.sleep(SETTLE_SECONDS)  # a router that was started meanwhile reads this version and ends
+    if options.resharding or closed:
+        time.sleep(SETTLE_SECONDS)  # the routers read this version; after resharding, one that was started ends
+    if closed:
+        _open_inboxes(config, api, writer, version)
     at_once = (each for each in todo.take_away if not _is_postponed(each))
     _perform(config, api, writer, (*todo.let_in, *at_once), say, options.progress)
     for operation in todo.take_away:
@@ -237,6 +253,11 @@ def _planned(
     if faults := (*directory_faults(config, wanted, before.former if before else (), now), *pack_faults):
         raise TopologyRefused(*faults)
     actual = _read(config, api, (vhost.name for vhost in (*now.vhosts, *wanted.vhosts)))
+    taken = changes(completed(options.file.content, before), wanted) if options.file else ()
+    wanted, blocks = _with_blocks_kept(before, wanted, actual, options)
+    notes = (*(f"into the file: {change}" for change in listed_clients(taken)), *blocks)
+    if faults := tuple(_side_faults(api, writer, actual, changing_sides(before, wanted))):
+        raise TopologyRefused(*faults)
     going = [member for member in _removed_memberships(now.clients, wanted) if actual.vhosts[member.vhost].exists]
     staying = {client.id for client in wanted.clients}
     leaving = tuple(
@@ -263,14 +284,9 @@ def _planned(
         version.content, version.former, digests
     ):  # fmt: skip
         version = before
-    routes = changed_routes(
-        now.routes(config.hub.id),
-        content.routes(config.hub.id),
-        (vhost.perimeter for vhost in now.vhosts),
-        (vhost.perimeter for vhost in content.vhosts),
-    )
+    routes = changed_routes(now.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual, resharding=options.resharding)
-    return Planned(before, wanted, version, todo, kept, leaving, tuple(routes))
+    return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)
 
 
 def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version | None:
@@ -292,7 +308,7 @@ def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version |
 def _read_packs(
     config: Config, wanted: Content, before: Version | None, read: bool
 ) -> tuple[Mapping[str, str], list[object]]:
-    """Return the digest of each model pack, and the faults of the packs and of the use cases that the policy names."""
+    """Return the digest of each model pack, and the faults of the packs and of the directory's use cases."""
     if before is not None and not read:
         return before.pack_digests, []
     packs, digests, faults, models = Packs(config.packs.folder), dict[str, str](), list[object](), set[str]()
@@ -303,7 +319,62 @@ def _read_packs(
             faults += error.faults
         else:
             models |= {case.model for case in pack.manifest.use_cases}
-    return digests, faults or list(use_case_faults(wanted.sharing, models))
+    declined = declined_faults(wanted.clients, models | shipped_use_cases())
+    return digests, faults or [*use_case_faults(wanted.sharing, models), *declined]
+
+
+# ---- the marks `blocked` and `test` ---------------------------------------------------------------
+
+
+def _with_blocks_kept(
+    before: Version | None, wanted: Content, actual: Actual, options: Options
+) -> tuple[Content, list[str]]:
+    """Return `wanted` with the blocks that it may not lift, and a line for each."""
+    if before is None:
+        ids = [each for each in shut_out(actual, wanted) if each != options.unblocks]
+        why = "the directory was lost, and nobody may read its inboxes"
+    else:
+        ids = unblocked(before, wanted) if options.file and options.file.version != before.number else []
+        why = "the file is older than the directory"
+    clients = tuple(replace(client, blocked=True) if client.id in ids else client for client in wanted.clients)
+    lines = [f"{each} stays blocked: {why}; `hubex clients unblock {each}` lets it in" for each in ids]
+    return replace(wanted, clients=clients), lines
+
+
+def _side_faults(api: Management, writer: Writer, actual: Actual, clients: Iterable[Client]) -> Iterable[SettingsFault]:
+    """Yield a fault for each of these clients, whose `test` changes, that has messages in an inbox."""
+    for client in clients:
+        inboxes = inboxes_on_broker(actual, client)
+        counts = ((vhost, inbox, _count_messages(api, writer, vhost, inbox)) for vhost, inbox in inboxes)
+        if held := ", ".join(f"[{vhost}] {inbox} holds {count} messages" for vhost, inbox, count in counts if count):
+            problem = f"`test` changes, but it was a {'test' if client.test else 'real'} client and {held}"
+            yield SettingsFault(f"client {client.id}", problem, "this change once they are read or have expired")
+
+
+def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Planned, say: Say) -> bool:
+    """Close the inboxes of the clients whose `test` changes, and count again. Returns whether there are such clients.
+
+    The plan's count is not enough: a message may have come since, and the API shows an unacknowledged one seconds late.
+    Raises TopologyRefused if there is one; then the inboxes are open again.
+    """
+    before, clients = planned.before, changing_sides(planned.before, planned.version.content)
+    if before is None or not clients:
+        return False
+    for client in clients:
+        say(f"{client.id} is cut off while `test` changes: if this command dies, run it again")
+    actual = _read(config, api, (vhost.name for vhost in before.content.vhosts))
+    _perform(config, api, writer, [each for client in clients for each in closing(actual, client)], lambda _: None)
+    time.sleep(SETTLE_SECONDS)
+    if faults := tuple(_side_faults(api, writer, actual, clients)):
+        _open_inboxes(config, api, writer, before)
+        raise TopologyRefused(*faults)
+    return True
+
+
+def _open_inboxes(config: Config, api: Management, writer: Writer, version: Version) -> None:
+    """Give back the bindings and rights that `_close_inboxes` took, as `version` has them."""
+    todo = plan(config, version, version, _read(config, api, (vhost.name for vhost in version.content.vhosts)))
+    _perform(config, api, writer, (*todo.make, *todo.let_in), lambda _: None)
 
 
 # ---- clients that go ------------------------------------------------------------------------------

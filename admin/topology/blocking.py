@@ -114,7 +114,8 @@ def _mark(config: Config, api: Management, client_id: str, say: Callable[[str], 
         return replace(content, clients=with_blocked(content.clients, client_id, blocked))
 
     action = "clients block" if blocked else "clients unblock"
-    return change(config, api, edit, Options(action, {"client": client_id}, urgent=blocked), say)
+    options = Options(action, {"client": client_id}, urgent=blocked, unblocks="" if blocked else client_id)
+    return change(config, api, edit, options, say)
 
 
 def _check_client(config: Config, api: Management, user: str) -> None:

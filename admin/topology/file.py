@@ -7,9 +7,14 @@ An old file must not undo what others changed. So it has the number of the direc
 from collections.abc import Callable, Collection
 from enum import Enum, auto
 
-from admin.topology.apply import Applied, Edit, Options, change
-from router.broker.management import Management
-from router.core.version import Content, Version, changed_since, completed, content_of, merged, take_entries
+from msgspec.structs import replace
+
+from admin.topology.apply import Applied, Edit, Options, change, version_in_force
+from admin.topology.marks import unblocked
+from admin.topology.merge import Merged, listed_twice, merge, merge_new
+from admin.topology.writer import Writer
+from router.broker.management import Management, ManagementError, management_of
+from router.core.version import Content, Version, completed
 from router.settings.config import Config
 from router.settings.directory_file import (
     DirectoryFile,
@@ -28,32 +33,59 @@ class Others(Enum):
     REFUSE = auto()
     """The file is not applied."""
     TAKE = auto()
-    """They stay, and are written into the file."""
+    """They are merged with the edits in the file, and written into it."""
     REPLACE = auto()
-    """They are undone."""
+    """They are undone, except blocks."""
 
 
 class Outdated(SettingsError):
-    """The file would undo changes of others; `faults` has each of them, with its author and time."""
+    """The file would undo changes of others, or cannot be merged with them. `faults` has each, with author and time."""
 
 
 def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
-    """Return the edit that applies the file. It raises Outdated, and SettingsError when the file has another number of
-    dispatch queues."""
+    """Return the edit that applies the file. It raises Outdated, ManagementError, and SettingsError when the file has
+    another number of dispatch queues."""
 
     def edit(before: Version | None) -> Content:
-        found, wanted = changed_since(before, file.version, file.content), file.content
-        if before is not None and found and others is Others.TAKE:
-            wanted = merged(before, file.version, wanted)
-        elif found and others is Others.REFUSE:
-            advice = "--take puts that into the file, --replace applies the file as it is"
-            raise Outdated(*found, advice, source=f"{config.directory.file} is older than the hub's directory")
+        wanted = file.content
+        if before is not None and file.version != before.number and others is not Others.REPLACE:
+            wanted = _caught_up(config, file, before, others)
         if before is not None and (shards := before.content.shards) != wanted.shards:
             problem = f"is {wanted.shards}, and the hub has {shards}"
             raise SettingsError(SettingsFault("shards", problem, f"{shards}; or `hubex topology reshard`"))
         return wanted
 
     return edit
+
+
+def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others) -> Content:
+    """Return an older file's content with what others changed since. Raises Outdated, ManagementError."""
+    source = f"{config.directory.file} is older than the hub's directory"
+    base = _earlier(config, file.version, now) if file.version else None
+    merged = merge(base, file.content, now) if file.version else merge_new(file.content, now)
+    if file.version and base is None:
+        source += f", which no longer has its version {file.version} to tell who changed what"
+    mine, theirs = completed(file.content, base or now).entries(), merged.content.entries()
+    undone = [each for each in now.changes if mine.get(each.name) != theirs.get(each.name)]
+    if merged.conflicts:
+        advice = (
+            "the file is unchanged: give it the hub's values (or move it away), run `hubex topology apply --take`, and"
+            " edit it again; or --replace applies it as it is"
+        )
+        raise Outdated(*merged.conflicts, *(undone if others is Others.REFUSE else ()), advice, source=source)
+    if mine != theirs and others is Others.REFUSE:
+        raise Outdated(*undone, "--take puts that into the file, --replace applies the file as it is", source=source)
+    if ids := unblocked(now, merged.content):
+        advice = "an older file lets nobody in: run `hubex clients unblock`, or write `blocked = true`"
+        raise Outdated(*(f"{each} is blocked on the hub and not in the file" for each in ids), advice, source=source)
+    return merged.content
+
+
+def _earlier(config: Config, number: int, now: Version) -> Version | None:
+    """Read the version that a file was made from; None if the stream no longer has it, or never had."""
+    with Writer(config, print, alone=False) as broker:
+        broker.lock()
+        return broker.read_earlier(number, now)
 
 
 def read_file(config: Config, others: Others) -> DirectoryFile:
@@ -65,7 +97,11 @@ def read_file(config: Config, others: Others) -> DirectoryFile:
         raise DirectoryFileError(
             SettingsFault(str(path), "does not exist", "--take writes it from the hub's directory")
         )
-    return read_directory_file(path, None)  # the plan names its faults, together with those that only it can see
+    file = read_directory_file(path, None)  # the plan names its faults, together with those that only it can see
+    if twice := listed_twice(file.content):
+        faults = (SettingsFault(name, "is listed more than once", "one table") for name in twice)
+        raise DirectoryFileError(*faults, source=str(path))
+    return file
 
 
 def apply(
@@ -79,13 +115,16 @@ def apply(
 ) -> Applied:
     """Make the file's content the next version, change the broker to fit, and write the version's number
     into the file. Raises DirectoryFileError, Outdated, and what `change` does."""
-    options = Options(force=force, read_packs=True, members=True, progress=progress)
-    with locked(config.directory.file.parent):
-        done = change(config, api, edit_of(config, read_file(config, others), others), options, say)
+    path = config.directory.file
+    with locked(path.parent):
+        file = read_file(config, others)
+        options = Options(force=force, read_packs=True, members=True, file=file, progress=progress)
+        done = change(config, api, edit_of(config, file, others), options, say)
         # Read again, because somebody may have edited it meanwhile. Clients that were kept stay out of the file, so
         # that the next apply tries again to remove them.
-        content = completed(edit_of(config, read_file(config, others), others)(done.before), done.before)
-        write_directory_file(config.directory.file, DirectoryFile(done.version.number, content), config.ids)
+        read, edited = (completed(each.content, done.before) for each in (file, read_file(config, others)))
+        merged = merge(replace(done.version, content=read), edited, replace(done.version, content=done.wanted))
+        _write(config, done.version, merged)
     return done
 
 
@@ -95,18 +134,40 @@ def first_content(config: Config, before: Version | None) -> Content:
 
 
 def follow(config: Config, done: Applied, ids: Collection[str], tell: Callable[[str], None]) -> None:
-    """Write what a command changed of the clients `ids` into the file too. Other edits in the file stay. `tell` gets
-    the reason when the file cannot be written; the change is in force all the same."""
-    path, rules = config.directory.file, config.ids
+    """Bring the file to the version that a command wrote about the entries `ids`. Edits that are not applied yet stay.
+
+    `tell` gets the reason when the file cannot be merged or written; the change is in force all the same.
+    """
+    path, version = config.directory.file, done.version
     try:
         with locked(path.parent):
-            file = read_directory_file(path, rules) if path.exists() else None
-            if file is None:
-                number, content = done.version.number, content_of(done.version)
+            if done.before is None or not path.exists():
+                write_directory_file(path, DirectoryFile(version.number, version.content), config.ids)
+                return
+            file = read_file(config, Others.TAKE)
+            if file.version == done.before.number:
+                merged = merge(done.before, file.content, version)
+            elif file.version > version.number and _is_overtaken(config, file):
+                return
             else:
-                is_current = done.before is None or file.version == done.before.number
-                number = done.version.number if is_current else file.version
-                content = take_entries(file.content if done.before else done.wanted, ids, done.version)
-            write_directory_file(path, DirectoryFile(number, content), rules)
-    except (SettingsError, OSError) as error:
+                merged = Merged(_caught_up(config, file, version, Others.TAKE), ())
+            _write(config, version, merged)
+    except (SettingsError, ManagementError, OSError) as error:
         tell(f"{path} does not say so yet ({error}): once that is mended, `hubex topology apply --take` writes it")
+        return
+    mine, theirs = merged.content.entries(), version.content.entries()
+    for name in (each for each in ids if mine.get(each) != theirs.get(each)):
+        tell(f"{path} has an edit of {name} that is not applied yet: see `hubex topology plan`")
+
+
+def _is_overtaken(config: Config, file: DirectoryFile) -> bool:
+    """Return whether a file with a higher number is this hub's: a later command has brought it up to date already."""
+    now = version_in_force(config, management_of(config))
+    return now is not None and file.version <= now.number
+
+
+def _write(config: Config, version: Version, merged: Merged) -> None:
+    """Write the file as one of this version. Raises Outdated for conflicts, and as `write_directory_file`."""
+    if merged.conflicts:
+        raise Outdated(*merged.conflicts, source=f"version {version.number} is in force, and the file has other edits")
+    write_directory_file(config.directory.file, DirectoryFile(version.number, merged.content), config.ids)

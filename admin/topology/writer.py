@@ -17,7 +17,7 @@ from msgspec import Struct
 from pamqp.commands import Basic
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, ignore, own_url
-from router.broker.directory_reader import ANSWER_SECONDS, last_version
+from router.broker.directory_reader import ANSWER_SECONDS, earlier_version, last_version
 from router.broker.management import ManagementError
 from router.core.version import Version
 from router.errors import BrokerError
@@ -76,6 +76,10 @@ class Writer:
         """Return the version in force, or None. An empty stream, as after a restore of the broker's definitions, takes
         30 s to detect."""
         return self._do(self._last(self._config.hub.vhost))
+
+    def read_earlier(self, number: int, last: Version) -> Version | None:
+        """Return the version with this number, or None if the stream does not have it before `last`."""
+        return self._do(self._earlier(self._config.hub.vhost, number, last))
 
     def write(self, version: Version) -> None:
         """Write a version; return when a majority of the stream's replicas has stored it."""
@@ -152,6 +156,11 @@ class Writer:
                 if depth is None or depth.ready:
                     raise
                 return None
+
+    async def _earlier(self, vhost: str, number: int, last: Version) -> Version | None:
+        channel = await self._links[vhost].plain_channel()
+        async with broker_errors():
+            return await earlier_version(channel, number, last)
 
     async def _publish(self, vhost: str, body: bytes) -> None:
         most = self._config.delivery.max_message_bytes

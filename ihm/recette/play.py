@@ -14,7 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from client.acknowledge import RECEIVED, answer_to
-from client.connect import ClientError, Login, client_login, connected, directory_in_force, refusals
+from client.connect import ClientError, Login, as_in_force, client_login, connected, directory_in_force, refusals
 from client.inboxes import Inboxes
 from client.messages import summary
 from client.receive import GHOST_HEARTBEATS
@@ -98,11 +98,14 @@ class Editor:
         await asyncio.gather(*work, self._send_what_is_awaited(own))
 
     async def _read(self, client: Client, vhost: str) -> None:
-        login = client_login(self._config, client.id, vhost, "hubex recette play")
+        login = client_login(self._config, client, vhost, "hubex recette play")
         retries = Retries(self._tell, for_ever=True, ghost_seconds=GHOST_HEARTBEATS * login.heartbeat_seconds)
 
         async def read() -> None:
-            async with connected(login) as connection, Inboxes(connection, login, client) as inboxes:
+            async with (
+                connected(login) as connection,
+                Inboxes(connection, login, await as_in_force(self._config, client)) as inboxes,
+            ):
                 async with refusals(login):
                     self._channels[vhost] = await connection.channel(), login
                 retries.connected()

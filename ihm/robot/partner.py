@@ -17,7 +17,16 @@ import orjson
 from aiormq.abc import AbstractChannel
 
 from client.acknowledge import answer_to
-from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, client_login, connected, refusals
+from client.connect import (
+    RPC_TIMEOUT_SECONDS,
+    BrokerRefusal,
+    ClientError,
+    Login,
+    as_in_force,
+    client_login,
+    connected,
+    refusals,
+)
 from client.inboxes import Inboxes, LongSilence, Received
 from client.messages import Summary, summary, use_case_of
 from client.send import kind_of, publish
@@ -147,12 +156,13 @@ class Robots:
         ]
 
     async def _play(self, robot: Party) -> None:
+        config = self._parties.config
         while True:
             try:
-                login = client_login(self._parties.config, robot.client.id, robot.vhost)
+                login = client_login(config, robot.client, robot.vhost)
                 async with (
                     connected(login) as connection,
-                    Inboxes(connection, login, robot.client, PREFETCH) as inboxes,
+                    Inboxes(connection, login, await as_in_force(config, robot.client), PREFETCH) as inboxes,
                 ):
                     async with refusals(login):
                         self._channels[robot.name] = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), login

@@ -4,6 +4,7 @@ The last version is in force. It stays in force while the broker is away, and wh
 """
 
 import asyncio
+import contextlib
 import ssl
 from collections.abc import Callable
 from typing import Final
@@ -29,8 +30,8 @@ ANSWER_SECONDS: Final = 30.0
 decode: Final = msgspec.json.Decoder(Version).decode
 
 
-async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None]) -> None:
-    """Call `take` with the last version now, and with each new one when it comes. Raises what aiormq does."""
+async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None], offset: str = "last") -> None:
+    """Call `take` with each version from the "last" or "first" one on, as they come. Raises what aiormq does."""
 
     async def taken(message: DeliveredMessage) -> None:
         take(message.body)
@@ -38,7 +39,7 @@ async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None]) -> 
         await channel.basic_ack(message.delivery_tag)
 
     await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
-    arguments: dict[str, FieldValue] = {"x-stream-offset": "last"}
+    arguments: dict[str, FieldValue] = {"x-stream-offset": offset}
     await channel.basic_consume(DIRECTORY, taken, arguments=arguments, timeout=RPC_TIMEOUT_SECONDS)
 
 
@@ -63,6 +64,23 @@ async def last_version(channel: AbstractChannel) -> Version:
         return decode(bodies[-1])
     except msgspec.DecodeError:
         raise BrokerError(UNREADABLE) from None
+
+
+async def earlier_version(channel: AbstractChannel, number: int, last: Version) -> Version | None:
+    """Find a version in the stream, which keeps some hundred. Return None if `last` comes first.
+
+    Raises aiormq's errors, and TimeoutError after 30 s.
+    """
+    found: asyncio.Future[Version] = asyncio.get_running_loop().create_future()
+
+    def take(body: bytes) -> None:
+        with contextlib.suppress(msgspec.DecodeError):
+            if not found.done() and ((version := decode(body)).number == number or version == last):
+                found.set_result(version)
+
+    await subscribe(channel, take, "first")
+    version = await asyncio.wait_for(found, ANSWER_SECONDS)
+    return version if version.number == number else None
 
 
 class DirectoryLink(PersistentLink):

@@ -45,7 +45,7 @@ def name_of(entry: Entry) -> str:
         case Listing():
             return f"listing {entry.id}"
         case PartnerLink():
-            return f"link {entry.client} ({entry.vhost})"
+            return f"link {entry.name}"
     return SHARING if isinstance(entry, Policy) else SHARDS
 
 
@@ -114,8 +114,8 @@ class Change(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Former(Struct, frozen=True, forbid_unknown_fields=True):
-    """A client as it was until `until`, when it was removed, taken off a vhost, or given another naming. What it had
-    sent is still delivered and reported; its queues stay until they are empty and nothing can come any more."""
+    """A client as it was until `until`, when it was removed, taken off a vhost, or given another naming or key. What
+    it had sent is still delivered and reported; its queues stay until they are empty and nothing can come any more."""
 
     client: Client
     until: datetime
@@ -162,31 +162,6 @@ def completed(wanted: Content, before: Version | None) -> Content:
     known = {client.id: client for client in content_of(before).clients}
     clients = (with_routes_kept(client, known.get(client.id), wanted.vhosts) for client in wanted.clients)
     return replace(wanted, clients=tuple(clients))
-
-
-def changed_since(version: Version | None, base: int, wanted: Content) -> tuple[Change, ...]:
-    """Return the changes after version `base` that `wanted`, which was made from it, would undo.
-
-    A base that is newer than the version is another hub's, or that of a lost directory: then all changes count.
-    """
-    if version is None:
-        return ()
-    if base > version.number:
-        base = 0
-    now, then = version.content.entries(), completed(wanted, version).entries()
-    return tuple(each for each in version.changes if each.number > base and now.get(each.name) != then.get(each.name))
-
-
-def merged(version: Version, base: int, wanted: Content) -> Content:
-    """Return `wanted` with all that others changed since its base."""
-    return take_entries(wanted, {change.name for change in changed_since(version, base, wanted)}, version)
-
-
-def take_entries(wanted: Content, theirs: Collection[str], version: Version) -> Content:
-    """Return `wanted`, with the entries named in `theirs` as the version has them."""
-    now, then = version.content.entries(), wanted.entries()
-    chosen = (now.get(name) if name in theirs else then.get(name) for name in then | now)
-    return Content.of(entry for entry in chosen if entry is not None)
 
 
 def changes(before: Content, after: Content) -> tuple[str, ...]:
@@ -274,7 +249,7 @@ def _did(before: Entry | None, after: Entry | None) -> ChangeKind | None:
 
 
 def _leaves_queues(before: Client, after: Entry | None) -> bool:
-    """Return whether the broker has queues of the client that it will not have any more."""
-    return (
-        not isinstance(after, Client) or after.naming is not before.naming or bool({*before.vhosts} - {*after.vhosts})
-    )
+    """Return whether the broker has queues or keys of the client that it will not have any more."""
+    if not isinstance(after, Client):
+        return True
+    return after.publish_keys != before.publish_keys or bool({*before.vhosts} - {*after.vhosts})

@@ -46,7 +46,7 @@ def edit_text(text: str, before: Content, after: Content, version: int) -> str:
             elif entry not in getattr(before, field.name):  # else it stands in an inline list
                 tables.append(_table(kind, entry))
     if before.sharing != after.sharing:
-        others = list(_policy_tables(after.sharing))
+        others = [next((old for old in others if _says_same(old, new)), new) for new in _policy_tables(after.sharing)]
     return "\n".join(part.strip("\n") + "\n" for part in (head, *tables, *others) if part.strip())
 
 
@@ -135,6 +135,13 @@ def _literal(value: Any) -> str:
         return f"[{', '.join(_literal(item) for item in value)}]"
     # A JSON string is a TOML string too, except for DEL, which TOML wants escaped.
     return json.dumps(str(value), ensure_ascii=False).replace("\x7f", "\\u007F")
+
+
+def _says_same(piece: str, other: str) -> bool:
+    try:
+        return tomllib.loads(piece) == tomllib.loads(other)
+    except tomllib.TOMLDecodeError:
+        return False
 
 
 def _policy_tables(policy: Policy) -> Iterator[str]:

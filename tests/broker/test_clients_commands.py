@@ -126,7 +126,7 @@ def test_no_file_and_no_broken_one_keeps_a_command_from_working(site: Site, text
     else:
         assert site.directory.read_text() == text
         site.directory.unlink()
-        assert site.done("topology", "apply", "--take") == ["nothing to change"]
+        assert all(line.startswith("into the file: ") for line in site.done("topology", "apply", "--take"))
         assert [client.id for client in read_directory(site.directory)] == [A, NEW]
 
 

@@ -76,13 +76,11 @@ def test_of_ten_changes_at_once_from_two_folders_none_is_lost(site: Site, sites:
     assert site.version().number == first + 10 and sorted(site.clients()) == wanted
     assert {name.partition(".")[0] for name in site.queues()} == {"a", "b", *wanted}
 
-    for where, own, others in ((site, "s", "o"), (other, "o", "s")):
+    for where, own in ((site, "s"), (other, "o")):
         there = {client.id.removeprefix(PREFIX) for client in read_directory(where.directory)}
         assert {name for name in wanted if name[0] == own} <= there, "each file has what its own commands did"
-        told = where.refused("topology", "apply")
-        assert f"{PREFIX}{others}0 was added since by " in told and " UTC" in told
-    for where in (site, other):
-        assert where.done("topology", "apply", "--take") == ["nothing to change"]
+        where.done("topology", "apply", "--take")
+        assert site.version().number == first + 10
         assert sorted(client.id.removeprefix(PREFIX) for client in read_directory(where.directory)) == wanted
         assert where.done("topology", "plan") == ["nothing to change"]
 
@@ -112,7 +110,7 @@ def test_an_old_file_is_refused_takes_what_others_did_or_replaces_it(site: Site,
         site.directory.write_text(text)
         for command in ("plan", "apply"):
             told = site.refused("topology", command)
-            assert f"{A} was changed since by " in told and f"{PREFIX}c was added since by " in told and B not in told
+            assert A in told and f"{PREFIX}c" in told and " changed " in told and " UTC" in told and B not in told
         assert site.directory.read_text() == text and site.version().number == first + 2
     site.directory.write_text(f'{old}\n# mine\n[[client]]\nid = "{PREFIX}mine"\n')
     assert site.done("topology", "plan", "--take") == site.done("topology", "plan", "--take") != []
@@ -121,7 +119,7 @@ def test_an_old_file_is_refused_takes_what_others_did_or_replaces_it(site: Site,
     assert "# mine" in site.directory.read_text() and site.done("topology", "plan") == ["nothing to change"]
     site.directory.write_text(old)
     site.done("topology", "apply", "--replace")
-    assert site.clients() == ["a", "b"] and not site.version().content.clients[0].blocked
+    assert site.clients() == ["a", "b"] and site.version().content.clients[0].blocked
 
 
 def test_what_is_written_into_the_file_while_it_is_applied_stays(site: Site) -> None:
@@ -179,7 +177,7 @@ def test_a_command_from_a_folder_that_knows_one_vhost_alone_keeps_the_other(site
     assert tuple(vhost.name for vhost in both.version().content.vhosts) == both.vhosts
     assert both.clients() == ["a", "b", "c"] and set(both.rights("a")) == set(both.vhosts)
     assert f"{PREFIX}c was added since" in both.refused("topology", "apply")
-    assert f"vhost {VHOST} 2 was added since" in one.refused("topology", "apply")
+    assert one.done("topology", "plan") == ["nothing to change"], "its file has got the other vhost too"
 
 
 def test_a_vhost_is_added_while_a_client_goes(site: Site) -> None:

@@ -22,15 +22,20 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         # Vhosts, queues, users and rights. It waits for the broker, and says so. `--take`: after the loss of the
-        # volume, the directory on the broker is newer than the first one.
+        # volume, the directory on the broker is newer than the first one; where the two differ, the first one goes.
         - name: topology
           image: hubex
           command:
             - sh
             - -ec
             - |
-              [ -s clients.toml ] || cat /etc/hubex/first-directory.toml >clients.toml
-              until HUBEX_OPERATOR=pod-start hubex topology apply --take; do sleep 5; done
+              first=/etc/hubex/first-directory.toml
+              until
+                [ -s clients.toml ] || cat $first >clients.toml
+                HUBEX_OPERATOR=pod-start hubex topology apply --take || {
+                  cmp -s $first clients.toml && rm clients.toml && HUBEX_OPERATOR=pod-start hubex topology apply --take
+                }
+              do sleep 5; done
           workingDir: &data /var/lib/hubex
           env: &environment
             - {name: HUBEX_CONFIG, value: /etc/hubex/hubex.toml}

@@ -11,18 +11,15 @@ from router.core.sharing import Policy, SharingRule
 from router.core.version import (
     FORMER_SECONDS,
     REMOVALS_KEPT,
-    SHARING,
     ChangeKind,
     Content,
     Former,
     NotPossible,
     Version,
-    changed_since,
     changes,
     completed,
     content_of,
     is_due,
-    merged,
     next_version,
     with_blocked,
 )
@@ -72,37 +69,6 @@ def test_of_removals_only_the_last_are_remembered() -> None:
 def test_another_order_of_the_clients_is_no_other_directory() -> None:
     first = version(A, B, C)
     assert version(C, NEW, A, B, after=first).content.clients == (A, B, C, NEW)
-
-
-# ---- others ---------------------------------------------------------------------------------------
-
-
-def test_what_others_did_is_what_a_file_would_undo() -> None:
-    first = version(A, B)
-    now = version(A, replace(B, editor="theirs"), C, after=first)
-    mine = content(replace(A, editor="mine"), B)
-    assert [change.name for change in changed_since(now, 1, mine)] == [B.id, C.id]
-    assert merged(now, 1, mine).clients == (replace(A, editor="mine"), replace(B, editor="theirs"), C)
-    assert changed_since(now, 2, mine) == () and merged(now, 2, mine) == mine
-    assert changed_since(None, 0, mine) == ()
-
-
-def test_a_client_that_others_removed_is_gone_and_one_that_the_file_removes_too_no_matter() -> None:
-    now = version(A, after=version(A, B, C))
-    assert [change.name for change in changed_since(now, 1, content(A, B))] == [B.id]
-    assert merged(now, 1, content(A, B)).clients == (A,)
-
-
-def test_a_policy_that_others_changed_stays_theirs() -> None:
-    first = version(A)
-    theirs = version(A, after=first, sharing=Policy(rule=(RULE,)))
-    assert [change.name for change in changed_since(theirs, 1, content(A, B))] == [SHARING]
-    assert merged(theirs, 1, content(A, B)) == content(A, B, sharing=Policy(rule=(RULE,)))
-
-
-def test_a_base_that_the_hub_never_had_tells_nothing() -> None:
-    """A file of another hub, or of a directory that was lost."""
-    assert [change.name for change in changed_since(version(A), 40, Content())] == ["vhost v", A.id]
 
 
 # ---- who has left something -----------------------------------------------------------------------

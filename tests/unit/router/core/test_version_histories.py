@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from router.core.clients import Client, Naming, Ordering
 from router.core.sharing import Policy, SharingRule
-from router.core.version import Content, Version, changed_since, changes, merged, next_version
+from router.core.version import Content, Version, changes, next_version
 from router.core.vhosts import HEALTH, Vhost
 from tests.unit.admin.topology.support import LINK
 
@@ -70,25 +70,6 @@ def test_a_change_is_that_of_the_last_version_in_which_it_says_something_else(hi
 def test_a_version_is_read_as_it_was_written(history: list[Content]) -> None:
     last = written(history)[-1]
     assert msgspec.json.decode(msgspec.json.encode(last), type=Version) == last
-
-
-# ---- what others changed ---------------------------------------------------------------------------
-
-
-@given(histories, contents, st.data())
-def test_a_merge_undoes_nobodys_change_and_keeps_all_else(
-    history: list[Content], wanted: Content, data: st.DataObject
-) -> None:
-    now = written(history)[-1]
-    base = data.draw(st.integers(0, len(history)))
-    since = {change.name for change in now.changes if change.number > base}
-    theirs = {change.name for change in changed_since(now, base, wanted)}
-    assert theirs == {name for name in since if history[-1].entries().get(name) != wanted.entries().get(name)}
-    made = merged(now, base, wanted)
-    assert changed_since(now, base, made) == ()
-    for name in names_in(wanted, *history):
-        assert made.entries().get(name) == (history[-1] if name in since else wanted).entries().get(name)
-    assert len({client.id for client in made.clients}) == len(made.clients)
 
 
 # ---- who was on the hub ----------------------------------------------------------------------------
