@@ -1,5 +1,6 @@
 """`hubex ihm`: the test interface, and who is invited to it."""
 
+import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
@@ -97,7 +98,7 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
     authority, now = authority_of(None, settings), datetime.now(UTC)
     issued = {each.serial: each for each in authority.issued()} if authority.exists() else {}
     served_folder = Path(settings.directory.clients_certificates).resolve()
-    exposed: dict[str, bool] = {}  # client -> whether `hubex pki` issued all that it must revoke
+    exposed: dict[str, list[str | None]] = {}  # client -> the logins to revoke; None: `hubex pki` did not issue it
     yield "This guest downloaded these certificates, with their private keys:"
     for key in keys:
         known = issued.get(key.serial)
@@ -105,13 +106,14 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
         yield f"  {key.client}"
         yield f"    serial {key.serial}{' (revoked or expired)' if is_over else ''}"
         if not is_over:
-            exposed[key.client] = known is not None and exposed.get(key.client, True)
+            exposed.setdefault(key.client, []).append(known and known.name)
     if exposed:
         yield "A key logs in to the broker until its certificate is revoked. To end that:"
-        for client, is_own in exposed.items():
-            if is_own:
-                yield f"  hubex pki revoke {client}"
-                yield f"  hubex pki issue {client}"
+        for client, logins in exposed.items():
+            if is_own := all(logins):
+                for login in dict.fromkeys(map(shlex.quote, filter(None, logins))):
+                    yield f"  hubex pki revoke {login}"
+                    yield f"  hubex pki issue {login}"
             else:
                 yield f"  hubex clients block {client}"
                 yield "  # revoke it in your PKI, and give each broker node the new revocation list"

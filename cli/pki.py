@@ -10,7 +10,7 @@ from typing import Annotated
 
 import typer
 
-from admin.topology.blocking import NoClient, block
+from admin.topology.blocking import NoClient, block, clients_by_login
 from admin.topology.lockout import lock_out
 from cli.app import add_group
 from cli.parts.authority import authority_of
@@ -34,7 +34,7 @@ Folder = Annotated[
     Path | None,
     typer.Option(help="The authority's folder.", show_default="that of broker.ca_file if its books are there, or pki"),
 ]
-Name = Annotated[str, typer.Argument(metavar="CLIENT", help="The client's id, which is its CN and its broker user.")]
+Name = Annotated[str, typer.Argument(metavar="LOGIN", help="The CN: a client's id, or one of its `logins`.")]
 
 
 def register(app: typer.Typer) -> None:
@@ -61,7 +61,7 @@ def init(folder: Folder = None, config: ConfigFile = None) -> None:
 
 
 def issue(
-    client: Name,
+    login: Name,
     folder: Folder = None,
     host: Annotated[
         list[str] | None, typer.Option(help="Of a server: a name or address that clients reach it by. Repeatable.")
@@ -70,12 +70,12 @@ def issue(
 ) -> None:
     """Make a certificate and its key, in one file: a client's, or with --host a server's."""
     with _failing():
-        file = authority_of(folder, settings_of(config)).issue(client, tuple(host or ()))
+        file = authority_of(folder, settings_of(config)).issue(login, tuple(host or ()))
     say(str(file))
 
 
 def renew(
-    client: Annotated[str, typer.Argument(metavar="[CLIENT]", help="Whose certificate; nobody's with an option.")] = "",
+    login: Annotated[str, typer.Argument(metavar="[LOGIN]", help="Whose certificate; nobody's with an option.")] = "",
     folder: Folder = None,
     ca: Annotated[bool, typer.Option("--ca", help="A new authority, beside the one before it.")] = False,
     lists: Annotated[bool, typer.Option("--lists", help="The authority's revocation lists.")] = False,
@@ -83,7 +83,7 @@ def renew(
 ) -> None:
     """Replace a certificate and its key; the one before stays valid to its end. The hub shows the new one from its next
     connection on, the broker within five seconds."""
-    if ca + lists + bool(client) != 1:
+    if ca + lists + bool(login) != 1:
         fail("give either a client or --ca or --lists")
     with _failing():
         authority = authority_of(folder, settings_of(config))
@@ -93,20 +93,20 @@ def renew(
             authority.renew_lists()
             say(f"{authority.crl_folder} is new")
         else:
-            say(str(authority.renew(client)))
+            say(str(authority.renew(login)))
 
 
 def revoke(
-    client: Annotated[str, typer.Argument(metavar="[CLIENT]", help="Whose certificates; nobody's with --ca.")] = "",
+    login: Annotated[str, typer.Argument(metavar="[LOGIN]", help="Whose certificates; nobody's with --ca.")] = "",
     folder: Folder = None,
     config: ConfigFile = None,
     ca: Annotated[bool, typer.Option("--ca", help="Trust none but the newest authority.")] = False,
 ) -> None:
-    """Revoke a client's certificates, and block it (`hubex clients block`): no rights, no connections, at once.
+    """Revoke a login's certificates, and block each client that it acts for (`hubex clients block`).
 
-    A certificate of another authority is that one's to revoke; the client is blocked all the same.
+    A certificate of another authority is that one's to revoke; the clients are blocked all the same.
     """
-    if ca == bool(client):
+    if ca == bool(login):
         fail("give either a client or --ca")
     with _failing():
         loaded = settings_of(config)
@@ -116,23 +116,40 @@ def revoke(
             say(f"trusted no more: {', '.join(gone) or 'none was left'}; give everybody {authority.bundle}")
             return
         # Blocking comes first: it works on a full disk. The certificates are revoked whatever the broker answers.
-        refused: NotPossible | None = None
-        blocked = True
-        try:
-            block(loaded, management_of(loaded), client, say)
-        except NotPossible as error:
-            refused = error
-        except (SettingsError, ManagementError) as error:
-            blocked = False
-            tell(f"{client} is not blocked: {error}")
-        count = authority.revoke(client)
+        blocked, is_client = _block_clients_of(loaded, login)
+        count = authority.revoke(login)
         done = f"{count} certificates revoked" if count else "no certificate was left to revoke"
-        say(f"{client}: {done}, {authority.crl_folder} is new")
-        if isinstance(refused, NoClient):
-            closed = len(lock_out(management_of(loaded), client))
-            say(f"{client}: no rights on the broker, {closed} connections closed")
+        say(f"{login}: {done}, {authority.crl_folder} is new")
+        if not is_client:
+            closed = len(lock_out(management_of(loaded), login))
+            say(f"{login}: no rights on the broker, {closed} connections closed")
     if not blocked:
         raise typer.Exit(2)
+
+
+def _block_clients_of(config: Config, login: str) -> tuple[bool, bool]:
+    """Block the clients that a login acts for, or else the client of that name. Return whether none was left out, and
+    False if the name is that of another broker user."""
+    try:
+        api = management_of(config)
+        served = clients_by_login(api)
+    except (SettingsError, ManagementError) as error:
+        tell(f"{login} is not blocked: {error}")
+        return False, True
+    blocked = True
+    for client_id in sorted(served.get(login) or [login]):
+        if others := sorted(other for other, ids in served.items() if client_id in ids and other != login):
+            tell(f"{client_id} also logs in as {', '.join(others)}: that is not revoked")
+        try:
+            block(config, api, client_id, say)
+        except NoClient:
+            return blocked, False
+        except NotPossible:
+            pass  # not in the directory, so no apply gives it rights
+        except (SettingsError, ManagementError) as error:
+            blocked = False
+            tell(f"{client_id} is not blocked: {error}")
+    return blocked, True
 
 
 def list_(folder: Folder = None, config: ConfigFile = None) -> None:
@@ -163,23 +180,23 @@ def check_(
 ) -> None:
     """Check certificates: show their use, their expiry and every fault. Exit code 1 if one has a fault.
 
-    A client's CN must be in the clients directory, or one of the hub's own users.
+    A client's CN must be a login of the directory, or one of the hub's own users.
     """
     now = datetime.now(UTC)
     with _failing():
         loaded = settings_of(config)
         ca_file = _trusted(ca, loaded)
         trusted = read_certificates(ca_file)
-        client_ids = _client_ids(loaded)
-    if client_ids is not None:
-        client_ids.update(loaded.own_users)
+        logins = _logins(loaded)
+    if logins is not None:
+        logins.update(loaded.own_users)
     else:
         say(f"{loaded.directory.file} is not there: no CN is looked up", err=True)
     lists = ca_file.parent / "crl"
     wrong = False
     for file in files:
         try:
-            found = check(read_certificates(file), trusted, client_ids, now, lists if lists.is_dir() else None)
+            found = check(read_certificates(file), trusted, logins, now, lists if lists.is_dir() else None)
             faults = [*found.faults, *_file_faults(file, ca_file)]
             say(_summary(file, found))
         except PkiError as error:
@@ -229,11 +246,11 @@ def _trusted(option: Path | None, config: Config) -> Path:
     return option or Path(config.broker.ca_file)
 
 
-def _client_ids(config: Config) -> set[str] | None:
+def _logins(config: Config) -> set[str] | None:
     directory = config.directory
     if not directory.file.exists():
         return None
-    return {client.id for client in read_directory(directory.file, config.ids)}
+    return {login for client in read_directory(directory.file, config.ids) for login in client.users}
 
 
 def _file_faults(file: Path, ca_file: Path) -> Iterator[str]:

@@ -117,7 +117,7 @@ async def send(
     retries = Retries(say)
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost))
     chosen = kind_of(summary(body), kind)
-    login = client_login(config, client_id, directory.vhost, connection_name)
+    login = client_login(config, client, directory.vhost, connection_name)
 
     async def once() -> Sent:
         async with connected(login) as connection:

@@ -98,7 +98,7 @@ class Overview:
         calls = find_calls(content, broker, inboxes) if is_known else None
         acknowledging = {client.id for client in content.clients if client.acknowledges}
         days = {day.client: day for day in summary.clients} if summary else {}
-        connected = {user for vhost, user in broker.connected if content.vhost(vhost)}
+        connected = {client_id for _, client_id in broker.connected}
         return Figures(
             time.time(),
             passing,
@@ -124,7 +124,8 @@ class Overview:
             queues = [queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)]
         except ManagementError as error:
             return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable))
-        return BrokerView(frozenset(connected), tuple(queues))
+        cut = (link.name for link in content.links if link.sends and (link.vhost, link.client) not in connected)
+        return BrokerView(frozenset(connected), tuple(queues), not_sending=frozenset(cut))
 
 
 def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:

@@ -22,7 +22,7 @@ def facts(config: Config, party: Party, robot: str) -> list[tuple[str, str]]:
     return [
         ("address", broker.public_address or host_and_port(broker.host, broker.port)),
         ("vhost", party.vhost),
-        ("user", client.id),
+        *(("user", login) for login in client.users),
         ("exchange", names.ENTRANCE),
         *((f"key_{kind}", publish_key(client, kind)) for kind in names.KINDS),
         *((f"queue_{kind}", client.inbox(kind)) for kind in names.KINDS),
@@ -46,7 +46,7 @@ def connected_and_reading(config: Config, party: Party) -> tuple[str, int]:
 
     Without the management API, nothing is proven: ("", 0).
     """
-    own = [each for each in software_connections(config, party.client.id) or () if each.vhost == party.vhost]
+    own = [each for each in software_connections(config, party.client) or () if each.vhost == party.vhost]
     if not own or (api := monitor_api(config)) is None:
         return "", 0
     own_names, readers = {each.name for each in own}, 0

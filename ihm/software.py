@@ -1,10 +1,11 @@
-"""Asks the broker whether a client's own software is connected: whatever logs in as the client, and is not the page."""
+"""Asks the broker whether a client's own software is connected: whatever has one of its logins, and is not the page."""
 
 from typing import Final
 
 from msgspec import Struct
 
 from router.broker.management import ManagementError, monitor_api
+from router.core.clients import Client
 from router.settings.config import Config
 
 PAGE_CONNECTION_NAME: Final = "hubex ihm page"
@@ -20,7 +21,7 @@ class Connection(Struct, frozen=True):
     has_tls: bool
 
 
-def software_connections(config: Config, client_id: str) -> list[Connection] | None:
+def software_connections(config: Config, client: Client) -> list[Connection] | None:
     """Return the connections of a client's software, or None if the broker cannot be asked. Blocks."""
     if (api := monitor_api(config)) is None:
         return None
@@ -31,7 +32,7 @@ def software_connections(config: Config, client_id: str) -> list[Connection] | N
     found = []
     for each in listed:
         said = each.get("client_properties") or {}
-        if each.get("user") == client_id and said.get("connection_name") != PAGE_CONNECTION_NAME:
+        if each.get("user") in client.users and said.get("connection_name") != PAGE_CONNECTION_NAME:
             words = " ".join(str(said[key])[:80] for key in ("connection_name", "product", "version") if said.get(key))
             found.append(Connection(each.get("name", ""), each.get("vhost", ""), words or "?", bool(each.get("ssl"))))
     return found

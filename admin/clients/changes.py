@@ -22,10 +22,11 @@ class Wanted(Struct, frozen=True):
     format: Format | None = None
     naming: Naming | None = None
     test: bool = False
+    logins: tuple[str, ...] = ()
 
 
 def with_client(content: Content, wanted: Wanted) -> Content:
-    """Return the content with this client added, or changed when it exists: editor, format, further vhosts.
+    """Return the content with this client added, or changed when it exists: editor, format, further vhosts and logins.
 
     Raises NotPossible for a change of naming, which would replace its queues, and for making a real client a test one.
     """
@@ -33,7 +34,7 @@ def with_client(content: Content, wanted: Wanted) -> Content:
     known = next((client for client in clients if client.id == wanted.id), None)
     if known is None:
         naming = wanted.naming or Naming.IN_OUT
-        new = Client(wanted.id, wanted.editor, naming, wanted.format, wanted.test)
+        new = Client(wanted.id, wanted.editor, naming, wanted.format, wanted.test, logins=wanted.logins)
         return replace(content, clients=(*clients, _with_vhosts(new, wanted.vhosts, content)))
     if wanted.naming not in (None, known.naming):
         raise NotPossible(
@@ -47,6 +48,8 @@ def with_client(content: Content, wanted: Wanted) -> Content:
         )
     form = known.format if wanted.format in (None, known.wire_format) else wanted.format
     updated = replace(known, editor=wanted.editor or known.editor, format=form)
+    if further := [login for login in wanted.logins if login not in known.users]:
+        updated = replace(updated, logins=(*known.users, *further))
     updated = _with_vhosts(updated, wanted.vhosts, content)
     return replace(content, clients=tuple(updated if client is known else client for client in clients))
 

@@ -38,7 +38,7 @@ def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) 
     facts = [
         ("address", broker.public_address or host_and_port(broker.host, broker.port)),
         ("vhost", vhost),
-        ("user", f"{client.id}, by {login}"),
+        *(("user", f"{user}, by {login}") for user in client.users),
         ("publish to", f"exchange {names.ENTRANCE}, persistent, content_type {content_type}, UTF-8"),
         *((f"  {kind}", f"key {publish_key(client, kind)}  ({_KINDS[kind]})") for kind in names.KINDS),
         (
@@ -70,7 +70,7 @@ def sheet_with_sample(
     The sample is addressed to the client itself, or for a partner hub to a client of the hub's own force.
     """
     client = directory.by_id[client_id]
-    own = [other.id for other in directory.clients if other.id.startswith(directory.force)]
+    own = [other.id for other in directory.clients if other.is_of(directory.force)]
     recipient = client.id if client.id in own else next(iter(own), "")
     return sheet(
         config, directory.vhost, client, sample_for(client, recipient, pack, unique, now) if recipient else None

@@ -13,8 +13,9 @@ from msgspec import Struct
 
 from client.messages import printable
 from router.broker.management import Management
-from router.broker.monitor import Monitor
+from router.broker.monitor import BY_THE_BROKER, Monitor
 from router.core.clients import Client
+from router.core.links import shovels_of
 from router.core.version import Content
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
@@ -51,7 +52,7 @@ class State(Struct, frozen=True):
 
 def read_states(api: Management, content: Content, now: datetime) -> list[State]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
-    links = tuple(link_states(content.links, Monitor(api)))
+    links = tuple(link_states(shovels_of(content), Monitor(api)))
     # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
     connections = api.get("connections")
     return [
@@ -71,7 +72,8 @@ def states_of(
 ) -> list[State]:
     """Build the states of one vhost from the management API's lists: a row for each connection, oldest first.
 
-    A link's six connections make one row.
+    A connection of a shared login has a row for each of its clients. A link's connections make one row.
+    The partner of a link that runs one way connects too, like any client.
     """
     depths = {queue["name"]: queue.get("messages") for queue in queues}
     linked = {state.link.client: state for state in links if state.link.vhost == vhost}
@@ -81,11 +83,14 @@ def states_of(
             continue
         counts = [depths.get(inbox) for inbox in client.inboxes]
         waiting = None if None in counts else sum(count for count in counts if count is not None)
-        own = [each for each in connections if (each.get("user"), each.get("vhost")) == (client.id, vhost)]
+        logins = () if client.blocked else client.users  # a shared login stays connected for its other clients
+        own = [each for each in connections if each.get("user") in logins and each.get("vhost") == vhost]
         own.sort(key=lambda connection: int(connection.get("connected_at") or 0))
         if client.id in linked:
             found.append(_linked(client, linked[client.id], own, waiting))
-            continue
+            if linked[client.id].link.way == "both":
+                continue
+            own = [each for each in own if each.get("type") != BY_THE_BROKER]
         found += [_state(client.id, vhost, connection, waiting, now) for connection in own]
         if not own:
             found.append(State(client.id, vhost, waiting=waiting, blocked=client.blocked))
@@ -102,7 +107,8 @@ def _state(client_id: str, vhost: str, told: Mapping[str, Any], waiting: int | N
         vhost,
         datetime.fromtimestamp(since / 1000, UTC) if isinstance(since, int) else None,
         # The connection's name begins with the address: "10.0.0.7:4711 -> 10.0.0.1:5671".
-        str(told.get("name") or UNKNOWN).partition(" -> ")[0],
+        str(told.get("name") or UNKNOWN).partition(" -> ")[0]
+        + ("" if told["user"] == client_id else f" as {told['user']}"),
         printable(library)[:_MOST_CHARACTERS],
         str(told.get("ssl_protocol") or "") if told.get("ssl") else "",
         waiting,
@@ -115,7 +121,8 @@ def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], 
     link = state.link
     if state.why:
         return State(client.id, link.vhost, waiting=waiting, blocked=client.blocked, library="broken link")
-    since = next((each["connected_at"] for each in own if isinstance(each.get("connected_at"), int)), None)
+    times = (each.get("connected_at") for each in own if each.get("type") == BY_THE_BROKER)
+    since = next((each for each in times if isinstance(each, int)), None)
     at = datetime.fromtimestamp(since / 1000, UTC) if since else None
     return State(client.id, link.vhost, at, host_and_port(link.host, link.port), "link", "yes", waiting)
 

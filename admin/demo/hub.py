@@ -139,8 +139,8 @@ class DemoHub:
         self._write_files()
         clients = read_directory(self.config.directory.file, self.config.ids)
         if self.cluster.certificates:
-            for client in clients:
-                self.cluster.certificates.client(client.id)
+            for login in (login for client in clients for login in client.users):
+                self.cluster.certificates.client(login)
         self._say(translate("Échanges, files et droits…", "Exchanges, queues and rights…"))
         # The demo's file replaces whatever was applied before.
         apply(self.config, management_of(self.config), others=Others.REPLACE, force=True, say=lambda _: None)

@@ -100,7 +100,7 @@ async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], 
 async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> Party:
     """Connect as a client until the stack ends. Raises ClientError, SettingsError."""
     client, directory = await client_in(config, client_id)
-    login = client_login(config, client_id, directory.vhost)
+    login = client_login(config, client, directory.vhost)
     connection = await stack.enter_async_context(connected(login))
     async with refusals(login):
         channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)

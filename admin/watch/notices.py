@@ -27,6 +27,7 @@ from router.broker.directory_reader import DirectoryLink
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.core.clients import Client
+from router.core.links import shovels_of
 from router.core.overdue import Overdue, Reason, Situation, deadline_seconds, has_deadlines, judge
 from router.core.version import Content, Version
 from router.settings.tls import next_context
@@ -98,7 +99,7 @@ class Notices:
 
     def _take(self, version: Version) -> None:
         self._content = content = version.content
-        self._want_notices = {client.id for client in content.clients if client.notices}
+        self._want_notices = {client.id for client in content.clients if client.notices and client.reports}
         self._readers = {(vhost, each.inbox(names.MESSAGE)): each for each in content.clients for vhost in each.vhosts}
         self._tell("directory", "")
 
@@ -161,7 +162,7 @@ class Notices:
     def _find_due(self, content: Content, now: float) -> list[tuple[Owed, Situation]]:
         """Return the messages that may need a notice now, and set when the others are looked at."""
         unread, due = self._owed.unread(), []
-        linked = {(link.vhost, link.client) for link in content.links}
+        linked = {(link.vhost, link.client) for link in content.links if link.sends}
         with Transaction(self._database):
             for message in self._owed.due(now, ROUND_MAX_MESSAGES):
                 seconds = deadline_seconds(content.deadlines, message.use_case)
@@ -203,7 +204,7 @@ class Notices:
                     known,
                     in_inbox=message.delivered_at >= oldest[inbox] if is_counted else None,
                     unread_since=None if figures.connected is None else known.unread_since,
-                    is_connected=(message.inbox_vhost, self._reader(message).id) in (figures.connected or ()),
+                    is_connected=_is_connected(self._reader(message), message.inbox_vhost, figures),
                 )
                 reason = judge(case, now)
                 if reason is Reason.UNKNOWN and inbox in oldest:  # the broker's next figures have the reason
@@ -274,8 +275,13 @@ def _inbox(message: Owed) -> Inbox:
 def _find_unread(monitor: Monitor, content: Content, readers: dict[Inbox, Client]) -> list[Inbox]:
     """Return the inboxes that have no consumer, or whose link is down. Raises ManagementError."""
     read = {(vhost.name, each.queue.name) for vhost in content.vhosts for each in monitor.consumers(vhost.name)}
-    is_up = {(each.link.vhost, each.link.client): not each.why for each in link_states(content.links, monitor)}
+    links = link_states(shovels_of(content), monitor)
+    is_up = {(each.link.vhost, each.link.client): each.is_sending for each in links if each.link.sends}
     return [inbox for inbox, reader in readers.items() if not is_up.get((inbox[0], reader.id), inbox in read)]
+
+
+def _is_connected(reader: Client, vhost: str, figures: _Figures) -> bool:
+    return not reader.blocked and any((vhost, login) in (figures.connected or ()) for login in reader.users)
 
 
 def _complete_figures(figures: _Figures, monitor: Monitor, is_unread: dict[Inbox, bool]) -> None:

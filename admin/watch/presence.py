@@ -14,6 +14,7 @@ from admin.watch.database import Transaction
 from admin.watch.store import Store
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
+from router.core.links import shovels_of
 from router.core.version import Content
 from router.status.links import link_states
 
@@ -24,10 +25,20 @@ DIRECTORY_SECONDS: Final = 0.25
 
 
 def find_connected(monitor: Monitor, content: Content) -> set[tuple[str, str]]:
-    """Return (vhost, user) of all who are connected. A linked hub is while its link is up. Raises ManagementError."""
-    connected = {(each.vhost, each.user) for each in monitor.connections()}
-    for state in link_states(content.links, monitor):
-        (connected.discard if state.why else connected.add)((state.link.vhost, state.link.client))
+    """Return (vhost, id) of each client of which a login is connected.
+
+    A hub that a link sends to counts while the link sends. Raises ManagementError.
+    """
+    logged_in = {(each.vhost, each.user) for each in monitor.connections()}
+    connected = {
+        (vhost, client.id)
+        for client in content.clients
+        for vhost in client.vhosts
+        if not client.blocked and any((vhost, login) in logged_in for login in client.users)
+    }
+    for state in link_states(shovels_of(content), monitor):
+        if state.link.sends:
+            (connected.add if state.is_sending else connected.discard)((state.link.vhost, state.link.client))
     return connected
 
 

@@ -11,6 +11,7 @@ from cli.parts.terminal import say
 from ihm.players import Player, Players
 from ihm.specs.fields import Models
 from ihm.specs.kit import SECRET, kit
+from router.core.clients import Client, clients_of_login
 from router.core.directory import Directory
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
@@ -21,13 +22,23 @@ _PUBLIC: Final = 0o644
 
 
 def write_kit(
-    config: Config, directories: Sequence[Directory], client_id: str, packs: Mapping[str, Pack], target: Path
+    config: Config,
+    directories: Sequence[Directory],
+    client_id: str,
+    clients: Sequence[Client],
+    packs: Mapping[str, Pack],
+    target: Path,
 ) -> None:
-    """Write a client's kit into `target`, in one folder per vhost if it has several.
+    """Write a client's kit into `target`, in one folder per vhost if it has several. `clients` are the hub's.
 
     From then on software plays the client, and not the pages. Raises PkiError, OSError or SettingsError.
     """
-    identity = _identity(config, client_id)
+    # The login that gives its holder the least beside this client.
+    served = {login: clients_of_login(login, clients) for login in directories[0].by_id[client_id].users}
+    login = min(served, key=lambda each: len(served[each]))
+    identity = _identity(config, login)
+    if identity and (others := [each for each in served[login] if each != client_id]):
+        say(f"The kit has the key of {login}, which also reads and sends for {', '.join(others)}.")
     if any(each.by_id[client_id].test and each.vhost in config.ihm.vhosts for each in directories):
         with closing(Players(config.ihm.file)) as players:
             players.set(client_id, Player.SOFTWARE)
@@ -43,11 +54,11 @@ def write_kit(
         say(f"{folder}: begin with LISEZMOI.md")
 
 
-def _identity(config: Config, client_id: str) -> bytes:
-    """Return a client's certificate and key, issuing them if needed; b"" without a private authority."""
+def _identity(config: Config, login: str) -> bytes:
+    """Return a login's certificate and key, issuing them if needed; b"" without a private authority."""
     authority = authority_of(None, config)
     if not authority.exists():
         return b""
     now = datetime.now(UTC)
-    has_one = any(each.name == client_id and each.valid(now) for each in authority.issued())
-    return (authority.file(client_id) if has_one else authority.issue(client_id)).read_bytes()
+    has_one = any(each.name == login and each.valid(now) for each in authority.issued())
+    return (authority.file(login) if has_one else authority.issue(login)).read_bytes()

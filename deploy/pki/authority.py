@@ -5,7 +5,7 @@ The folder has (`ca.pem` and `crl` are public, only the owner reads the rest):
 
     ca.pem              the trusted authorities, the newest last, for servers and clients
     crl/<hash>.r0       the revocation list of each, named as OpenSSL and Erlang look for it
-    clients/<id>.pem    a client's certificate and key, in one file so that both are replaced at once
+    clients/<CN>.pem    a client's certificate and key, in one file so that both are replaced at once
     servers/<name>.pem  the same of a server
     ca/<CN>.pem         an authority's certificate and key
     books.json          what was issued and revoked
@@ -28,7 +28,7 @@ from deploy.pki import making
 from deploy.pki.books import PRIVATE, Books, Issued, read_books, write_books
 from deploy.pki.making import Signer, Use
 from router.settings.files import locked, write_atomically
-from router.settings.tls import PkiError
+from router.settings.tls import PkiError, certificate_file
 
 AUTHORITY_LIFETIME: Final = timedelta(days=3650)
 """Longer than any pilot, because replacing the authority involves every partner."""
@@ -53,9 +53,9 @@ class Authority:
 
     def file(self, name: str, use: Use = Use.CLIENT) -> Path:
         """Return the path of a certificate and its key. Raises PkiError for an invalid name."""
-        if not name or name.startswith(".") or "/" in name or "\0" in name:
-            raise PkiError(f"{name!r} is not a valid certificate name: use no slash and no leading dot")
-        return self.folder / f"{use}s" / f"{name}.pem"
+        if not name or name.startswith(".") or "\0" in name:
+            raise PkiError(f"{name!r} is not a valid certificate name: use no leading dot")
+        return certificate_file(self.folder / f"{use}s", name)
 
     def exists(self) -> bool:
         return self._books.is_file()

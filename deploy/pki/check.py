@@ -38,13 +38,13 @@ class Checked(Struct, frozen=True):
 def check(
     certificates: Sequence[x509.Certificate],
     trusted: Sequence[x509.Certificate],
-    client_ids: Collection[str] | None,
+    logins: Collection[str] | None,
     now: datetime,
     crl_folder: Path | None = None,
 ) -> Checked:
     """Check a file's chain of certificates, leaf first, against the `trusted` ones.
 
-    A client's CN must be among `client_ids`; None skips that. `crl_folder` has the broker's revocation lists.
+    A client's CN must be among `logins`; None skips that. `crl_folder` has the broker's revocation lists.
     """
     leaf = certificates[0]
     names = common_names(leaf)
@@ -55,7 +55,7 @@ def check(
     else:
         roots = [each for each in trusted if _signed(each, each)]
         path = _path(leaf, [*certificates[1:], *trusted], roots)
-        faults += [*_chain(path, roots, now), *_usage(leaf, use), *_name(names, use, client_ids)]
+        faults += [*_chain(path, roots, now), *_usage(leaf, use), *_name(names, use, logins)]
         if use is Use.SERVER and not _has(leaf, _E.SUBJECT_ALTERNATIVE_NAME):
             faults.append("a server's certificate names its hosts as subject alternative names; it has none")
         if not faults and use is not None:
@@ -154,11 +154,11 @@ def _usage(certificate: x509.Certificate, use: Use | None) -> Iterable[str]:
             yield "key usage lacks digitalSignature"
 
 
-def _name(names: Sequence[str], use: Use | None, client_ids: Collection[str] | None) -> Iterable[str]:
+def _name(names: Sequence[str], use: Use | None, logins: Collection[str] | None) -> Iterable[str]:
     if len(names) != 1:
         yield f"has {len(names)} common names: the broker's user is the one common name"
-    elif use is Use.CLIENT and client_ids is not None and names[0] not in client_ids:
-        yield f"CN {names[0]!r} is no client of the directory"
+    elif use is Use.CLIENT and logins is not None and names[0] not in logins:
+        yield f"CN {names[0]!r} is no login of the directory"
 
 
 def _has(certificate: x509.Certificate, oid: x509.ObjectIdentifier) -> bool:

@@ -134,6 +134,7 @@ def _readme(client: Client, facts: Mapping[str, str], has_identity: bool, has_au
 
 
 def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_authorities: bool) -> Iterator[str]:
+    common_name = " ou ".join(f"`{login}`" for login in client.users)
     yield f"# Raccorder {client.id}\n"
     yield "| | |\n|---|---|"
     yield f"| adresse | `{facts['HOST']}:{facts['PORT']}` (AMQP 0-9-1, TLS) |"
@@ -148,7 +149,7 @@ def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_aut
     else:
         yield (
             "1. Mettez ici votre certificat, `certificat.pem`, et sa clé, `cle.pem`. Leur autorité vous les donne ; le "
-            f"CN est `{client.id}`. Pour Java, les mêmes dans `certificat.p12`."
+            f"CN est {common_name}. Pour Java, les mêmes dans `certificat.p12`."
         )
     if has_authorities:
         yield "2. `autorite.pem` dit à qui votre logiciel fait confiance. Pour Java : `autorite.p12`."
@@ -163,7 +164,7 @@ def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_aut
         "`openssl x509 -noout -subject -dates -in certificat.pem` |"
     )
     yield (
-        f"| 403 `ACCESS_REFUSED` à la connexion | le CN n'est pas `{client.id}`, ou ce n'est pas SASL EXTERNAL | "
+        f"| 403 `ACCESS_REFUSED` à la connexion | le CN n'est pas {common_name}, ou ce n'est pas SASL EXTERNAL | "
         "voyez le certificat, puis le mécanisme |"
     )
     yield (

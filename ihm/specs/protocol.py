@@ -37,10 +37,10 @@ STEPS: Final = (
                 "AMQP 0-9-1 over TLS 1.2 or 1.3, at {address}. Both sides show a certificate.",
             ),
             (
-                "Connexion SASL EXTERNAL, sans mot de passe : l'utilisateur est le CN du certificat, et c'est "
-                "l'identifiant du client.",
-                "Login by SASL EXTERNAL, without a password: the user is the certificate's CN, and this is the "
-                "client's id.",
+                "Connexion SASL EXTERNAL, sans mot de passe : l'utilisateur est le CN du certificat. C'est "
+                "l'identifiant du client, sauf si l'exploitant a inscrit un autre CN.",
+                "Login by SASL EXTERNAL, without a password: the user is the certificate's CN. It is the client's id, "
+                "unless the operator has registered another CN.",
             ),
             (
                 "Le vhost est un périmètre et une version des modèles. Ne déclarez rien : vos files existent. "

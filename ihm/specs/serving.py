@@ -1,8 +1,8 @@
 """The specifications within `hubex ihm`: their pages for everybody, and a client's kit for whoever is invited as it."""
 
 import asyncio
+from collections.abc import Sequence
 from mimetypes import guess_type
-from pathlib import Path
 from typing import Final
 
 from starlette.exceptions import HTTPException
@@ -18,11 +18,12 @@ from ihm.requests import ApiError, guest_of, hub_of, party_of
 from ihm.specs.fields import Models
 from ihm.specs.kit import kit, zipped
 from ihm.specs.site import Site
+from router.core.clients import Client, clients_of_login
 from router.core.directory import Directory
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
-from router.settings.tls import PkiError
+from router.settings.tls import PkiError, certificate_file
 
 
 async def _to_folder(_: Request) -> Response:
@@ -49,7 +50,7 @@ async def _kit(request: Request) -> Response:
     party, hub = await party_of(request), hub_of(request)
     directory = await hub.parties.directory(party.vhost)
     try:
-        identity = await asyncio.to_thread(_identity, hub.parties.config, party)
+        identity = await asyncio.to_thread(_identity, hub.parties.config, party, hub.parties.content.clients)
         content = await asyncio.to_thread(_zipped_kit, hub, party, directory, identity)
     except (OSError, PkiError) as error:
         raise ApiError(
@@ -65,11 +66,15 @@ async def _kit(request: Request) -> Response:
     return Response(content, media_type="application/zip", headers=told)
 
 
-def _identity(config: Config, party: Party) -> bytes:
-    """Return the certificate and key of a test client, whose guest may act as it anyway; else b""."""
-    file = Path(config.directory.clients_certificates) / f"{party.client.id}.pem"
-    is_known = bool(config.directory.clients_certificates) and party.playable and file.is_file()
-    return file.read_bytes() if is_known else b""
+def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
+    """Return the certificate and key of a test client, whose guest may act as it anyway; else b"".
+
+    The key of a shared login is never given: it would open the inboxes of the others.
+    """
+    folder = config.directory.clients_certificates
+    own = (login for login in party.client.users if clients_of_login(login, clients) == [party.client.id])
+    files = (certificate_file(folder, login) for login in own if folder and party.playable)
+    return next((file.read_bytes() for file in files if file.is_file()), b"")
 
 
 def _zipped_kit(hub: Hub, party: Party, directory: Directory, identity: bytes) -> bytes:

@@ -196,7 +196,7 @@ class DirectoryConfig(_Section, frozen=True):
     ] = ""
     # For pilots; in production only the client has its key.
     clients_certificates: Annotated[
-        str, Meta(description="Local broker only: a folder of `<client>.pem`, certificates with keys.", extra=_IS_FILE)
+        str, Meta(description="Local broker only: a folder of `<login>.pem`, certificates with keys.", extra=_IS_FILE)
     ] = ""
 
     def clients_password(self) -> str:

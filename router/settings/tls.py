@@ -88,16 +88,22 @@ def watch_tls(config: Config, tell: Tell = nobody) -> TlsFiles | None:
     return TlsFiles("watch.certificate_file", config.broker.ca_file, file, tell=tell)
 
 
-def client_tls(config: Config, client_id: str) -> TlsFiles | None:
-    """Load a client's TLS files from `directory.clients_certificates`. Raises ConfigError.
+def client_tls(config: Config, logins: Sequence[str]) -> tuple[str, TlsFiles] | None:
+    """Return the first of a client's logins that has a file in `directory.clients_certificates`, and its TLS files.
 
-    Return None without TLS or without that folder.
+    Return None without TLS or without that folder. Raises ConfigError.
     """
     folder = config.directory.clients_certificates
     if not folder or not config.broker.has_tls:
         return None
-    file = Path(folder, f"{client_id}.pem")
-    return TlsFiles(f"directory.clients_certificates ({client_id}.pem)", config.broker.ca_file, str(file))
+    login = next((each for each in logins if certificate_file(folder, each).is_file()), logins[0])
+    file = certificate_file(folder, login)
+    return login, TlsFiles(f"directory.clients_certificates ({file.name})", config.broker.ca_file, str(file))
+
+
+def certificate_file(folder: Path | str, name: str) -> Path:
+    """Return the file for the certificate and key of a common name. `%` and `/` are written as in a URL."""
+    return Path(folder, name.replace("%", "%25").replace("/", "%2F") + ".pem")
 
 
 def _context(path: str, ca_file: str, certificate_file: str, key_file: str) -> ssl.SSLContext:

@@ -352,9 +352,8 @@ class Hub:
         users = {user["name"] for user in api.get("users")}
         for vhost in {*self._packs, self.bench.config.hub.vhost} & {vhost["name"] for vhost in api.get("vhosts")}:
             api.delete("vhosts", vhost)
-        for client in self.clients:
-            if client.id in users:
-                api.delete("users", client.id)
+        for login in users & {login for client in self.clients for login in client.users}:
+            api.delete("users", login)
 
     # ---- the broker's side -----------------------------------------------------------------------
 
@@ -390,7 +389,7 @@ class Hub:
         client = next(client for client in self.clients if client.id == client_id)
         host, port, vhost = self._address
         vhost = client.vhosts[0] if client.vhosts else vhost
-        return Party(client, (host, port, vhost, secret_of(self.cluster, client_id)), self._packs[vhost])
+        return Party(client, (host, port, vhost, secret_of(self.cluster, client.users[0])), self._packs[vhost])
 
     @property
     def _address(self) -> tuple[str, int, str]:

@@ -68,7 +68,7 @@ def test_check_says_all_that_is_wrong_and_ends_with_1(run: Run, tmp_path: Path) 
     assert [fault.split(":")[0] for fault in faults[:5]] == [stranger, stranger, stranger, str(letter), "missing.pem"]
     words = (
         "expired on",
-        "is no client of the directory",
+        "is no login of the directory",
         "others than its owner may read",
         "no certificate",
         "cannot",

@@ -191,7 +191,7 @@ def test_a_client_acts_in_the_first_vhost_on_which_it_receives(monkeypatch: pyte
 
 def test_without_a_clients_password_nobody_acts_as_one() -> None:
     with pytest.raises(ClientError, match="clients_password_file"):
-        client_login(load_config(None, {}), "fr.health.a", "one")
+        client_login(load_config(None, {}), Client("fr.health.a"), "one")
 
 
 def test_connection_not_allowed_is_told_by_its_type_too() -> None:

@@ -7,6 +7,7 @@ import pytest
 from ihm import software
 from ihm.software import PAGE_CONNECTION_NAME, Connection, software_connections
 from router.broker.management import ManagementError
+from router.core.clients import Client
 from router.settings.config import Config
 
 
@@ -21,5 +22,5 @@ def test_all_but_the_page_is_software_and_a_silent_broker_says_nothing(monkeypat
     api = Mock(get=Mock(side_effect=[listed, ManagementError("away")]))
     monkeypatch.setattr(software, "monitor_api", lambda _: api)
     own = [Connection("2", "v", "hubex client a", False), Connection("3", "w", "LRM 4", True)]
-    assert software_connections(Config(), "a") == own
-    assert software_connections(Config(), "a") is None
+    assert software_connections(Config(), Client("fr.health.a", logins=("x", "a"))) == own
+    assert software_connections(Config(), Client("a")) is None

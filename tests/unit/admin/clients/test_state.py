@@ -53,6 +53,12 @@ def test_without_statistics_who_is_connected_is_still_said() -> None:
     assert b.row()[2] == "not connected"
 
 
+def test_a_shared_login_is_shown_for_each_of_its_clients_that_is_not_blocked() -> None:
+    clients = [Client(f"fr.health.{name}", logins=("platform",), blocked=name == "c") for name in "abc"]
+    found = states_of("v", clients, [OVER_TLS, {**OVER_TLS, "user": "platform"}], QUEUES, NOW)
+    assert [state.address for state in found] == ["10.0.0.7:4711 as platform"] * 2 + [""]
+
+
 def test_several_connections_are_several_lines_the_oldest_first() -> None:
     old = {"user": "fr.health.a", "vhost": "v", "connected_at": 1_000, "name": "h:1 -> b:5672"}
     found = states_of("v", [A], [OVER_TLS, old], QUEUES, NOW)

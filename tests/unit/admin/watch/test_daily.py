@@ -6,6 +6,7 @@ from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -14,7 +15,7 @@ from admin.watch.api import ClientDay, Inbox, Query
 from admin.watch.daily import DAY_SECONDS, SLOT_SECONDS
 from admin.watch.index import is_named
 from admin.watch.metrics import DayMetrics
-from admin.watch.presence import Presence
+from admin.watch.presence import Presence, find_connected
 from admin.watch.store import Store
 from router.core.clients import Client, Naming
 from router.core.overdue import Reason
@@ -120,3 +121,12 @@ def test_a_party_is_found_by_the_name_that_the_pages_show() -> None:
     assert all(is_named(name, SDIS) for name in ("SDIS 50", "SDIS\N{NO-BREAK SPACE}50", "sdis50", "SDIS", SDIS))
     assert is_named("SAMU 50", SAMU.id)
     assert not any(is_named(name, SDIS) for name in ("SDIS 5", "SDIS 500", "SAMU 50", HUB.id, "%", "sdis.50"))
+
+
+def test_a_client_is_connected_while_one_of_its_logins_is() -> None:
+    clients = tuple(
+        Client(name, vhosts=("v", "w"), logins=logins, blocked=name == "blocked")
+        for name, logins in {"a": ("x", "p"), "b": ("p",), "blocked": ("p",), "p": ("x",)}.items()
+    )
+    monitor = Mock(connections=lambda: [Mock(vhost="v", user="p")])
+    assert find_connected(monitor, Content(clients)) == {("v", "a"), ("v", "b")}

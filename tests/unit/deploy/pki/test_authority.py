@@ -128,7 +128,12 @@ def test_the_list_has_the_name_that_openssl_looks_for(authority: Authority) -> N
     assert file.stem == said.stdout.strip()
 
 
-@pytest.mark.parametrize("name", ("", ".", "../x", "a/b", "a\0b"))
+def test_each_name_has_a_file_of_its_own_in_the_folder(authority: Authority) -> None:
+    files = {authority.issue(name) for name in ("a/../../b", "a%2F..%2F..%2Fb")}
+    assert len(files) == 2 and {file.parent for file in files} == {authority.folder / "clients"}
+
+
+@pytest.mark.parametrize("name", ("", ".", "../x", "a\0b"))
 def test_a_name_that_is_no_files_is_refused(authority: Authority, name: str) -> None:
     with pytest.raises(PkiError, match="is not a valid certificate name"):
         authority.issue(name)

@@ -74,7 +74,7 @@ def test_a_client_that_signs_is_no_authority() -> None:
 
 def test_the_name_is_a_client_of_the_directory() -> None:
     stranger = found(certificate(name="fr.health.stranger"))
-    assert stranger.faults == ("CN 'fr.health.stranger' is no client of the directory",)
+    assert stranger.faults == ("CN 'fr.health.stranger' is no login of the directory",)
     assert check([certificate(name="x")], [ROOT.certificate], None, NOW).faults == ()
     both = found(unusual(x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.CLIENT_AUTH]), names=(A, "second")))
     assert both.faults == ("has 2 common names: the broker's user is the one common name",)

@@ -1,0 +1,157 @@
+"""Logins other than the id, and logins that act for several clients: their rights, and the plans that change them."""
+
+import re
+
+import pytest
+from msgspec.structs import replace
+
+from admin.topology.desired import desired_vhost
+from admin.topology.diff import Plan, plan
+from admin.topology.lockout import narrow
+from admin.topology.operations import CreateUser, DeleteUser, LockOut, Narrow, SetRights, SetTopicRights, SetUserLimits
+from admin.topology.rights import login_rights, login_topic_rights, named_in, permitted, without_client
+from router import names
+from router.broker.management import ManagementError
+from router.broker.objects import UserLimits
+from router.core.clients import Client, Naming
+from router.core.version import Version
+from tests.support.applied import applied
+from tests.unit.admin.topology.fake_management import FakeManagement, failing_at
+from tests.unit.admin.topology.support import VHOST, config_in, version
+
+CONFIG = config_in()
+LOGIN = "Plateforme régionale"
+A = Client("fr.health.samu76A", logins=(LOGIN,))
+B = Client("fr.health.samu76B", naming=Naming.FLAT, logins=(LOGIN,), key="fr.health.other")
+C = Client("fr.health.c")
+
+
+def planned(now: Version, *clients: Client) -> Plan:
+    vhosts = [vhost.name for vhost in now.content.vhosts]
+    return plan(CONFIG, version(*clients, after=now, vhosts=vhosts), now, applied(CONFIG, now))
+
+
+def only(client: Client, lost: Client, vhost: str = VHOST) -> Narrow:
+    return Narrow(
+        vhost, login_rights(LOGIN, [client]), login_topic_rights(LOGIN, [client]), tuple(sorted(lost.inboxes))
+    )
+
+
+def test_a_login_may_use_the_names_of_all_its_clients_and_their_ids_are_no_users() -> None:
+    desired = desired_vhost(CONFIG, VHOST, version(A, B, C))
+    rights, keys = {each.user: each for each in desired.rights}, {each.user: each for each in desired.topic_rights}
+    assert keys.keys() == {LOGIN, C.id} == rights.keys() - {*CONFIG.own_users}
+    assert permitted(rights[LOGIN].read, (queue.name for queue in desired.queues)) == {*A.inboxes, *B.inboxes}
+    tried = (*A.publish_keys, *C.publish_keys, B.id, B.key)
+    assert permitted(keys[LOGIN].write, tried) == {*A.publish_keys, B.key}
+
+
+@pytest.mark.parametrize(("gone", "stays"), [(A, B), (B, A)])
+@pytest.mark.parametrize("odd", ["", "|(?#)\\$"])
+def test_a_client_is_taken_out_of_the_patterns_with_its_former_keys(gone: Client, stays: Client, odd: str) -> None:
+    gone, stays = replace(gone, id=gone.id + odd), replace(stays, id=odd + stays.id)
+    namings = [gone, replace(gone, key="fr.health.former"), stays]
+    rights, topic = without_client(login_rights(LOGIN, namings), login_topic_rights(LOGIN, namings), gone.id)
+    assert named_in(rights.read) == stays.inboxes
+    keys = [key for client in namings for key in client.publish_keys]
+    assert tuple(filter(re.compile(topic.write).search, keys)) == stays.publish_keys
+
+
+@pytest.mark.parametrize("pattern", ["", "^$", ".*", r"^fr\.health\..*$", r"fr\.health\.a\.message"])
+def test_a_pattern_of_somebody_else_names_nothing(pattern: str) -> None:
+    assert named_in(pattern) == ()
+
+
+@pytest.mark.parametrize(
+    "left",
+    [(A,), (A, replace(B, blocked=True)), (A, replace(B, logins=())), (A, replace(B, logins=("other",)))],
+    ids=["removed", "blocked", "its id again", "another login"],
+)
+def test_a_login_that_loses_one_client_is_narrowed_first_and_stays(left: tuple[Client, ...]) -> None:
+    result = planned(version(A, B), *left)
+    assert result.lock_out == (only(A, lost=B),)
+    assert not any(LOGIN in str(each) for each in result.operations[1:])
+
+
+def test_a_client_that_leaves_a_vhost_narrows_its_login_only_there() -> None:
+    result = planned(version(A, B, vhosts=(VHOST, "w")), A, replace(B, vhosts=(VHOST,)))
+    assert result.lock_out == (only(A, lost=B, vhost="w"),)
+
+
+def test_a_login_gains_a_client_only_after_the_routers_know_it() -> None:
+    new = replace(C, logins=(LOGIN,))
+    for clients, loss in (((A, B, new), ()), ((A, new), (only(A, lost=B),)), ((new,), (LockOut(LOGIN, VHOST),))):
+        result = planned(version(A, B), *clients)
+        assert result.lock_out == loss and not any(LOGIN in str(each) for each in (*result.make, *result.take_away))
+        given = [each.rights for each in result.let_in if isinstance(each, SetRights | SetTopicRights)]
+        assert given == [login_topic_rights(LOGIN, clients), login_rights(LOGIN, clients)]
+
+
+def test_the_end_of_a_former_naming_closes_no_connection() -> None:
+    renamed = version(replace(A, naming=Naming.FLAT), B, after=version(A, B))
+    assert not plan(CONFIG, replace(renamed, former=()), renamed, applied(CONFIG, renamed)).lock_out
+
+
+@pytest.mark.parametrize("blocked", [False, True])
+def test_a_login_is_deleted_with_its_last_client_and_a_user_named_like_the_id_is_not(blocked: bool) -> None:
+    first, second = replace(A, blocked=blocked), replace(B, blocked=blocked)
+    now = version(first, second)
+    for left, deleted in (((second,), []), ((), [LOGIN]), ((replace(second, logins=("new",)),), [LOGIN])):
+        result = plan(CONFIG, version(*left, after=now), now, applied(CONFIG, now, A.id))
+        assert [each.user for each in result.operations if isinstance(each, DeleteUser)] == deleted
+
+
+def test_a_client_that_gets_logins_loses_the_user_of_its_id() -> None:
+    result = planned(version(C), replace(C, logins=("one", "two")))
+    assert result.lock_out == (LockOut(C.id, VHOST),) and result.take_away == (DeleteUser(C.id),)
+    assert [each.user for each in result.let_in if isinstance(each, CreateUser)] == ["one", "two"]
+
+
+def test_a_login_has_the_limits_of_all_its_clients() -> None:
+    now = version(A, B, C)
+    result = plan(CONFIG, now, now, replace(applied(CONFIG, now), user_limits={}))
+    assert result.operations == (SetUserLimits(LOGIN, UserLimits(40, 200)), SetUserLimits(C.id, UserLimits(20, 100)))
+
+
+@pytest.mark.parametrize("login", ["hubex-router", "hubex-admin", "somebody"])
+def test_a_login_that_is_the_hubs_or_has_tags_is_refused(login: str) -> None:
+    now = version()
+    actual = applied(CONFIG, now)
+    actual = replace(actual, users={**actual.users, "somebody": ("administrator",)})
+    (fault,) = plan(CONFIG, version(replace(C, logins=("fine", login)), after=now), now, actual).faults
+    assert fault.path == f"client {C.id}, login {login}"
+
+
+@pytest.mark.parametrize(
+    ("first", "unknown"),
+    [
+        ((A, B), []),
+        ((A,), [f"[v] client {B.id}"]),
+        ((replace(A, logins=()), replace(B, logins=())), [f"[v] login {LOGIN}"]),
+    ],
+)
+def test_a_first_version_must_name_the_logins_and_clients_that_the_broker_has(
+    first: tuple[Client, ...], unknown: list[str]
+) -> None:
+    faults = plan(CONFIG, version(*first), None, applied(CONFIG, version(A, B))).faults
+    assert [fault.path for fault in faults] == unknown
+
+
+def test_connections_that_a_failed_command_left_open_are_closed_by_the_next_plan() -> None:
+    api, wanted = FakeManagement(), only(A, lost=B)
+    api.put("vhosts", VHOST, body={})
+    api.put("users", LOGIN, body={})
+    api.connections = [{"name": vhost, "user": LOGIN, "vhost": vhost} for vhost in (VHOST, "w")]
+    api.on_request = failing_at("connections", times=1000)
+    with pytest.raises(ManagementError, match="still open"):
+        narrow(api, VHOST, wanted.rights, wanted.topic, wanted.lost, sleep=lambda _: None)
+
+    (left,) = api.get("vhosts", VHOST, "topic-permissions")
+    now = version(A, replace(B, blocked=True))
+    actual = applied(CONFIG, now)
+    vhost = replace(actual.vhosts[VHOST], topic_rights=frozenset({replace(wanted.topic, read=left["read"])}))
+    assert plan(CONFIG, now, now, replace(actual, vhosts={**actual.vhosts, VHOST: vhost})).operations == (wanted,)
+
+    api.on_request = lambda _: None
+    assert narrow(api, VHOST, wanted.rights, wanted.topic, wanted.lost, sleep=lambda _: None) == {VHOST}
+    assert api.get("vhosts", VHOST, "topic-permissions")[0]["read"] == names.exactly()
