@@ -25,6 +25,8 @@ ASK_THE_BROKER: Final = frozenset(
 )
 """These parts are "not known" while the management API fails."""
 NEED_THE_BROKER: Final = ASK_THE_BROKER | {PartKind.HUB, PartKind.DIRECTORY, PartKind.MEMBERS, PartKind.BALANCER}
+HOLD_UP: Final = frozenset({PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.LINK})
+"""Some messages do not pass while one of these parts is bad."""
 BROKER, ALARM, MANAGEMENT = "broker", "alarm", "management"
 """The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be asked."""
 IS_BLOCKED, NOT_ACKNOWLEDGING = "blocked", "not_acknowledging"
@@ -44,6 +46,8 @@ class BrokerView(Struct, frozen=True):
     queues: tuple[QueueDepth, ...] = ()
     error: str = ""
     is_unreachable: bool = False
+    not_sending: frozenset[str] = frozenset()
+    """The names of the links that should empty a partner's inboxes and do not."""
 
 
 class Cause(Struct, frozen=True):
@@ -99,13 +103,13 @@ def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> t
         explained.add(PartKind.WATCH)
     if broker.error or unknown:
         causes.append(Cause(MANAGEMENT, Health.DEGRADED, (), (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),)))
-    # The hub's own part only counts its workers, and a broken link is among the calls.
-    explained |= {PartKind.HUB} if broker.error else {PartKind.HUB, PartKind.LINK}
+    # The hub's own part only counts its workers, and a link that does not send is among the calls.
+    explained.add(PartKind.HUB)
+    bad = [part for part in bad if part.kind is not PartKind.LINK or part.name not in broker.not_sending]
     causes += _by_kind(part for part in bad if part.kind not in explained)
     if alarms or is_stopped:
         return Passing.NONE, causes
-    is_held_up = any(cause.kind in (PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST) for cause in causes)
-    return Passing.SOME if is_held_up else Passing.ALL, causes
+    return Passing.SOME if any(cause.kind in HOLD_UP for cause in causes) else Passing.ALL, causes
 
 
 def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
@@ -147,7 +151,7 @@ def find_calls(content: Content, broker: BrokerView, inboxes: Iterable[Inbox] | 
     `inboxes` are those of the watch; None if it does not know."""
     queues = {(queue.vhost, queue.name): queue for queue in broker.queues}
     known = None if inboxes is None else {(inbox.vhost, inbox.client): inbox for inbox in inboxes}
-    linked = {(link.vhost, link.client) for link in content.links}
+    linked = {(link.vhost, link.client) for link in content.links if link.sends}
     calls = []
     for client in content.clients:
         places = {

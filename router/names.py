@@ -59,7 +59,6 @@ RETRY_QUEUES: Final = (
 
 # ---- links and local brokers ---------------------------------------------------------------------
 LINK_PREFIX: Final = "hub-link-"  # of the shovels of a link
-LINK_WAYS: Final = ("to", "from")
 LOCAL_CLUSTER_NAME: Final = "hubex-local"
 """The broker's cluster name under `hubex local`, the demo, the bench and the tests. They may run any version, because
 some machines can get no other than their distribution's. An address would not tell: production may be on loopback."""
@@ -106,7 +105,7 @@ ORIGIN_CLIENT: Final = "client"
 ORIGIN_REPLAY: Final = "replay"
 PUBLISHED_COPIES: Final = "copies"  # with a CC header
 PUBLISHED_TRANSIENT: Final = "transient"  # not persistent
-NO_REFERENCE: Final = "distributionID_could_not_be_extracted"
+NO_REFERENCE: Final = "distributionId_could_not_be_extracted"
 
 # ---- reasons of parking that more than one room uses ---------------------------------------------
 REASON_UNKNOWN_KEY: Final = "unknown_key"
@@ -116,6 +115,8 @@ REASONS_UNDECODED: Final = (REASON_POISON, REASON_BUG)
 """Messages parked for these reasons are never decoded, because that may be what failed."""
 REASON_PACK_MISSING: Final = "pack_missing"
 """This worker lacks the model pack of the recipient's vhost."""
+REASON_REPORT_REFUSED: Final = "report_refused"
+"""It is an error report that the hub refused. Nobody gets a report about a report."""
 REASON_STRICT_ORDER: Final = "strict_order"
 """It waited too long in strict order, or behind such a message."""
 
@@ -123,6 +124,8 @@ REASON_STRICT_ORDER: Final = "strict_order"
 REASON_PARKED_EXPIRED: Final = "parked_expired"
 REASON_OVERDUE: Final = "overdue"
 """The watch's request for an overdue notice; also the value of HEADER_UNREPORTED in it."""
+REASON_READS_NO_REPORTS: Final = "reads_no_reports"
+"""A client's error report for a client with `reports = false`."""
 REASON_REPORT_RETRIED: Final = "report_retried"
 """A copy of a parked message that only served to try its report again."""
 
@@ -136,7 +139,7 @@ def in_out_key(client_id: str, kind: str) -> str:
 
 
 def sender_of(key: str) -> tuple[str, str]:
-    """Split a routing key into its client id and kind ("" for the naming `flat`). No id ends in `.out.<kind>`."""
+    """Split a routing key into its name and kind ("" for the naming `flat`). No name ends in `.out.<kind>`."""
     client_id, _, kind = key.rpartition(".out.")
     return (client_id, kind) if client_id and kind in KINDS else (key, "")
 

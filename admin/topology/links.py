@@ -1,17 +1,20 @@
 """The shovels that link this hub with a partner hub (docs/mesh.md): RabbitMQ's own, as the hubs' client software. Pure.
 
-Six for each link: what lies in the partner's inboxes here goes to its entrance, and what lies in ours there comes to
-this one. Each side sees a client with a client's rights. Here that needs no secret: the broker lets its own shovels log
-in as any user, and a blocked one is refused.
+What lies in the partner's inboxes here goes to its entrance, and what lies in our queues there comes to this one. Each
+side sees a client with a client's rights. Here that needs no secret: the broker lets its own shovels log in as any
+user, and a blocked one is refused.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
+from itertools import cycle
 from typing import Final
 from urllib.parse import quote, urlencode
 
 from router import names
 from router.broker.objects import Shovel
 from router.core.clients import Client, Ordering
+from router.core.links import LinkShovels, shovels_of
+from router.core.version import Content
 from router.core.vhosts import PartnerLink
 from router.settings.sections import host_and_port
 
@@ -20,44 +23,54 @@ PREFETCH: Final = 100
 RECONNECT_SECONDS: Final = 1
 
 
-def link_shovels(
-    hub_id: str, links: Iterable[PartnerLink], vhost: str, clients: Mapping[str, Client]
-) -> Iterable[Shovel]:
+def link_shovels(hub_id: str, content: Content, vhost: str) -> Iterable[Shovel]:
     """Yield the shovels of a vhost's links, except for blocked clients, which could not log in."""
-    for link in links:
-        client = clients.get(link.client)
-        if link.vhost == vhost and client is not None and not client.blocked:
-            yield from _shovels(link, client, Client(hub_id))
+    clients = {client.id: client for client in content.clients if client.is_on(vhost) and not client.blocked}
+    for each in shovels_of(content):
+        if each.link.vhost == vhost and each.link.client in clients:
+            yield from _shovels(each, clients[each.link.client], Client(hub_id))
 
 
-def _shovels(link: PartnerLink, client: Client, there: Client) -> Iterable[Shovel]:
-    """Yield the six shovels of a link. `there` is this hub as a client of its partner."""
-    here_uri = f"amqp://{quote(client.id, safe='')}@/{quote(link.vhost, safe='')}"
-    there_uri = _uri(link)
+def _shovels(named: LinkShovels, client: Client, there: Client) -> Iterable[Shovel]:
+    """Yield the shovels of a link. `there` is this hub as a client of its partner."""
+    link = named.link
+    here_uri, far_uri = f"amqp://{quote(client.users[0], safe='')}@/{quote(link.vhost, safe='')}", _far_uri(link)
     prefetch = 1 if client.ordering is Ordering.STRICT else PREFETCH
-    for kind in names.KINDS:
-        ends = ((here_uri, client, there_uri, there), (there_uri, there, here_uri, client))
-        for way, (source, reader, destination, writer) in zip(names.LINK_WAYS, ends, strict=True):
-            keys = writer.publish_keys
-            yield Shovel(
-                f"{names.LINK_PREFIX}{way}-{client.id}-{kind}",
-                {
-                    "src-protocol": "amqp091",
-                    "src-uri": source,
-                    "src-queue": reader.inbox(kind),
-                    "src-prefetch-count": prefetch,
-                    "dest-protocol": "amqp091",
-                    "dest-uri": destination,
-                    # A shovel ignores returns, but this exchange's alternate exchange keeps whatever has no binding.
-                    "dest-exchange": names.ENTRANCE,
-                    "dest-exchange-key": keys[names.KINDS.index(kind)] if len(keys) > 1 else keys[0],
-                    "ack-mode": "on-confirm",
-                    "reconnect-delay": RECONNECT_SECONDS,
-                },
-            )
+    far_keys = dict(zip(names.KINDS, there.publish_keys, strict=True))
+    for name, kind in named.sending.items():
+        yield Shovel(name, _value(here_uri, client.inbox(kind), far_uri, link.far_key or far_keys[kind], prefetch))
+    more = _for_foreign_queue(client) if link.far_queues else {}
+    for name, queue, key in zip(named.fetching, link.far_queues or there.inboxes, cycle(client.publish_keys)):
+        yield Shovel(name, _value(far_uri, queue, here_uri, key, prefetch) | more)
 
 
-def _uri(link: PartnerLink) -> str:
+def _for_foreign_queue(client: Client) -> dict[str, object]:
+    """Return what a shovel needs to fetch from a queue that is no hub's inbox. RabbitMQ 3.10 does not know it all."""
+    return {
+        # Else it declares a missing queue if it may, and runs on a misspelt name.
+        "src-predeclared": True,
+        # The broker refuses another login's `user_id`, so one message that has it would stop the link for ever.
+        "dest-publish-properties": {"user_id": client.users[0]},
+    }
+
+
+def _value(source_uri: str, queue: str, destination_uri: str, key: str, prefetch: int) -> dict[str, object]:
+    return {
+        "src-protocol": "amqp091",
+        "src-uri": source_uri,
+        "src-queue": queue,
+        "src-prefetch-count": prefetch,
+        "dest-protocol": "amqp091",
+        "dest-uri": destination_uri,
+        # A shovel ignores returns, but this exchange's alternate exchange keeps whatever has no binding.
+        "dest-exchange": names.ENTRANCE,
+        "dest-exchange-key": key,
+        "ack-mode": "on-confirm",
+        "reconnect-delay": RECONNECT_SECONDS,
+    }
+
+
+def _far_uri(link: PartnerLink) -> str:
     options = {
         "cacertfile": link.ca_file,
         "certfile": link.certificate_file,
@@ -67,4 +80,5 @@ def _uri(link: PartnerLink) -> str:
         "auth_mechanism": "external",
         "heartbeat": 10,
     }
-    return f"amqps://{host_and_port(link.host, link.port)}/{quote(link.vhost, safe='')}?{urlencode(options, safe='/')}"
+    vhost = quote(link.far_vhost or link.vhost, safe="")
+    return f"amqps://{host_and_port(link.host, link.port)}/{vhost}?{urlencode(options, safe='/')}"

@@ -128,12 +128,17 @@ class Consumer(Struct, frozen=True):
     as active then, even beside that of a new queue of the same name (measured on 4.2.5)."""
 
 
+BY_THE_BROKER: Final = "direct"
+"""The type of a connection that the broker has to itself."""
+
+
 class Connection(Struct, frozen=True):
     """A client connection. All fields are empty while it opens or closes."""
 
     user: str = ""
     vhost: str = ""
     peer_cert_validity: str = ""
+    type: str = ""
 
 
 class ShovelState(Struct, frozen=True):
@@ -184,7 +189,8 @@ class Monitor:
         return _rows(Consumer, answer.get("consumer_details", []) if isinstance(answer, dict) else None)
 
     def connections(self) -> list[Connection]:
-        return self._list(Connection, "connections")
+        """Return the connections from outside. A link's shovels log in as its client, which may be away all the same."""
+        return [each for each in self._list(Connection, "connections") if each.type != BY_THE_BROKER]
 
     def policies(self, vhost: str, which: str) -> Any:
         """Return the vhost's "policies" or "operator-policies", for `objects.policies_in`."""

@@ -79,7 +79,7 @@ class Shovel(Struct, frozen=True):
     """A dynamic shovel: RabbitMQ's own client, which moves messages from a queue to an exchange, here or elsewhere."""
 
     name: str
-    value: Mapping[str, str | int]
+    value: Mapping[str, object]
 
 
 class UserLimits(Struct, frozen=True):

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
 
@@ -60,10 +60,29 @@ class PartnerLink(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults
     client: Annotated[str, Meta(min_length=1)]
     host: Annotated[str, Meta(pattern=r"^([^\s:/@?#\[\]]+|[0-9A-Fa-f:.]+)$")]
     vhost: Annotated[str, Meta(min_length=1)]
-    """The vhost's name, which is the same on both hubs."""
     ca_file: Annotated[str, Meta(pattern="^/")]
     certificate_file: Annotated[str, Meta(pattern="^/")]
     tls_name: str = ""
     """The name in the partner's certificate, if that is not `host`. The broker's TLS client matches no wildcard."""
     port: Annotated[int, Meta(ge=1, le=65_535)] = 5671
     key_file: Annotated[str, Meta(pattern="^(/.*)?$")] = ""
+    way: Literal["both", "fetch", "send"] = "both"
+    """What this hub does. The partner's own software does the other half."""
+    far_vhost: Annotated[str, Meta(max_length=255)] = ""
+    """The name of the partner's vhost, if that is not `vhost`."""
+    far_queues: tuple[Annotated[str, Meta(min_length=1, max_length=255)], ...] = ()
+    """The partner's queues to fetch from, if these are not this hub's three inboxes there."""
+    far_key: Annotated[str, Meta(max_length=255)] = ""
+    """The one routing key to publish with there, if not this hub's three keys."""
+
+    @property
+    def name(self) -> str:
+        return f"{self.client} ({self.vhost})"
+
+    @property
+    def sends(self) -> bool:
+        return self.way != "fetch"
+
+    @property
+    def fetches(self) -> bool:
+        return self.way != "send"

@@ -27,6 +27,7 @@ from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, read_
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.clients import DirectoryError
 from router.core.decisions import Rules
+from router.core.links import shovels_of
 from router.core.overdue import has_deadlines
 from router.core.version import content_of
 from router.observe.crash_output import hide_values, report_unawaited, traceback_of
@@ -145,7 +146,7 @@ class Worker:
             self._start_session(vhost, rules[vhost])
             exclude_from_collections()
         for vhost, session in self._sessions.items():
-            self._recorders[vhost].know(session.rules.directory.clients)
+            self._recorders[vhost].know(session.rules.directory.routes.clients.values())
 
     def _report_state(self) -> None:
         """Tell the supervisor whether this worker is ready, and what it serves of the directory."""
@@ -158,7 +159,8 @@ class Worker:
         faults += memory_faults(self._config, len(content.vhosts))
         needs_watch = version is not None and has_deadlines(content.deadlines)
         self._events.heartbeat_seconds = JUDGED_HEARTBEAT_SECONDS if needs_watch else HEARTBEAT_SECONDS
-        layout = Layout(version.number if version else 0, content.vhosts, content.links, content.shards, needs_watch)
+        number = version.number if version else 0
+        layout = Layout(number, content.vhosts, shovels_of(content), content.shards, needs_watch)
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------

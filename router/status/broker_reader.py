@@ -172,5 +172,5 @@ class BrokerReader:
         for state in link_states(self._layout().links, monitor):
             link, health = state.link, Health.DEGRADED if state.why else Health.UP
             why = state.why or host_and_port(link.host, link.port)
-            parts.append(Part(PartKind.LINK, f"{link.client} ({link.vhost})", health, why))
+            parts.append(Part(PartKind.LINK, link.name, health, why))
         return parts

@@ -10,7 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.core.vhosts import PartnerLink, Vhost
+from router.core.links import LinkShovels
+from router.core.vhosts import Vhost
 from router.names import DIRECTORY
 
 STALE_SECONDS: Final = 5.0
@@ -38,7 +39,7 @@ class Layout(Struct, frozen=True):
 
     number: int = 0
     vhosts: tuple[Vhost, ...] = ()
-    links: tuple[PartnerLink, ...] = ()
+    links: tuple[LinkShovels, ...] = ()
     shards: int = 0
     needs_watch: bool = False
     """Whether senders expect overdue notices."""

@@ -5,11 +5,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from router import names
 from router.broker.monitor import Monitor
+from router.core.links import LinkShovels
 from router.core.vhosts import PartnerLink
 
-SHOVELS: Final = len(names.KINDS) * len(names.LINK_WAYS)
 MOVING: Final = ("running", "flow")
 """A shovel in `flow` is only slowed down."""
 BLOCKED: Final = "blocked"
@@ -20,28 +19,29 @@ class LinkState(Struct, frozen=True):
 
     link: PartnerLink
     why: str
+    is_sending: bool
+    """Whether it empties the partner's inboxes. A link that only fetches never does."""
 
 
-def link_states(links: Sequence[PartnerLink], monitor: Monitor) -> Iterable[LinkState]:
+def link_states(links: Sequence[LinkShovels], monitor: Monitor) -> Iterable[LinkState]:
     """Return the state of each link, in order. Raises ManagementError."""
-    shovels = {vhost: monitor.shovels(vhost) for vhost in {link.vhost for link in links}}
-    for link in links:
-        found = [each.state for each in shovels[link.vhost] if _belongs(each.name, link.client)]
-        yield LinkState(link, _why(found))
+    vhosts = {each.link.vhost for each in links}
+    found = {(vhost, shovel.name): shovel.state for vhost in vhosts for shovel in monitor.shovels(vhost)}
+    for each in links:
+        sending = [found.get((each.link.vhost, name)) for name in each.sending]
+        fetching = [found.get((each.link.vhost, name)) for name in each.fetching]
+        yield LinkState(each.link, _why(sending + fetching), each.link.sends and not _why(sending))
 
 
-def _belongs(name: str, client: str) -> bool:
-    return name in {f"{names.LINK_PREFIX}{way}-{client}-{kind}" for way in names.LINK_WAYS for kind in names.KINDS}
-
-
-def _why(states: list[str]) -> str:
-    """Explain why a link is broken, or return "". RabbitMQ gives the cause only in the connecting node's log."""
-    if not states:
+def _why(states: list[str | None]) -> str:
+    """Explain why shovels do not all run, or return "". None is a missing one. RabbitMQ gives the cause only in the
+    connecting node's log."""
+    if all(state is None for state in states):
         return "it has no shovels: `hubex topology apply`, or the client is blocked"
     if BLOCKED in states:
         return "blocked by a disk or memory alarm: of the partner's broker, unless this one has an alarm"
     running = sum(state in MOVING for state in states)
-    if running == SHOVELS:
+    if running == len(states):
         return ""
-    told = "the broker's log says why (address, certificates, or the partner's rights)"
-    return f"not connected: {told}" if not running else f"{running} of {SHOVELS} shovels run: {told}"
+    told = "the broker's log says why (address, certificates, or the partner's rights and queues)"
+    return f"not connected: {told}" if not running else f"{running} of {len(states)} shovels run: {told}"

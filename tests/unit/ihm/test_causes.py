@@ -82,7 +82,11 @@ def test_parts_of_one_kind_share_a_row() -> None:
     assert rows(degraded(PartKind.QUEUES, "v"), degraded(PartKind.QUEUES, "w")) == ["some", "queues"]
     assert rows(degraded(PartKind.HUB), NO_WORKER[1]) == ["all", "replica"]
     assert rows(degraded(PartKind.WATCH), watch="no answer") == ["all", "watch"]
-    assert rows(degraded(PartKind.LINK)) == ["all"], "it is among the calls"
+
+
+def test_a_broken_link_has_a_row_unless_it_is_among_the_calls() -> None:
+    assert rows(degraded(PartKind.LINK), broker=BrokerView(not_sending=frozenset({"v"}))) == ["all"]
+    assert rows(degraded(PartKind.LINK)) == ["some", "link"]
 
 
 @pytest.mark.parametrize("kind", [*PartKind, causes.BROKER, causes.ALARM, causes.MANAGEMENT])
@@ -129,6 +133,12 @@ def test_the_reason_of_a_call() -> None:
     reasons = ["blocked", "link_down", "not_reading", "not_reading", "not_acknowledging"]
     assert [call.reason for (call,) in found] == reasons
     assert calls(Inbox("v", A.id, cases=1)) == calls(LATE, replace(A, acknowledges=False)) == []
+
+
+def test_a_partner_that_reads_its_inboxes_itself_is_not_called_about_the_link_that_fetches() -> None:
+    fetching = PartnerLink(A.id, "host", "v", "", "", way="fetch")
+    broker = BrokerView(queues=(QueueDepth(A.inbox("message"), "v", 5),))
+    assert [call.reason for call in find_calls(Content((A,), links=(fetching,)), broker, None)] == ["not_connected"]
 
 
 def test_a_client_has_one_call_that_names_the_vhosts_only_if_others_work() -> None:

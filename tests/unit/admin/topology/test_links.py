@@ -27,8 +27,9 @@ def linked(*clients: Client, links: tuple[PartnerLink, ...] = (LINK,), after: Ve
     return version(*clients, after=after, vhosts=(VHOST, "w"), links=links)
 
 
-def shovels(config: Config, client: Client = FIRE) -> dict[str, Shovel]:
-    return {shovel.name: shovel for shovel in desired_vhost(config, VHOST, linked(A, client)).shovels}
+def shovels(config: Config, client: Client = FIRE, **keys: object) -> dict[str, Shovel]:
+    now = linked(A, client, links=(replace(LINK, **keys),))
+    return {shovel.name: shovel for shovel in desired_vhost(config, VHOST, now).shovels}
 
 
 def test_what_is_for_the_partner_goes_to_its_entrance_and_back(config: Config) -> None:
@@ -54,6 +55,29 @@ def test_strict_order_has_one_message_under_way(config: Config) -> None:
 def test_a_flat_partner_publishes_with_its_one_key(config: Config) -> None:
     made = shovels(config, replace(FIRE, naming=Naming.FLAT))
     assert made["hub-link-from-fr.fire.hub-info"].value["dest-exchange-key"] == FIRE.id
+
+
+def ends(made: dict[str, Shovel]) -> list[tuple[object, object]]:
+    return [(shovel.value["src-queue"], shovel.value["dest-exchange-key"]) for shovel in made.values()]
+
+
+def test_a_link_fetches_a_named_queue_with_the_clients_login_and_key(config: Config) -> None:
+    nexsis = replace(FIRE, naming=Naming.FLAT, key="fr.fire.sga", logins=("sga 1", "other"))
+    made = shovels(config, nexsis, way="fetch", far_vhost="a/b", far_queues=("out", "urgent"))
+    assert ends(made) == [("out", "fr.fire.sga"), ("urgent", "fr.fire.sga")]
+    for value in (shovel.value for shovel in made.values()):
+        assert (value["dest-uri"], urlsplit(str(value["src-uri"])).path) == (f"amqp://sga%201@/{VHOST}", "/a%2Fb")
+        assert value["src-predeclared"] is True
+
+
+def test_three_far_queues_get_the_keys_of_the_three_kinds(config: Config) -> None:
+    made = shovels(config, replace(FIRE, key="k"), way="fetch", far_queues=("z", "y", "x"))
+    assert ends(made) == [("z", "k.out.message"), ("y", "k.out.ack"), ("x", "k.out.info")]
+
+
+def test_a_link_sends_with_the_far_key_and_no_reports_to_who_reads_none(config: Config) -> None:
+    made = shovels(config, replace(FIRE, reports=False), way="send", far_key="health")
+    assert ends(made) == [("fr.fire.hub.in.message", "health"), ("fr.fire.hub.in.ack", "health")]
 
 
 def test_shovels_come_after_the_rights_and_once(config: Config) -> None:

@@ -2,12 +2,14 @@
 
 from typing import Any
 
+import pytest
 from msgspec.structs import replace
 
 from admin.clients.state import states_of
 from admin.topology.desired import desired_vhost
 from router.broker.management import Management, NotFound, Unreachable
 from router.broker.monitor import Monitor
+from router.core.links import shovels_of
 from router.status.broker_reader import STALE_SECONDS, BrokerReader
 from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
@@ -16,7 +18,7 @@ from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, v
 
 CONFIG = config_in()
 LINKED = version(A, FIRE, links=(LINK,))
-LAYOUT = Layout(1, LINKED.content.vhosts, (LINK,), 8)
+LAYOUT = Layout(1, LINKED.content.vhosts, shovels_of(LINKED.content), 8)
 NAMES = [f"hub-link-{way}-fr.fire.hub-{kind}" for way in ("to", "from") for kind in ("message", "ack", "info")]
 
 
@@ -63,6 +65,21 @@ def test_a_link_is_up_when_all_its_shovels_run() -> None:
     assert part.health is Health.DEGRADED and "away" in part.why
 
 
+@pytest.mark.parametrize("way", ("both", "fetch", "send"))
+@pytest.mark.parametrize("reports", (True, False))
+@pytest.mark.parametrize("far_queues", ((), ("all",)))
+def test_health_expects_exactly_the_shovels_that_the_topology_makes(
+    way: str, reports: bool, far_queues: tuple[str, ...]
+) -> None:
+    now = version(replace(FIRE, reports=reports), links=(replace(LINK, way=way, far_queues=far_queues),))
+    made = [shovel.name for shovel in desired_vhost(CONFIG, VHOST, now).shovels]
+    for missing in (None, *made):
+        running = {name: "running" for name in (*NAMES, *made) if name != missing}
+        (state,) = link_states(shovels_of(now.content), Monitor(Api(running)))
+        assert bool(state.why) is (missing is not None)
+        assert state.is_sending is (way != "fetch" and "-to-" not in (missing or ""))
+
+
 def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale() -> None:
     api, now = Api(dict.fromkeys(NAMES, "running")), 0.0
     reader = BrokerReader(CONFIG, Monitor(api), "replica", lambda: LAYOUT, lambda: now)
@@ -82,7 +99,7 @@ def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale() -> None:
 def test_health_follows_a_link_that_is_added_and_removed() -> None:
     layout = replace(LAYOUT, links=())
     reader = BrokerReader(CONFIG, Monitor(Api(dict.fromkeys(NAMES, "running"))), "replica", lambda: layout)
-    for links in ((), (LINK,), ()):
+    for links in ((), LAYOUT.links, ()):
         layout = replace(LAYOUT, links=links)
         reader.check()
         assert [part.health for part in links_in(reader)] == [Health.UP] * len(links)
@@ -97,6 +114,15 @@ def test_a_linked_client_has_one_line() -> None:
     own = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}
     connections = [{**own, "connected_at": 1_000 * at} for at in range(1, 7)] + [OVER_TLS]
     for state, shown in (("running", ("1970-01-01 00:00:01", f"{LINK.host}:5671", "link")), ("starting", None)):
-        links = [*link_states([LINK], Monitor(Api(dict.fromkeys(NAMES, state))))]
+        links = [*link_states(LAYOUT.links, Monitor(Api(dict.fromkeys(NAMES, state))))]
         (row,) = (each.row() for each in states_of(VHOST, [FIRE], connections, [], NOW, links))
         assert row[2:5] == (shown or ("not connected", "-", "broken link"))
+
+
+def test_the_partner_of_a_one_way_link_has_a_line_of_its_own() -> None:
+    fetching = version(FIRE, links=(replace(LINK, way="fetch"),))
+    links = [*link_states(shovels_of(fetching.content), Monitor(Api(dict.fromkeys(NAMES, "running"))))]
+    shovel = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}
+    for own, address in (([], ""), ([{**OVER_TLS, "user": FIRE.id}], "10.0.0.7:4711")):
+        states = states_of(VHOST, [FIRE], [shovel, *own], [], NOW, links)
+        assert [state.address for state in states] == [f"{LINK.host}:5671", address]

@@ -1,0 +1,43 @@
+"""The shovels that each link has (docs/mesh.md): the topology makes them, health expects them. Pure."""
+
+from typing import Final
+
+from msgspec import Struct
+
+from router import names
+from router.core.clients import Client
+from router.core.version import Content
+from router.core.vhosts import PartnerLink
+
+_TO: Final = f"{names.LINK_PREFIX}to-"
+_FROM: Final = f"{names.LINK_PREFIX}from-"
+
+
+class LinkShovels(Struct, frozen=True):
+    """A link and the names of its shovels.
+
+    A name ends in a kind or a number. Neither has a hyphen, so no two clients get the same name.
+    """
+
+    link: PartnerLink
+    sending: dict[str, str]
+    """The kind of the inbox that each one empties."""
+    fetching: tuple[str, ...]
+    """In the order of the far queues, or else of the kinds."""
+
+
+def shovels_of(content: Content) -> tuple[LinkShovels, ...]:
+    """Return the shovels of all links, in their order."""
+    linked = {link.client for link in content.links}
+    clients = {client.id: client for client in content.clients if client.id in linked}
+    return tuple(_shovels(link, clients.get(link.client) or Client(link.client)) for link in content.links)
+
+
+def _shovels(link: PartnerLink, client: Client) -> LinkShovels:
+    kinds = (kind for kind in names.KINDS if link.sends and (client.reports or kind != names.INFO))
+    sources = range(1, len(link.far_queues) + 1) or names.KINDS
+    return LinkShovels(
+        link,
+        {f"{_TO}{client.id}-{kind}": kind for kind in kinds},
+        tuple(f"{_FROM}{client.id}-{source}" for source in sources if link.fetches),
+    )

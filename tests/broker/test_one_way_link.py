@@ -1,0 +1,160 @@
+"""A link that only fetches, from a broker that is no hub (docs/mesh.md#one-way-and-other-names).
+
+Another vhost of the same broker, reached over TLS, is the partner's side.
+"""
+
+import json
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import pytest
+from pamqp import commands
+
+from admin.watch.notices import _find_unread
+from admin.watch.presence import find_connected
+from deploy.local import LocalCluster
+from ihm.public.health import Reading, national_health
+from ihm.public.serving import ask_broker
+from router.broker.monitor import Monitor
+from router.core.clients import Client, Format, Naming
+from router.core.links import shovels_of
+from router.core.version import Content
+from router.status.health import report
+from router.status.links import link_states
+from tests.support.amqp import Amqp, Properties
+from tests.support.hub import Hub, removed_afterwards
+from tests.support.messages import encoded, message
+from tests.support.needs import RABBITMQ_4
+from tests.support.tls import secret_of
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.needs(RABBITMQ_4)
+
+VHOST, FAR_VHOST, FAR_QUEUE, FAR_USER = "fetching", "fire/far", "sga.to-health", "health-at-fire"
+LOGIN, SDIS = "nexsis.example.org", "fr.fire.sdis50"
+SAMU = Client("fr.health.samu50", vhosts=(VHOST,))
+NEXSIS = Client(
+    "fr.health.fire",
+    naming=Naming.FLAT,
+    format=Format.JSON,
+    vhosts=(VHOST,),
+    speaks_for=("fr.fire",),
+    logins=(LOGIN,),
+    key="fr.fire.sga",
+    force="fr.fire",
+    reports=False,
+)
+INBOX = VHOST, "fr.health.fire.message"
+
+
+class Site(NamedTuple):
+    hub: Hub
+    far: Amqp
+    """The partner's own connection to its broker."""
+
+    @property
+    def content(self) -> Content:
+        return Content(self.hub.clients, vhosts=self.hub.vhosts, links=self.hub.links)
+
+    def wait_for_link(self, *, is_up: bool) -> None:
+        def is_so() -> bool:
+            (state,) = link_states(shovels_of(self.content), Monitor(self.hub.management))
+            return (not state.why) is is_up
+
+        wait_until(f"the link is {'up' if is_up else 'down'}", is_so)
+
+    def link_health(self) -> list[str]:
+        return [part["health"] for part in json.loads(self.hub.get("/health")[1])["parts"] if part["kind"] == "link"]
+
+    def allow(self, configure: str) -> None:
+        rights = {"configure": configure, "write": "^$", "read": f"^{FAR_QUEUE}$"}
+        self.hub.management.put("permissions", FAR_VHOST, FAR_USER, body=rights)
+
+    def make_queue(self) -> None:
+        self.far.call(commands.Queue.Declare(queue=FAR_QUEUE, durable=True, arguments={"x-queue-type": "quorum"}))
+
+    def write(self, kind: str, user_id: str | None = None) -> bytes:
+        payload = encoded(message(SDIS, SAMU.id, kind))
+        self.far.publish("", FAR_QUEUE, payload, Properties(content_type="application/json", user_id=user_id))
+        assert self.far.confirm()
+        return payload
+
+    def log_in_as_nexsis(self) -> Amqp:
+        cluster = self.hub.cluster
+        return Amqp(cluster.address, cluster.amqp_port, VHOST, LOGIN, secret_of(cluster, LOGIN))
+
+
+@pytest.fixture(scope="module")
+def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    certificates, admin = tls_cluster.certificates, tls_cluster.admin_user
+    assert certificates is not None
+    link = {
+        "client": NEXSIS.id,
+        "host": "localhost",
+        "port": tls_cluster.amqp_port,
+        "vhost": VHOST,
+        "ca_file": certificates.authority.bundle,
+        "certificate_file": certificates.client(FAR_USER),
+        "way": "fetch",
+        "far_vhost": FAR_VHOST,
+        "far_queues": [FAR_QUEUE],
+    }
+    hub = Hub(tls_cluster, tmp_path_factory.mktemp("one-way"), (SAMU, NEXSIS), vhost=VHOST, links=[link], shards=1)
+    api = hub.management
+    api.put("vhosts", FAR_VHOST, body={})
+    api.put("permissions", FAR_VHOST, admin, body=dict.fromkeys(("configure", "write", "read"), ".*"))
+    api.put("users", FAR_USER, body={"password_hash": "", "tags": ""})
+    far = Amqp(tls_cluster.address, tls_cluster.amqp_port, FAR_VHOST, admin, secret_of(tls_cluster, admin))
+    with removed_afterwards(hub), far:
+        made = Site(hub, far)
+        made.allow(configure="^$")
+        made.make_queue()
+        hub.apply()
+        hub.start()
+        made.wait_for_link(is_up=True)
+        yield made
+    api.delete("vhosts", FAR_VHOST)
+    api.delete("users", FAR_USER)
+
+
+def test_all_kinds_come_from_one_far_queue_with_the_right_to_read_alone(site: Site) -> None:
+    samu = site.hub.party(SAMU.id)
+    for kind, inbox in (("Report", "message"), ("Ack", "ack")):
+        assert samu.receives(site.write(kind), inbox).headers["x-hub-client"] == NEXSIS.id
+    assert len(site.hub.management.get("parameters", "shovel", VHOST)) == 1
+    assert "nothing to change" in site.hub.apply()
+    wait_until("health has the link", lambda: site.link_health() == ["UP"])
+    seen = Reading(site.content, report(()), *ask_broker(Monitor(site.hub.management), site.content))
+    ways = national_health(seen)["perimeters"]["15-18"]["fire_connections"]
+    assert ways == {"fire_to_health": {"status": "UP"}, "health_to_fire": {"status": "DOWN"}}
+
+
+def test_a_message_that_names_its_far_publisher_does_not_stop_the_link(site: Site) -> None:
+    """The broker refuses a `user_id` other than the login of who publishes."""
+    site.hub.party(SAMU.id).receives(site.write("Report", user_id=site.hub.cluster.admin_user))
+
+
+def test_the_partner_reads_its_inbox_itself_and_is_not_taken_for_its_link(site: Site) -> None:
+    samu, api = site.hub.party(SAMU.id), site.hub.management
+    sent = samu.send(samu.message(SDIS))
+    wait_until("it waits in the inbox", lambda: site.hub.admin.depth(INBOX[1]) == 1)
+    wait_until("the shovel is logged in", lambda: any(each.get("user") == LOGIN for each in api.get("connections")))
+    assert not find_connected(Monitor(api), site.content) & {(VHOST, NEXSIS.id), (VHOST, LOGIN)}
+    assert _find_unread(Monitor(api), site.content, {INBOX: NEXSIS}) == [INBOX]
+    with site.log_in_as_nexsis() as nexsis:
+        assert (arrived := nexsis.take(INBOX[1])) is not None and arrived.body == sent
+
+
+def test_a_missing_far_queue_is_not_declared_and_stops_only_what_comes_in(site: Site) -> None:
+    api = site.hub.management
+    site.allow(configure=".*")
+    site.far.call(commands.Queue.Delete(queue=FAR_QUEUE))
+    site.wait_for_link(is_up=False)
+    with site.log_in_as_nexsis() as nexsis:
+        nexsis.consume(INBOX[1])
+        wait_until("its inbox counts as read", lambda: not _find_unread(Monitor(api), site.content, {INBOX: NEXSIS}))
+        wait_until("it counts as connected", lambda: (VHOST, NEXSIS.id) in find_connected(Monitor(api), site.content))
+    wait_until("health says so", lambda: site.link_health() == ["DEGRADED"])
+    assert api.get("queues", FAR_VHOST) == []
+    site.make_queue()
+    site.hub.party(SAMU.id).receives(site.write("Report"))
