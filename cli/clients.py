@@ -15,6 +15,7 @@ from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.move import move as move_client
 from admin.clients.sheet import sheet_with_sample
 from admin.clients.state import HEADING, read_states
+from admin.national.importing import import_files
 from admin.topology.apply import Options, change
 from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
@@ -28,20 +29,17 @@ from client.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.clients import Format, Naming
 from router.core.version import ChangeKind, Content, NotPossible, Version, completed
-from router.core.vhosts import FIRE
-from router.observe.audit import Audit, AuditFact
-from router.settings.directory_file import read_directory_file, write_directory
-from router.settings.directory_import import import_clients_yaml, import_deployed_csv, merge_imported
+from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
 from router.settings.tls import PkiError
 
-Deployed = Annotated[
-    Path, typer.Argument(metavar="FILE", help="client_id;useXML;directCISU;editor, or a clients.yaml.")
+NationalFiles = Annotated[
+    list[Path], typer.Argument(metavar="FILE...", help="Clients in YAML or CSV, Helm values, supported.messages.csv.")
 ]
 ImportVhosts = Annotated[
-    list[str] | None, typer.Option("--vhost", metavar="V", help="The vhosts of new clients. A clients.yaml names them.")
+    list[str] | None, typer.Option("--vhost", metavar="V", help="For new clients of a file that names no versions.")
 ]
-Id = Annotated[str, typer.Argument(metavar="ID", help="The client's id, its user and its certificate's CN.")]
+Id = Annotated[str, typer.Argument(metavar="ID", help="The client's id.")]
 Ids = Annotated[list[str], typer.Argument(metavar="ID...", help="The ids of the clients.")]
 Vhosts = Annotated[list[str], typer.Option("--vhost", metavar="V", help="The vhosts that it is entitled to.")]
 Force = Annotated[bool, typer.Option("--force", help="Send what its inboxes hold back to the senders.")]
@@ -61,6 +59,10 @@ def add(
     ] = None,
     naming: Annotated[Naming | None, typer.Option(help="Names of its queues and keys; by default in-out.")] = None,
     test: Annotated[bool, typer.Option("--test", help="A new test client, cut off from all real ones.")] = False,
+    login: Annotated[
+        list[str] | None,
+        typer.Option(metavar="CN", help="The common name of a certificate that acts for it; by default its id."),
+    ] = None,
     kit: Annotated[Path | None, typer.Option(metavar="DIR", help="Write all that its editor needs there.")] = None,
     config: ConfigFile = None,
 ) -> None:
@@ -70,12 +72,14 @@ def add(
     private authority (`hubex pki`) makes the certificate. With several vhosts, each has a folder.
 
     It may send as soon as the command ends. Repeated, the command changes nothing. A client that exists gets the
-    editor, the format and further vhosts; its naming stays, and so do its routes (`hubex clients move`). Of several
-    vhosts of one perimeter, a new client receives on the first.
+    editor, the format, further vhosts and logins; its naming stays, and so do its routes (`hubex clients move`). Of
+    several vhosts of one perimeter, a new client receives on the first.
     """
     with _failing():
         settings = settings_of(config)
-        wanted = Wanted(id, tuple(dict.fromkeys(vhost)), editor, format, naming, test)
+        wanted = Wanted(
+            id, tuple(dict.fromkeys(vhost)), editor, format, naming, test, tuple(dict.fromkeys(login or ()))
+        )
 
         def changed(before: Version | None) -> Content:
             content = completed(first_content(settings, before), before)
@@ -83,13 +87,13 @@ def add(
             return with_client(content, wanted)
 
         options = {"vhosts": wanted.vhosts, "editor": editor, "format": format or "", "naming": naming or ""}
-        facts: dict[str, AuditFact] = {"client": id, **options, "test": test}
+        facts: dict[str, AuditFact] = {"client": id, **options, "test": test, "logins": wanted.logins}
         done = change(settings, management_of(settings), changed, Options("clients add", facts), say)
         follow(settings, done, [id], tell)
         directories = [each for each in done.version.directories(settings.hub.id).values() if id in each.by_id]
         packs = {directory.vhost: pack_of(settings, directory) for directory in directories}
         if kit is not None:
-            write_kit(settings, directories, id, packs, kit)
+            write_kit(settings, directories, id, done.version.content.clients, packs, kit)
             return
         for directory in directories:
             pack = packs[directory.vhost]
@@ -144,7 +148,8 @@ def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
 def block(id: Id, config: ConfigFile = None) -> None:
     """Take a client's rights and connections away at once. Its inboxes and what it sent before stay.
 
-    It works for certificates of any authority, and lasts until `unblock`.
+    It works for certificates of any authority, and lasts until `unblock`. A login that it shares with other clients
+    connects again for those.
     """
     with _failing():
         settings = settings_of(config)
@@ -169,46 +174,15 @@ def list_(config: ConfigFile = None) -> None:
         print_table([state.row() for state in read_states(management_of(settings), content, _now())], HEADING)
 
 
-def import_(file: Deployed, vhost: ImportVhosts = None, config: ConfigFile = None) -> None:
-    """Merge a deployed directory into the clients directory's file. No client is removed.
+def import_(files: NationalFiles, vhost: ImportVhosts = None, config: ConfigFile = None) -> None:
+    """Write the national hub's vhosts, clients and routes into the directory's file (docs/national.md).
 
-    New clients get the naming `flat` and these vhosts; existing ones keep their naming, vhosts, groups and marks.
-    Clients that speak the fire service's models themselves (`directCISU`) are also on the vhosts of the perimeter
-    15-18. `hubex topology apply` then puts them on the hub.
+    Each key is applied or named. If one cannot be applied and would change who gets what, nothing is written. A second
+    import shows what changed; it removes no client, and keeps what the files cannot say. `hubex topology apply` then
+    puts it all in force.
     """
     with _failing():
-        settings = settings_of(config)
-        is_yaml = file.suffix in (".yaml", ".yml")
-        if is_yaml is bool(vhost):
-            fail(
-                "clients import: a clients.yaml names the vhosts itself" if is_yaml else "clients import: give --vhost"
-            )
-        directory, vhosts = settings.directory, tuple(dict.fromkeys(vhost or ()))
-        content = read_directory_file(directory.file, settings.ids).content
-        _check_known(content, vhosts)
-        before = content.clients
-        try:
-            text = file.read_bytes().decode("utf-8-sig")
-        except UnicodeDecodeError:
-            fail(f"{file}: is not UTF-8")
-        perimeters = {each.name: each.perimeter for each in content.vhosts}
-        fire_vhosts = tuple(name for name, perimeter in perimeters.items() if perimeter == FIRE)
-        if is_yaml:
-            imported = import_clients_yaml(text, perimeters, settings.ids)
-        else:
-            imported = import_deployed_csv(text, vhosts, settings.ids, fire_vhosts)
-        after = merge_imported(before, imported, settings.ids)
-        known = {client.id: client for client in before}
-        changes = [(client, known.get(client.id)) for client in after if known.get(client.id) != client]
-        lines = [f"{'+' if old is None else '~'} {client.id}" for client, old in changes]
-        if changes:
-            Audit.of(settings).note("clients import", file=str(file), vhosts=vhosts, changes=lines)
-            write_directory(directory.file, after, settings.ids)
-        for line in lines:
-            say(line)
-        added = sum(old is None for _, old in changes)
-        same = len(imported) - len(changes)
-        say(f"{directory.file}: {added} added, {len(changes) - added} changed, {same} as they were")
+        import_files(settings_of(config), files, tuple(dict.fromkeys(vhost or ())), say)
 
 
 # ---- what they share -----------------------------------------------------------------------------

@@ -1,0 +1,1 @@
+"""Takes over from the national hub: its files become the directory (docs/national.md)."""

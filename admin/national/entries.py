@@ -1,0 +1,167 @@
+"""Reads a client's entry in a national file. YAML, Helm values and CSV have the same keys. Pure.
+
+Each key is applied, named as harmless, or a fault: an unknown one may decide who gets what.
+"""
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from difflib import get_close_matches
+from typing import Any, Final
+
+from admin.national.findings import Findings
+from admin.national.published import CLASSES, SHORT_NAMES
+from router.names import HEALTH_PREFIX
+
+Facts = dict[str, Any]
+"""What is said of one client: by the keys of `_READERS`, and its versions by `versions_key`."""
+
+VERSIONS: Final = "versions of "
+_HARMLESS: Final = {
+    "lrm_test": "lrm_test is for the national test interface, and makes no test client here",
+    "isLinkedToNexsis": "isLinkedToNexsis is a label, and gives no route",
+}
+_FLAGS: Final = {
+    **dict.fromkeys(("true", "1", "yes", "on", "oui"), True),
+    **dict.fromkeys(("false", "0", "no", "off", "non"), False),
+}
+_VERSION: Final = re.compile(r"[A-Za-z0-9]+([.-][A-Za-z0-9]+)*")
+_PERIMETER_COLUMN: Final = re.compile(r"(?:p: *)?([0-9]+-[a-z0-9-]+)")
+_HELM_VERSIONS: Final = re.compile(r"(.+)perimeterversions")
+
+
+class WrongValue(ValueError):
+    """A value cannot be used; a clause that reads on after its key."""
+
+
+def versions_key(perimeter: str) -> str:
+    return VERSIONS + perimeter
+
+
+def plain(key: object) -> str:
+    """Return a key without what the national loader ignores: case, `_` and `-`."""
+    return re.sub(r"[_-]", "", str(key)).lower()
+
+
+def text(value: object) -> str:
+    if value is None or isinstance(value, str):
+        return (value or "").strip()
+    raise WrongValue("is not a text")
+
+
+def flag(value: object) -> bool:
+    if (found := _FLAGS.get(text(value).lower() or "false")) is None:
+        raise WrongValue(f"is {value!r}, not true or false")
+    return found
+
+
+def texts(value: object) -> tuple[str, ...]:
+    """Return the items of a list, or of a text with commas."""
+    if isinstance(value, dict):
+        raise WrongValue("is not a list")
+    items = value if isinstance(value, list) else text(value).split(",")
+    return tuple(filter(None, map(text, items)))
+
+
+def use_cases(value: object) -> tuple[str, ...]:
+    """Return the use cases of a list of Java classes."""
+    known, names = {name.lower(): cases for name, cases in CLASSES.items()}, texts(value)
+    if unknown := [f"{name}{suggestion(name, CLASSES)}" for name in names if name.lower() not in known]:
+        raise WrongValue(f"has the unknown class {', '.join(unknown)}")
+    return tuple(dict.fromkeys(case for name in names for case in known[name.lower()]))
+
+
+def suggestion(given: str, known: Mapping[str, object]) -> str:
+    return "".join(f" ({near}?)" for near in get_close_matches(given, known, n=1, cutoff=0.8))
+
+
+def _versions(value: object) -> tuple[str, ...]:
+    versions = texts(value)
+    if wrong := [version for version in versions if not _VERSION.fullmatch(version)]:
+        raise WrongValue(f"has {wrong[0]!r}, which is no version")
+    return tuple(dict.fromkeys(reversed(versions)))[::-1]  # the last one counts, also if it is there twice
+
+
+def _perimeters(value: object) -> Iterator[tuple[str, tuple[str, ...]]]:
+    if not isinstance(value, list) or not value:
+        raise WrongValue("must list at least one perimeter")
+    for item in value:
+        table = {plain(key): each for key, each in item.items()} if isinstance(item, dict) else {}
+        if unknown := [key for key in table if key not in ("name", "versions")]:
+            raise WrongValue(f"has the unknown key {unknown[0]}")
+        if not (name := text(table.get("name")).lower()):
+            raise WrongValue("has an item without `name`")
+        if not (versions := _versions(table.get("versions"))):
+            raise WrongValue(f"has {name} without a version")
+        yield versions_key(name), versions
+
+
+def _annuaire(value: object) -> tuple[str, ...] | None:
+    """Return the perimeters for which a client is listed; None if it is not listed at all."""
+    if not isinstance(value, dict):
+        if flag(value):
+            raise WrongValue("is not a table")
+        return None
+    flags = {plain(key): flag(each) for key, each in value.items()}
+    if unknown := [key for key in flags if key not in SHORT_NAMES]:
+        raise WrongValue(f"has the unknown perimeter {unknown[0]}")
+    return tuple(perimeter for short, perimeter in SHORT_NAMES.items() if flags.get(short))
+
+
+def full_id(client_id: str) -> str:
+    """Return an id with the prefix that the old topology values leave out."""
+    return client_id if "." in client_id else HEALTH_PREFIX + client_id
+
+
+_READERS: Final[Mapping[str, Callable[[object], object]]] = {
+    "client_id": text,
+    "common_name": text,
+    "editor": text,
+    "useXML": flag,
+    "directCISU": flag,
+    "inhibitedUseCases": use_cases,
+    "additional_permissions": lambda value: tuple(map(full_id, texts(value))),
+    "client_name": text,
+    "client_type": text,
+    "annuaire": _annuaire,
+}
+_KEYS: Final = {plain(key): key for key in (*_READERS, *_HARMLESS, "perimeters")}
+
+
+def absent(key: str) -> object:
+    """Return what a key means when an entry leaves it out."""
+    return _READERS.get(key, _versions)(None)
+
+
+def read_entry(entry: Mapping[Any, object], file: str, place: str, findings: Findings) -> Facts:
+    """Return what an entry says. A wrong value is a fault, and counts as not said."""
+    facts: Facts = {}
+    for written, value in entry.items():
+        key = _KEYS.get(plain(written), str(written))
+        try:
+            if key in _HARMLESS:
+                findings.unapplied.add(_HARMLESS[key])
+            elif (found := _facts_of(key, value)) is not None:
+                for name, fact in found:
+                    if facts.setdefault(name, fact) != fact:
+                        raise WrongValue(f"gives {name} a second time, differently")
+            elif value in (None, "", []):
+                findings.unapplied.add(f"{file}: the key {key} is unknown, and empty", place)
+            else:
+                problem = f"the key {key}{suggestion(key, dict.fromkeys(_KEYS.values()))} is unknown"
+                findings.faults.add(f"{file}: {problem}; take it out if it does not decide who gets what", place)
+        except WrongValue as error:
+            findings.faults.add(f"{file}: {written} {error}", place)
+    return facts
+
+
+def _facts_of(key: str, value: object) -> list[tuple[str, object]] | None:
+    """Return the facts in one key; None if it is unknown."""
+    if key in _READERS:
+        return [(key, _READERS[key](value))]
+    if key == "perimeters":
+        return [*_perimeters(value)]
+    if column := _PERIMETER_COLUMN.fullmatch(key.lower()):
+        return [(versions_key(column[1]), _versions(value))]
+    if helm := _HELM_VERSIONS.fullmatch(plain(key)):
+        return [(versions_key(SHORT_NAMES.get(helm[1], f"15-{helm[1]}")), _versions(value))]
+    return None

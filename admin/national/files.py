@@ -1,0 +1,190 @@
+"""Recognises the national hub's files by their content, and gathers what they say. Pure.
+
+A file speaks only of the keys that its form has. So one file never erases what only another form can say.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final
+
+from admin.national.entries import (
+    VERSIONS,
+    Facts,
+    WrongValue,
+    absent,
+    full_id,
+    plain,
+    read_entry,
+    suggestion,
+    text,
+    use_cases,
+    versions_key,
+)
+from admin.national.findings import Findings
+from admin.national.published import GENERATION_NAMES, PERIMETERS
+from admin.national.syntax import Unreadable, parse_csv, parse_yaml
+
+COMMON: Final = "common"
+"""The line of `supported.messages.csv` that holds for all vhosts."""
+GENERATIONS_KEY: Final = "majorModelVersionPerVhost"
+PARTNERS_KEY: Final = "vhostTargetPerHubexPartner"
+_TOP_KEYS: Final = {plain(key): key for key in ("clients", GENERATIONS_KEY, PARTNERS_KEY)}
+_CHARTS: Final = ("annuaire", "hubsantetopology")
+"""The tables under which Helm values have the clients."""
+_NARROW_COLUMNS: Final = ("client_id", "useXML", "directCISU", "editor")
+_CSV_START: Final = re.compile(r"\s*[^\s#{][^\n:]*;")
+_WHOLE_ENTRY: Final = ("useXML", "directCISU", "inhibitedUseCases", *map(versions_key, PERIMETERS))
+_HELM_ENTRY: Final = tuple(map(versions_key, ("15-15", "15-nexsis", "15-smur", "15-gps")))
+
+
+class Told:
+    """What all files of one import say together. Two files that contradict each other are a fault."""
+
+    def __init__(self, findings: Findings) -> None:
+        self._findings = findings
+        self._said: dict[str, Facts] = {}
+        self._left_out: dict[str, Facts] = {}
+        self.generations: dict[str, str] = {}
+        self.partner_vhosts: dict[str, str] = {}
+        self.use_cases: dict[str, tuple[str, ...]] = {}
+        """By vhost, and `COMMON`."""
+
+    def clients(self) -> dict[str, Facts]:
+        """Return the facts of each client. What one file says counts more than what another leaves out."""
+        return {client_id: self._left_out[client_id] | said for client_id, said in self._said.items()}
+
+    def says(self, client_id: str, key: str) -> bool:
+        """Return whether a key is written in a client's entry."""
+        return key in self._said.get(client_id, ())
+
+    def read(self, file: str, content: str) -> None:
+        """Add what a file says, and its faults to the findings."""
+        try:
+            if _CSV_START.match(content):
+                self._read_csv(file, parse_csv(content))
+            else:
+                self._read_yaml(file, parse_yaml(content))
+        except Unreadable as error:
+            self._fault(file, str(error))
+
+    def _fault(self, file: str, problem: str, *places: str) -> None:
+        self._findings.faults.add(f"{file}: {problem}", *places)
+
+    def _put(self, table: dict[str, Any], key: str, value: object, file: str, place: str) -> None:
+        if table.setdefault(key, value) != value:
+            self._fault(file, f"{key} contradicts what was read before", place)
+
+    # ---- YAML ------------------------------------------------------------------------------------
+
+    def _read_yaml(self, file: str, top: object) -> None:
+        tables = list(_keys_of(top))
+        if not any(plain(key) in _TOP_KEYS for key, _ in tables):
+            raise Unreadable("is no file of the national hub: clients in YAML or CSV, or supported messages")
+        for written, value in tables:
+            key = _TOP_KEYS.get(plain(written))
+            if key == "clients":
+                self._read_list(file, value)
+            elif key is not None:
+                self._read_table(file, key, value)
+            elif near := suggestion(written, dict.fromkeys(_TOP_KEYS.values())):
+                self._fault(file, f"the key {written}{near} is unknown")
+            else:
+                self._findings.unapplied.add(f"{file}: the national dispatcher does not read these keys", written)
+
+    def _read_list(self, file: str, clients: object) -> None:
+        if not isinstance(clients, list) or not all(isinstance(entry, dict) for entry in clients):
+            self._fault(file, "clients is not a list of tables")
+            return
+        keys = {plain(key) for entry in clients for key in entry}
+        has_versions = any(key.endswith("perimeterversions") for key in keys)
+        implied = _WHOLE_ENTRY if "perimeters" in keys else _HELM_ENTRY if has_versions else ()
+        self._read_entries(file, {f"client {at}": entry for at, entry in enumerate(clients, 1)}, implied)
+
+    def _read_table(self, file: str, key: str, table: object) -> None:
+        if not isinstance(table, dict) or not all(isinstance(each, str) for pair in table.items() for each in pair):
+            self._fault(file, f"{key} is not a table of texts")
+            return
+        for name, value in table.items():
+            if key == PARTNERS_KEY and name.lower() == "fire":
+                self._put(self.partner_vhosts, "fire", value, file, key)
+            elif key == PARTNERS_KEY:
+                self._fault(file, f"{key} names a partner other than fire", name)
+            elif generation := GENERATION_NAMES.get(value.lower()):
+                self._put(self.generations, name, generation, file, key)
+            else:
+                self._fault(file, f"{key} has {value!r}, which is none of {', '.join(GENERATION_NAMES)}", name)
+
+    # ---- CSV -------------------------------------------------------------------------------------
+
+    def _read_csv(self, file: str, rows: Sequence[tuple[int, list[str]]]) -> None:
+        first = rows[0][1] if rows else [""]
+        if "clientid" in map(plain, first):
+            self._read_rows(file, first, rows[1:])
+        elif first[0].lower() in (COMMON, "vhost") or (len(first) < len(_NARROW_COLUMNS) and "_v" in first[0]):
+            self._read_use_cases(file, rows[first[0].lower() == "vhost" :])
+        else:
+            self._read_rows(file, _NARROW_COLUMNS, rows)
+
+    def _read_rows(self, file: str, header: Sequence[str], rows: Iterable[tuple[int, list[str]]]) -> None:
+        columns = {at: name for at, name in enumerate(header) if name}
+        if twice := [name for name, count in Counter(columns.values()).items() if count > 1]:
+            raise Unreadable(f"the column {twice[0]} is there twice")
+        entries = {}
+        for number, cells in rows:
+            if len(cells) <= max(columns) or any(cell for at, cell in enumerate(cells) if at not in columns):
+                self._fault(file, f"the cells do not fit the columns {';'.join(header)}", f"line {number}")
+            else:
+                entries[f"line {number}"] = {name: cells[at] for at, name in columns.items()}
+        self._read_entries(file, entries, ())
+
+    def _read_use_cases(self, file: str, rows: Iterable[tuple[int, list[str]]]) -> None:
+        for number, (vhost, *cells) in rows:
+            try:
+                if not vhost or not cells or any(cells[1:]):
+                    raise WrongValue("is not a vhost, a semicolon, and classes with commas")
+                name = COMMON if vhost.lower() == COMMON else vhost
+                self._put(self.use_cases, name, use_cases(cells[0]), file, f"line {number}")
+            except WrongValue as error:
+                self._fault(file, f"line {number} {error}")
+
+    # ---- clients, of any form --------------------------------------------------------------------
+
+    def _read_entries(self, file: str, entries: Mapping[str, Mapping[Any, object]], implied: Iterable[str]) -> None:
+        """Add a file's clients. An entry that lacks a key of another entry, or one of `implied`, says "none"."""
+        found: dict[str, Facts] = {}
+        for place, entry in entries.items():
+            client_id = next((value for key, value in entry.items() if plain(key) == "clientid"), None)
+            if not isinstance(client_id, str) or not (client_id := text(client_id)):
+                self._fault(file, "client_id is missing", place)
+                continue
+            facts = read_entry(entry, file, client_id, self._findings)
+            facts.pop("client_id", None)
+            if client_id != full_id(client_id) == facts.get("common_name"):
+                self._findings.rules.add("An id of one word gets the prefix that its common_name has", client_id)
+                client_id = full_id(client_id)
+            if found.setdefault(client_id, facts) is not facts:
+                self._fault(file, "a client is listed twice", client_id)
+        keys = {*implied, *(key for facts in found.values() for key in facts)}
+        for client_id, facts in found.items():
+            # An entry that gives a login gives all its rights, or a right that was taken out would stay.
+            own = keys | {"additional_permissions"} if "common_name" in facts else keys
+            self._left_out.setdefault(client_id, {}).update({key: absent(key) for key in sorted(own)})
+            said = self._said.setdefault(client_id, {})
+            for key, value in facts.items():
+                if value != "":
+                    self._put(said, key, value, file, client_id)
+
+
+def _keys_of(top: object) -> Iterable[tuple[str, object]]:
+    """Yield the keys at the top of a file, with those of a chart's table in its place."""
+    for key, value in top.items() if isinstance(top, dict) else ():
+        if plain(key) in _CHARTS and isinstance(value, dict):
+            yield from ((str(inner), each) for inner, each in value.items())
+        else:
+            yield str(key), value
+
+
+def versions_of(facts: Facts) -> dict[str, tuple[str, ...]]:
+    """Return a client's versions in each perimeter that the files speak of."""
+    return {key.removeprefix(VERSIONS): value for key, value in facts.items() if key.startswith(VERSIONS)}

@@ -1,0 +1,145 @@
+"""`hubex clients import`: reads national files, writes the directory's file, and says what changed."""
+
+import json
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import fields, replace
+
+from admin.national.files import Told
+from admin.national.findings import Findings
+from admin.national.merge import merge
+from admin.topology.directory_faults import directory_faults
+from admin.topology.faults import own_max_bytes
+from admin.topology.summary import SCREEN_LINES
+from router.core.routes import changed_routes
+from router.core.version import Content, NotPossible, completed, name_of
+from router.core.vhosts import Vhost
+from router.observe.audit import Audit
+from router.settings.config import Config
+from router.settings.directory_file import DirectoryFile, read_directory_file, write_directory_file
+from router.settings.files import locked
+from router.settings.pack_folders import pack_folders
+from validators.manifest import MANIFEST, ManifestError, read_manifest
+
+_GIB: Final = 1024**3
+
+
+def import_files(config: Config, files: Sequence[Path], vhosts: Sequence[str], say: Callable[[str], None]) -> None:
+    """Merge national files into the directory's file, which may be missing.
+
+    Raises NotPossible with a line for each fault, DirectoryFileError and OSError. Then nothing was written.
+    """
+    findings, path = Findings(), config.directory.file
+    told = Told(findings)
+    for file in files:
+        try:
+            told.read(str(file), file.read_bytes().decode("utf-8-sig"))
+        except UnicodeDecodeError:
+            findings.faults.add(f"{file}: is not UTF-8")
+        except OSError as error:
+            findings.faults.add(f"{file}: cannot be read ({error.strerror})")
+    with locked(path.parent):
+        old = read_directory_file(path, None) if path.exists() else DirectoryFile()
+        before = _with_vhosts_written(old.content)
+        after = merge(before, told, vhosts, _pack_generations(config), findings)
+        if faults := _faults(config, before, after, findings):
+            raise NotPossible("\n  ".join(("nothing was imported:", *faults)))
+        changes = dict(_changes(before, after))
+        if changes:
+            lines = [f"{head}: {'; '.join(keys)}" if keys else head for head, keys in changes.items()]
+            Audit.of(config).note("clients import", files=[*map(str, files)], vhosts=vhosts, changes=lines)
+            write_directory_file(path, replace(old, content=after), config.ids)
+    if len(after.vhosts) > len(before.vhosts):
+        _note_disk(config, after, findings)
+    for line in _report(config, before, after, changes, findings):
+        say(line)
+
+
+def _with_vhosts_written(content: Content) -> Content:
+    """Return the content with the only vhost named in each client, because the import may add a second one."""
+    pairs = zip(content.clients, completed(content, None).clients, strict=True)
+    return replace(content, clients=tuple(replace(client, vhosts=whole.vhosts) for client, whole in pairs))
+
+
+def _pack_generations(config: Config) -> dict[str, str]:
+    generations = {}
+    for name, folder in pack_folders(config.packs.folder).items():
+        try:
+            generations[name] = read_manifest((folder / MANIFEST).read_bytes()).generation
+        except ManifestError:
+            generations[name] = ""
+    return generations
+
+
+def _faults(config: Config, before: Content, after: Content, findings: Findings) -> list[str]:
+    faults = findings.faults.texts()
+    if faults:
+        # A vhost that could not be made has its line already.
+        after = replace(after, clients=tuple(client for client in after.clients if client.vhosts))
+    if after.vhosts or not faults:
+        faults += map(str, directory_faults(config, completed(after, None), (), before))
+    return faults
+
+
+def _note_disk(config: Config, content: Content, findings: Findings) -> None:
+    needed, budget = own_max_bytes(config, content), config.topology.disk_budget_bytes
+    if not budget or needed > budget:
+        room = "a larger topology.disk_budget_bytes" if budget else f"{2 * needed / _GIB:.0f} GiB free on each node"
+        findings.to_check.add(
+            f"The hub's own queues may hold {needed / _GIB:.1f} GiB, so `hubex topology apply` wants {room}. "
+            f"With less, lower `shards` ({content.shards}) in {config.directory.file.name} before the first apply, "
+            "or topology.shard_max_bytes"
+        )
+
+
+# ---- the report ----------------------------------------------------------------------------------
+
+
+def _changes(before: Content, after: Content) -> Iterator[tuple[str, list[str]]]:
+    """Yield each entry that differs, with the old and new value of each key that does."""
+    was, now = ({name_of(each): each for each in (*one.tables, *one.clients)} for one in (before, after))
+    for name, new in now.items():
+        if name not in was:
+            yield f"+ {name}" + (f" ({new.perimeter}, pack {new.pack})" if isinstance(new, Vhost) else ""), []
+        elif was[name] != new:
+            yield f"~ {name}", list(_changed_keys(was[name], new))
+    yield from ((f"- {name}", []) for name in was if name not in now)
+
+
+def _changed_keys(old: Struct, new: Struct) -> Iterator[str]:
+    for key in fields(new):
+        values = getattr(old, key.name), getattr(new, key.name)
+        if values[0] != values[1]:
+            yield f"{key.encode_name}: {' -> '.join(map(_shown, values))}"
+
+
+def _shown(value: object) -> str:
+    if value in (None, "", ()):
+        return "(not set)"
+    return ", ".join(value) if isinstance(value, tuple) else json.dumps(value, ensure_ascii=False)
+
+
+def _report(
+    config: Config, before: Content, after: Content, changes: dict[str, list[str]], findings: Findings
+) -> Iterator[str]:
+    new = [head for head in changes if head.startswith("+ ") and not head.startswith("+ vhost ")]
+    counted = {*new} if len(new) > SCREEN_LINES else set()
+    for head, keys in changes.items():
+        if head not in counted:
+            yield from (head, *(f"    {key}" for key in keys))
+    if counted:
+        listings = sum(head.startswith("+ listing ") for head in new)
+        counts = {"clients": len(new) - listings, "listings": listings}
+        yield from (f"+ {count} {what}" for what, count in counts.items() if count)
+    for route in changed_routes(before.routes(config.hub.id), after.routes(config.hub.id)):
+        yield f"route of {route}"
+    sections = {"National rules applied": findings.rules, "Not applied": findings.unapplied, "Check": findings.to_check}
+    for title, lines in sections.items():
+        if texts := lines.texts():
+            yield from ("", f"{title}:", *(f"  {text}." for text in texts))
+    signs = [head[0] for head in changes]
+    done = f"{signs.count('+')} added, {len(signs) - signs.count('+')} changed; next: `hubex topology apply`"
+    yield f"\n{config.directory.file}: {done if changes else 'nothing changed'}"

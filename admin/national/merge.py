@@ -1,0 +1,289 @@
+"""Merges what national files say into the directory (docs/national.md#what-the-import-does). Pure.
+
+The files decide what they speak of. All else stays as the operator wrote it, and no client is removed.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from admin.national.entries import Facts
+from admin.national.files import PARTNERS_KEY, Told, versions_of
+from admin.national.findings import Findings
+from admin.national.published import ACTIVE_VHOST, NEXSIS, PERIMETERS, national_perimeter
+from admin.national.vhosts import Vhosts
+from router.core.clients import Client, Format, Naming
+from router.core.listing import Listing
+from router.core.routes import share_a_perimeter
+from router.core.version import Content
+from router.core.vhosts import CROSSINGS, FIRE, HEALTH
+
+_GRANTS: Final = "additional_permissions"
+_DIRECT_CISU: Final = (
+    "directCISU plays no part. A SAMU that lists 15-nexsis gets the fire service's models there; all others get health "
+    "models on 15-15"
+)
+
+
+def merge(
+    before: Content, told: Told, given_vhosts: Sequence[str], pack_generations: Mapping[str, str], findings: Findings
+) -> Content:
+    """Return the directory with the files' vhosts, clients and listings. It is of no use if there are faults.
+
+    `given_vhosts` are for new clients of a file that names no versions.
+    """
+    entries = told.clients()
+    vhosts = Vhosts(before, told, pack_generations, findings)
+    clients = _Clients(before, told, vhosts, findings)
+    clients.merge(entries, given_vhosts)
+    vhosts.restrict_use_cases()
+    listings = _listings(before.listings, entries, findings)
+    return replace(before, clients=(*clients.by_id.values(),), vhosts=(*vhosts.by_name.values(),), listings=listings)
+
+
+class _Clients:
+    """The directory's clients while they are merged."""
+
+    def __init__(self, before: Content, told: Told, vhosts: Vhosts, findings: Findings) -> None:
+        self._before = {client.id: client for client in before.clients}
+        self.by_id = dict(self._before)
+        self._told, self._vhosts, self._findings = told, vhosts, findings
+        self._granted: defaultdict[str, list[str]] = defaultdict(list)
+        """The further logins that the files give to each client."""
+
+    def merge(self, entries: Mapping[str, Facts], given_vhosts: Sequence[str]) -> None:
+        entries = dict(entries)
+        has_nexsis = NEXSIS.id in entries or NEXSIS.id in self.by_id or bool(self._told.partner_vhosts)
+        if given_vhosts and all(map(versions_of, entries.values())):
+            self._findings.faults.add("--vhost is for a file of clients that does not name their versions itself")
+        sender = entries.pop(NEXSIS.key, None) if has_nexsis else None
+        given = [vhost.name for name in given_vhosts if (vhost := self._vhosts.get(name, "--vhost"))]
+        for client_id, facts in entries.items():
+            self._merge_entry(client_id, facts, given)
+        if NEXSIS.id in entries or self._told.partner_vhosts or sender is not None:
+            self._merge_nexsis(entries.get(NEXSIS.id), sender)
+        self._share_logins(entries)
+        for client_id in self.by_id.keys() & {*entries, NEXSIS.id}:
+            self.by_id[client_id] = self._with_receives_written(self.by_id[client_id])
+        self._explain(entries)
+
+    def _perimeter(self, vhost: str) -> str:
+        return self._vhosts.by_name[vhost].perimeter if vhost in self._vhosts.by_name else ""
+
+    # ---- one entry -------------------------------------------------------------------------------
+
+    def _merge_entry(self, client_id: str, facts: Facts, given: Sequence[str]) -> None:
+        known, versions = self.by_id.get(client_id), versions_of(facts)
+        # Its software was made for a hub that sends no overdue notices.
+        client = known or Client(client_id, naming=Naming.FLAT, notices=False)
+        if any(versions.values()):
+            client = self._on_versions(client, versions)
+        elif known is None and given and not versions:
+            client = self._on_given(client, given, facts.get("directCISU", False))
+        elif known is None and facts.get("annuaire") is not None:
+            self._findings.rules.add("An entry with `annuaire` and no version is listed, and is no client", client_id)
+            return
+        elif known is None or versions:
+            advice = "" if versions else "; import it with the file that has its versions, or give --vhost"
+            self._findings.faults.add(f"a client has no perimeter{advice}", client_id)
+            return
+        elif given:
+            self._findings.unapplied.add("--vhost is for new clients, and these keep their vhosts", client_id)
+        is_xml = facts.get("useXML", known is not None and known.wire_format is Format.XML)
+        form = Format.XML if is_xml else Format.JSON
+        own, others = facts.get("common_name", client.users[0]) or client_id, client.users[1:]
+        self.by_id[client_id] = replace(
+            _with_users(client, (own, *others)),
+            editor=facts.get("editor") or client.editor,
+            format=client.format if client.wire_format is form else form,
+            declines=facts.get("inhibitedUseCases", client.declines),
+        )
+
+    def _listed(self, client_id: str, versions: Mapping[str, tuple[str, ...]]) -> list[str]:
+        names = (f"{perimeter}_v{version}" for perimeter, listed in versions.items() for version in listed)
+        vhosts = [vhost.name for name in names if (vhost := self._vhosts.get(name, client_id))]
+        order = list(PERIMETERS.values())  # the same for every form of file
+        return sorted(vhosts, key=lambda name: (*order, self._perimeter(name)).index(self._perimeter(name)))
+
+    def _on_versions(self, client: Client, versions: Mapping[str, tuple[str, ...]]) -> Client:
+        """Return the client receiving on the listed vhosts. It keeps those of which the files cannot speak."""
+        listed = self._listed(client.id, versions)
+        kept = [name for name in client.vhosts if national_perimeter(name) not in versions]
+        if kept:
+            self._findings.to_check.add(f"The files cannot speak of {', '.join(kept)}, so it stays for", client.id)
+        served = {*map(self._perimeter, listed)}
+        receives = [name for name in client.receives or kept if name in kept and self._perimeter(name) not in served]
+        return replace(client, vhosts=(*listed, *kept), receives=(*listed, *receives))
+
+    def _on_given(self, client: Client, given: Sequence[str], is_direct: bool) -> Client:
+        fire = [name for name in self._vhosts.by_name if self._perimeter(name) == FIRE]
+        if is_direct and fire and FIRE not in map(self._perimeter, given):
+            given = [*given, *([name for name in fire if name != ACTIVE_VHOST or client.id == NEXSIS.id] or fire)]
+            self._findings.rules.add("In a file without versions, directCISU puts a client on 15-18 too", client.id)
+        return replace(client, vhosts=tuple(given), receives=tuple(given))
+
+    def _with_receives_written(self, client: Client) -> Client:
+        """Return the client with `receives` wherever `topology apply` would otherwise keep its earlier routes."""
+        known, perimeters = self._before.get(client.id), {name: self._perimeter(name) for name in client.vhosts}
+        if known is not None and {*known.vhosts} == {*client.vhosts}:
+            client = replace(client, vhosts=known.vhosts)
+            is_open = not known.receives and share_a_perimeter(known.vhosts, perimeters)
+            if self._routes(known) == self._routes(client) and not is_open:
+                return replace(client, receives=known.receives)
+        return replace(client, receives=client.receives if len(client.vhosts) > 1 else ())
+
+    def _routes(self, client: Client) -> list[str]:
+        """Return where a client receives. Only the order within a perimeter counts."""
+        return sorted(client.receives or client.vhosts, key=self._perimeter)
+
+    # ---- NexSIS ----------------------------------------------------------------------------------
+
+    def _merge_nexsis(self, facts: Facts | None, sender: Facts | None) -> None:
+        """Make `fr.health.fire` the fire service's hub. `sender` is the entry of its routing key, if there is one."""
+        rules = self._findings.rules
+        if NEXSIS.id not in self.by_id:
+            if facts is not None and not self._told.partner_vhosts:
+                return
+            self._findings.to_check.add(
+                f"{PARTNERS_KEY} names NexSIS' vhost, but no file lists {NEXSIS.id}. It was added, with that login"
+            )
+        client = self.by_id.get(NEXSIS.id, NEXSIS)
+        if sender is not None:
+            rules.add(f"{NEXSIS.key} is NexSIS' routing key, and no client. {NEXSIS.id} gets its login and vhosts")
+            self._granted[NEXSIS.id].append(sender.get("common_name") or NEXSIS.key)
+            client = replace(client, vhosts=(*client.vhosts, *self._listed(NEXSIS.key, versions_of(sender))))
+            if sender.get("inhibitedUseCases") or sender.get(_GRANTS):
+                self._findings.faults.add(f"{NEXSIS.key} is no client: move its inhibitions and rights to {NEXSIS.id}")
+        if (target := self._nexsis_vhost(client)) is None:
+            return
+        vhosts = dict.fromkeys((*client.vhosts, target))
+        if others := [name for name in vhosts if self._perimeter(name) not in CROSSINGS]:
+            rules.add("Only 15-15 and 15-nexsis reach the fire service, so NexSIS is not on", *others)
+        self.by_id[NEXSIS.id] = replace(
+            client,
+            vhosts=tuple(name for name in vhosts if name not in others),
+            receives=(target,),
+            speaks_for=client.speaks_for or NEXSIS.speaks_for,
+            **{key: getattr(NEXSIS, key) for key in ("format", "key", "force", "reports")},
+        )
+        rules.add(
+            f"{NEXSIS.id} is NexSIS, of the fire force. It publishes with the key {NEXSIS.key}, receives in XML for "
+            f"{' and '.join(self.by_id[NEXSIS.id].speaks_for)}, and gets no error reports"
+        )
+        if facts is not None and self._told.says(NEXSIS.id, "useXML") and not facts["useXML"]:
+            self._findings.unapplied.add(f"useXML of {NEXSIS.id}: fire services that are not listed always get XML")
+
+    def _nexsis_vhost(self, client: Client) -> str | None:
+        """Return where NexSIS receives, and say why. Add a fault and return None if that is nowhere."""
+        listed = [name for name in client.vhosts if self._perimeter(name) == FIRE]
+        known = self._before.get(NEXSIS.id, NEXSIS)
+        now = [name for name in known.receives or known.vhosts if known.speaks_for and self._perimeter(name) == FIRE]
+        if named := self._told.partner_vhosts.get("fire"):
+            if (vhost := self._vhosts.get(named, PARTNERS_KEY)) is None:
+                return None
+            if vhost.perimeter != FIRE:
+                self._findings.faults.add(f"{PARTNERS_KEY} names {named}, which is not of the perimeter 15-nexsis")
+                return None
+            target, why = vhost.name, f"as {PARTNERS_KEY} says"
+        elif now and (now[-1] in listed or ACTIVE_VHOST not in listed):
+            target, why = now[-1], f"as before, since no file has {PARTNERS_KEY}"
+        elif listed:
+            target = ACTIVE_VHOST if ACTIVE_VHOST in listed else listed[-1]
+            which = "its own vhost" if target == ACTIVE_VHOST else "the last one that it lists"
+            why = f"{which}, since no file has {PARTNERS_KEY}"
+        else:
+            self._findings.faults.add(f"{NEXSIS.id} is NexSIS: it needs a version of 15-nexsis, or {PARTNERS_KEY}")
+            return None
+        self._findings.rules.add(f"NexSIS receives on {target}, {why}")
+        return target
+
+    # ---- one login for several ids ---------------------------------------------------------------
+
+    def _share_logins(self, entries: Mapping[str, Facts]) -> None:
+        """Apply `additional_permissions`. A client's first login is its own; the others are those of other clients."""
+        spoken_of: set[str] = set()
+        for client_id, facts in entries.items():
+            if _GRANTS in facts and (client := self.by_id.get(client_id)):
+                spoken_of |= {client.users[0], self._before.get(client_id, client).users[0]}
+                for other in facts[_GRANTS]:
+                    self._granted[other].append(client.users[0])
+                    if other not in self.by_id and other not in entries:
+                        self._findings.faults.add(f"{_GRANTS} has {other}, which is no client", client_id)
+        for client in tuple(self.by_id.values()):
+            own, *others = client.users
+            wanted = self._granted[client.id]
+            if lost := [login for login in others if login in spoken_of and login not in wanted]:
+                advice = f"No {_GRANTS} gives these rights any more. If another file does, import both together"
+                self._findings.to_check.add(advice, *(f"{login} for {client.id}" for login in lost), in_full=True)
+            kept = [login for login in others if login not in lost]
+            if client.id in entries and (unsaid := sorted({*kept} - {*wanted})):
+                pairs = (f"{login} for {client.id}" for login in unsaid)
+                self._findings.to_check.add("These logins stay, although the files do not give them", *pairs)
+            self.by_id[client.id] = _with_users(client, (own, *kept, *wanted))
+
+    # ---- what the operator should know -----------------------------------------------------------
+
+    def _explain(self, entries: Mapping[str, Facts]) -> None:
+        rules, to_check = self._findings.rules, self._findings.to_check
+        nexsis = self.by_id.get(NEXSIS.id)
+        if any(versions_of(facts) and self._told.says(each, "directCISU") for each, facts in entries.items()):
+            rules.add(_DIRECT_CISU)
+        for client in (self.by_id[each] for each in entries if each in self.by_id and each != NEXSIS.id):
+            facts, perimeters = entries[client.id], [*map(self._perimeter, client.receives or client.vhosts)]
+            if len({*perimeters}) < len(perimeters):
+                rule = "With several versions of a perimeter, a client gets a message on the vhost where it was sent"
+                rules.add(f"{rule}, or else on the last one of its list", client.id)
+            if client.is_health and (versions_of(facts) or ("directCISU" in facts and client.id in self._before)):
+                self._explain_direct_cisu(client.id, facts, perimeters)
+            if nexsis and f"{client.id}.".startswith(tuple(f"{party}." for party in nexsis.speaks_for)):
+                warning = "A listed fire service is a client itself. It reads its own inboxes, and NexSIS can neither"
+                to_check.add(f"{warning} receive nor send for it", client.id, in_full=True)
+            if client.naming is not Naming.FLAT:
+                to_check.add('These keep their queues and keys; national software needs naming = "flat"', client.id)
+            if client.wire_format is Format.XML and "useXML" not in facts:
+                to_check.add("The files have no useXML, so XML stays for", client.id)
+            if client.declines and "inhibitedUseCases" not in facts:
+                to_check.add("The files have no inhibitedUseCases, so `declines` stays for", client.id)
+        if any(map(versions_of, entries.values())):
+            listed = {*entries, NEXSIS.id} if self._told.partner_vhosts else entries
+            if gone := [each for each in self._before if each not in listed]:
+                advice = "In the directory but not in the files; they stay until `hubex clients remove`"
+                to_check.add(advice, *gone, in_full=True)
+            used = {name for client in self.by_id.values() for name in client.vhosts}
+            if idle := [name for name in self._vhosts.by_name if name not in used]:
+                to_check.add("No client is on these vhosts; they stay until their [[vhost]] is deleted", *idle)
+
+    def _explain_direct_cisu(self, client_id: str, facts: Facts, perimeters: Sequence[str]) -> None:
+        findings, is_direct = self._findings, facts.get("directCISU", False)
+        if FIRE in perimeters or is_direct:
+            findings.rules.add(_DIRECT_CISU)
+        if FIRE in perimeters and HEALTH in perimeters and not is_direct:
+            warning = "These list 15-nexsis without directCISU. Their software must read its inboxes there"
+            findings.to_check.add(warning, client_id, in_full=True)
+        elif is_direct and FIRE not in perimeters:
+            warning = "These have directCISU without 15-nexsis, so they get health models"
+            findings.to_check.add(warning, client_id, in_full=True)
+
+
+def _with_users(client: Client, users: Iterable[str]) -> Client:
+    logins = tuple(dict.fromkeys(users))
+    return client if logins == client.users else replace(client, logins=() if logins == (client.id,) else logins)
+
+
+def _listings(before: Sequence[Listing], entries: Mapping[str, Facts], findings: Findings) -> tuple[Listing, ...]:
+    """Return the public list. As on the national hub, it has only entries with a table `annuaire`."""
+    listings = {listing.id: listing for listing in before}
+    for client_id, facts in entries.items():
+        name, kind = facts.get("client_name", ""), facts.get("client_type", "")
+        if facts.get("annuaire") is not None:
+            listings[client_id] = Listing(client_id, name, kind, facts["annuaire"])
+            continue
+        if "annuaire" in facts:
+            listings.pop(client_id, None)
+        if name or kind:
+            findings.unapplied.add("client_name and client_type are published only with a table `annuaire`", client_id)
+    if any("annuaire" in facts for facts in entries.values()) and (gone := sorted(listings.keys() - entries)):
+        findings.to_check.add("Listed in the annuaire but not in the files; they stay", *gone, in_full=True)
+    return tuple(listings.values())

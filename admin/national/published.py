@@ -1,0 +1,88 @@
+"""What the national hub's public sources say and its files do not: perimeters, vhosts, classes, NexSIS."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from router.core.clients import Client, Format, Naming
+from router.core.listing import ListedPerimeter
+from router.core.vhosts import FIRE, HEALTH
+
+PERIMETERS: Final[Mapping[str, str]] = {
+    "15-15": HEALTH,
+    "15-nexsis": FIRE,
+    "15-smur": "15-SMUR",
+    "15-gps": "15-GPS",
+    "15-sas": "15-SAS",
+}
+"""hubex's perimeter for each national one. A national vhost is named `<perimeter>_v<version>`."""
+
+SHORT_NAMES: Final[Mapping[str, ListedPerimeter]] = {
+    "lrm": "15-15",
+    "cap": "15-cap",
+    "portail": "15-portail",
+    "cnr114": "15-cnr114",
+    "cisu": "15-nexsis",
+    "smur": "15-smur",
+    "gps": "15-gps",
+}
+"""The perimeters as Helm values call them: in the table `annuaire`, and before `PerimeterVersions`."""
+
+ACTIVE_VHOST: Final = "15-nexsis_vactive"
+VHOST_GENERATIONS: Final[Mapping[str, str]] = {
+    "15-15_v1.5": "v1",
+    "15-15_v2.0": "v2",
+    "15-15_v2.1": "v3",
+    "15-nexsis_v1.9": "v3",
+    ACTIVE_VHOST: "v3",
+    "15-smur_v1.6": "v2",
+    "15-smur_v1.7": "v3",
+    "15-gps_v1.2": "v2",
+    "15-gps_v1.3": "v3",
+    "15-sas_v1.0": "v3",
+}
+GENERATION_NAMES: Final[Mapping[str, str]] = {"v1": "v1", "v2": "v2", "v3": "v3", "vactive": "v3"}
+"""hubex's generation for each value of `majorModelVersionPerVhost`."""
+
+CLASSES: Final[Mapping[str, tuple[str, ...]]] = {
+    "AppointmentWrapper": ("RS-SAS-RDV",),
+    "CreateCaseWrapper": ("RC-EDA",),
+    "CreateCaseHealthWrapper": ("RS-EDA",),
+    "CreateCaseHealthUpdateWrapper": ("RS-EDA-MAJ",),
+    "CustomContentWrapper": ("customContent",),
+    "CustomMessage": ("customContent",),
+    "DocumentLinkWrapper": ("RS-URL",),
+    "EmsiWrapper": ("EMSI",),
+    "ErrorWrapper": ("RS-ERROR",),
+    "GeoPositionsUpdateWrapper": ("GEO-POS",),
+    "GeoResourcesDetailsWrapper": ("GEO-RES",),
+    "GeoResourcesRequestWrapper": ("GEO-REQ",),
+    "InterventionReportWrapper": ("RS-BPV",),
+    "ReferenceWrapper": ("RC-REF",),
+    "ResourcesEngagementWrapper": ("RS-ER",),
+    "ResourcesInfoWrapper": ("RS-RI",),
+    "ResourcesInfoCisuWrapper": ("RC-RI",),
+    "ResourcesRequestWrapper": ("RS-DR",),
+    "ResourcesResponseWrapper": ("RS-RR",),
+    "ResourcesStatusWrapper": ("RS-SR",),
+    "ResourcesStatusCisuWrapper": ("RC-SR",),
+    "RpisWrapper": ("RS-RPIS", "RPIS"),  # v1 has the second name
+    "TechnicalWrapper": ("TECHNICAL",),
+    "TechnicalNoreqWrapper": ("TECHNICAL_NOREQ",),
+}
+"""The use cases of each Java class."""
+
+NEXSIS: Final = Client(
+    "fr.health.fire",
+    naming=Naming.FLAT,
+    format=Format.XML,
+    speaks_for=("fr.fire", "fr.cisu"),
+    notices=False,
+    key="fr.fire.sga",
+    force="fr.fire",
+    reports=False,
+)
+
+
+def national_perimeter(vhost: str) -> str:
+    """Return the perimeter in a national vhost's name, in lower case; "" for another name."""
+    return vhost.rpartition("_v")[0].lower()

@@ -1,0 +1,57 @@
+"""Parses YAML and CSV so that every value stays the text that was written. Pure."""
+
+import csv
+import io
+from collections.abc import Hashable
+from typing import Any, Final
+
+import yaml
+
+_MERGE: Final = "tag:yaml.org,2002:merge"
+_KEPT_TAGS: Final = (_MERGE, "tag:yaml.org,2002:null")
+
+
+class Unreadable(ValueError):
+    """The text is not YAML, or not CSV; one line."""
+
+
+class _TextLoader(yaml.SafeLoader):
+    """Reads no numbers, because version 1.10 is not 1.1. Refuses a repeated key, where YAML drops the first value."""
+
+    yaml_implicit_resolvers = {
+        first: [(tag, pattern) for tag, pattern in resolvers if tag in _KEPT_TAGS]
+        for first, resolvers in yaml.SafeLoader.yaml_implicit_resolvers.items()
+    }
+
+    def compose_mapping_node(self, anchor: Any) -> yaml.MappingNode:
+        node = super().compose_mapping_node(anchor)
+        seen: set[Hashable] = set()
+        for key, _ in node.value:
+            if isinstance(key, yaml.ScalarNode) and key.tag != _MERGE:
+                if key.value in seen:
+                    raise Unreadable(f"line {key.start_mark.line + 1}: the key {key.value} is there twice")
+                seen.add(key.value)
+        return node
+
+
+def parse_yaml(text: str) -> object:
+    """Return tables, lists, texts and None. Raises Unreadable."""
+    try:
+        return yaml.load(text, _TextLoader)  # noqa: S506 (a SafeLoader)
+    except yaml.MarkedYAMLError as error:
+        line = f"line {error.problem_mark.line + 1}: " if error.problem_mark else ""
+        raise Unreadable(f"{line}is not YAML ({error.problem})") from None
+    except Unreadable:
+        raise
+    except (yaml.YAMLError, RecursionError, ValueError, KeyError):  # the last two: a value against its `!!tag`
+        raise Unreadable("is not YAML") from None
+
+
+def parse_csv(text: str) -> list[tuple[int, list[str]]]:
+    """Return the number and the cells of each line that is not empty. Raises Unreadable."""
+    reader = csv.reader(io.StringIO(text, newline=""), delimiter=";", strict=True)
+    try:
+        rows = [(reader.line_num, [cell.strip() for cell in row]) for row in reader]
+    except csv.Error as error:
+        raise Unreadable(f"line {reader.line_num}: is not CSV ({error})") from None
+    return [(number, cells) for number, cells in rows if any(cells)]

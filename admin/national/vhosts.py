@@ -1,0 +1,68 @@
+"""Finds or makes the vhosts that national files name. Pure. A vhost's generation is never guessed."""
+
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from admin.national.files import COMMON, GENERATIONS_KEY, Told
+from admin.national.findings import Findings
+from admin.national.published import PERIMETERS, VHOST_GENERATIONS, national_perimeter
+from router.core.version import Content
+from router.core.vhosts import FIRE, IN_ALL_PERIMETERS, Vhost
+
+
+class Vhosts:
+    """The directory's vhosts, and those that the import adds. `pack_generations` has the generation of each pack."""
+
+    def __init__(self, before: Content, told: Told, pack_generations: Mapping[str, str], findings: Findings) -> None:
+        self.by_name = {vhost.name: vhost for vhost in before.vhosts}
+        self._told, self._findings = told, findings
+        self._perimeters = {**{each.name.lower(): each.name for each in before.perimeters}, **PERIMETERS}
+        for name, generation in told.generations.items():
+            vhost = self._known(name)
+            if vhost is not None and (has := pack_generations.get(vhost.pack)) != generation:
+                pack = f"its pack {vhost.pack} is " + ("missing" if has is None else has or "of no generation")
+                findings.faults.add(f"vhost {name}: {GENERATIONS_KEY} says {generation}, but {pack}; change `pack`")
+            self.get(name)
+
+    def _known(self, name: str) -> Vhost | None:
+        alike = (vhost for vhost in self.by_name.values() if vhost.name.lower() == name.lower())
+        return self.by_name.get(name) or next(alike, None)
+
+    def get(self, name: str, *needed_by: str) -> Vhost | None:
+        """Return a vhost, which is made if it is new. Add a fault and return None if it cannot be made."""
+        if vhost := self._known(name):
+            return vhost
+        perimeter = self._perimeters.get(national_perimeter(name))
+        generation = self._told.generations.get(name) or VHOST_GENERATIONS.get(name)
+        if perimeter is None or generation is None:
+            lacks = "is of no known perimeter" if perimeter is None else f"has no line in {GENERATIONS_KEY}"
+            advice = "give it a [[vhost]] table in the directory's file"
+            self._findings.faults.add(f"unknown vhost {name!r} {lacks}; {advice}", *needed_by)
+            return None
+        if name not in self._told.generations:
+            rule = f"Without a line in {GENERATIONS_KEY}, a published national vhost has its published generation"
+            self._findings.rules.add(rule, f"{name} is {generation}", in_full=True)
+        self.by_name[name] = Vhost(name, generation, perimeter)
+        return self.by_name[name]
+
+    def restrict_use_cases(self) -> None:
+        """Give the vhosts the use cases of `supported.messages.csv`."""
+        lines, findings = dict(self._told.use_cases), self._findings
+        if not lines:
+            return
+        common, restricted = lines.pop(COMMON, ()), set()
+        if missing := [case for case in IN_ALL_PERIMETERS if case not in common]:
+            findings.rules.add(f"Every vhost carries these, although the line `{COMMON}` lacks them", *missing)
+        for name, listed in lines.items():
+            if self._known(name) is None and name not in VHOST_GENERATIONS:
+                findings.unapplied.add("Supported messages of a vhost that the hub lacks; import again with it", name)
+            elif vhost := self.get(name):
+                cases = tuple(case for case in dict.fromkeys((*listed, *common)) if case not in IN_ALL_PERIMETERS)
+                self.by_name[vhost.name] = replace(vhost, use_cases=cases or IN_ALL_PERIMETERS)
+                restricted.add(vhost.name)
+                if vhost.perimeter == FIRE and "RC-RI" not in cases:
+                    warning = "Vehicles will be refused (501): the supported messages lack ResourcesInfoCisuWrapper"
+                    findings.to_check.add(f"{warning} (RC-RI)", vhost.name)
+        if others := [name for name in self.by_name if name not in restricted]:
+            findings.to_check.add("Without a line of supported messages, a vhost carries what it did", *others)

@@ -1,0 +1,367 @@
+"""`hubex clients import`: the national hub's files become the directory's file."""
+
+import json
+from datetime import UTC, datetime
+from itertools import permutations
+from typing import Any
+
+import pytest
+import yaml
+from msgspec.structs import replace
+
+from router.core.clients import Client, Format, Naming
+from router.core.listing import Listing
+from router.core.version import Content, Version, completed
+from router.core.vhosts import FIRE, HEALTH, Vhost
+from router.settings.directory_file import DirectoryFile, read_directory_file, write_directory, write_directory_file
+from router.settings.pack_folders import shipped_packs
+from tests.support.national import ACTIVE, GPS, NEXSIS, RC, SMUR, V1, V2, V3, entry
+from tests.support.shell import Shell
+
+A, B, C = "fr.health.samu76A", "fr.health.samu76B", "fr.health.region"
+HUB = "fr.health.hub"
+TO_ACTIVE = {"vhostTargetPerHubexPartner": {"fire": ACTIVE}}
+WIDE = (
+    "\ufeffclient_id;useXML;directCISU;editor;lrm_test;15-15;15-nexsis;15-smur;\r\n"
+    f"{A};true;false;X;true;2.1,1.5;;1.7;\r\n"
+)
+SUPPORTED = f"common;ReferenceWrapper,ErrorWrapper\n{V3};CreateCaseHealthWrapper\n{ACTIVE};CreateCaseWrapper\n"
+HELM = f"""
+replicas: 2
+annuaire:
+  clients:
+    - client_id: {A}
+      client_name: SAMU 76 A
+      client_type: SAMU
+      lrmPerimeterVersions: [2.1, 1.5]
+      smurPerimeterVersions: ["1.7"]
+      isLinkedToNexsis: false
+      annuaire: {{lrm: true, cap: true, cisu: false}}
+    - {{client_id: fr.fire.sdis76, client_type: SDIS, annuaire: {{cisu: true}}}}
+    - {{client_id: {NEXSIS}, cisuPerimeterVersions: [1.9]}}
+"""
+
+
+@pytest.fixture(autouse=True)
+def _no_directory(shell: Shell) -> None:
+    shell.directory.unlink()
+
+
+def file_of(*clients: dict[str, Any], **top: object) -> str:
+    return yaml.safe_dump({"clients": list(clients), **top})
+
+
+def run(shell: Shell, *texts: str | bytes, vhost: str = "") -> tuple[int, list[str], str]:
+    """Import files whose names tell nothing of their form."""
+    for at, text in enumerate(texts):
+        (shell.folder / f"file{at}").write_bytes(text.encode() if isinstance(text, str) else text)
+    return shell("clients", "import", *(f"file{at}" for at in range(len(texts))), *(("--vhost", vhost) * bool(vhost)))
+
+
+def imports(shell: Shell, *texts: str, vhost: str = "") -> str:
+    code, out, err = run(shell, *texts, vhost=vhost)
+    assert (code, err) == (0, "")
+    return "\n".join(out)
+
+
+def content(shell: Shell) -> Content:
+    return read_directory_file(shell.directory).content
+
+
+def client(shell: Shell, client_id: str) -> Client:
+    return next(each for each in content(shell).clients if each.id == client_id)
+
+
+def applied(shell: Shell, before: Version | None) -> Version:
+    """Do to the file what `topology apply` does, and return the version in force."""
+    version = Version(number=1, by="", at=datetime.now(UTC), content=completed(content(shell), before))
+    write_directory_file(shell.directory, DirectoryFile(1, version.content))
+    return version
+
+
+def route(version: Version, sent_on: str, party: str) -> str:
+    found = version.content.routes(HUB).find(sent_on, party)
+    return "none" if found is None else found.vhost
+
+
+# ---- the forms -----------------------------------------------------------------------------------
+
+
+def test_a_clients_file_makes_vhosts_clients_and_routes_of_nothing(shell: Shell) -> None:
+    first = entry(A, V3, V1, common_name=f"{A}.fr", editor="X", useXml=True, inhibitedUseCases=["ResourcesInfoWrapper"])
+    said = imports(shell, file_of(first, entry("fr.fire.sdisZ", RC), majorModelVersionPerVhost={V1: "v1", V2: "v2"}))
+    assert content(shell).vhosts == (
+        Vhost(V1, "v1", HEALTH),
+        Vhost(V2, "v2", HEALTH),
+        Vhost(V3, "v3", HEALTH),
+        Vhost(RC, "v3", FIRE),
+    )
+    plain = Client("", naming=Naming.FLAT, notices=False)
+    routed = replace(plain, id=A, vhosts=(V3, V1), receives=(V3, V1))
+    assert content(shell).clients == (
+        replace(routed, editor="X", format=Format.XML, logins=(f"{A}.fr",), declines=("RS-RI",)),
+        replace(plain, id="fr.fire.sdisZ", format=Format.JSON, vhosts=(RC,)),
+    )
+    assert f"published generation: {V3} is v3, {RC} is v3." in said and "GiB free on each node" in said
+    version = applied(shell, None)
+    assert [route(version, sent_on, A) for sent_on in (V1, V2, V3, RC)] == [V1, V1, V3, V1]
+
+
+def test_versions_that_yaml_would_read_as_numbers_stay_text(shell: Shell) -> None:
+    text = f"""
+        usual: &usual {{editor: 007, perimeters: [{{name: 15-15, versions: [2.0, 1.10]}}]}}
+        clients: [{{<<: *usual, CLIENT_ID: {A}}}]
+        majorModelVersionPerVhost: {{15-15_v1.10: v1, {ACTIVE}: vactive}}
+    """
+    assert "does not read these keys: usual" in imports(shell, text)
+    assert (client(shell, A).vhosts, client(shell, A).editor) == ((V2, "15-15_v1.10"), "007")
+    assert content(shell).vhost(ACTIVE) == Vhost(ACTIVE, "v3", FIRE)
+
+
+def test_a_wide_csv_gives_versions_and_makes_no_test_client(shell: Shell) -> None:
+    assert "lrm_test" in imports(shell, WIDE)
+    vhosts = (V3, V1, SMUR)
+    assert client(shell, A) == Client(A, "X", Naming.FLAT, Format.XML, vhosts=vhosts, receives=vhosts, notices=False)
+
+
+@pytest.mark.parametrize(
+    "header", ["", "client_id;useXML;directCISU;editor\n", "CLIENT_ID;usexml;DirectCisu;editor;\n"]
+)
+def test_a_narrow_csv_puts_new_clients_on_the_given_vhost(shell: Shell, header: str) -> None:
+    write_directory(shell.directory, (), vhosts=(Vhost("v", "v3", HEALTH), Vhost("fire", "v3", FIRE)))
+    text = f"{header}{A};non;TRUE;X\n\n{B};1;false;Y\n"
+    assert "give --vhost" in run(shell, text)[2] and "unknown vhost 'y'" in run(shell, text, vhost="y")[2]
+    imports(shell, text, vhost="v")
+    assert [(each.vhosts, each.format) for each in content(shell).clients] == [
+        (("v", "fire"), None),
+        (("v",), Format.XML),
+    ]
+    assert "--vhost is for" in run(shell, WIDE, vhost="v")[2]
+
+
+def test_helm_values_give_clients_and_the_public_list(shell: Shell) -> None:
+    said = imports(shell, HELM)
+    assert content(shell).listings == (
+        Listing(A, "SAMU 76 A", "SAMU", ("15-15", "15-cap")),
+        Listing("fr.fire.sdis76", "", "SDIS", ("15-nexsis",)),
+    )
+    assert [each.id for each in content(shell).clients] == [A, NEXSIS]
+    assert "replicas" in said and "isLinkedToNexsis" in said
+    assert f"- listing {A}" in imports(shell, HELM.replace("annuaire: {lrm: true, cap: true, cisu: false}", ""))
+
+
+def test_supported_messages_restrict_vhosts_and_warn_of_refused_vehicles(shell: Shell) -> None:
+    text = "vhost;supported_messages\n" + SUPPORTED.replace("ErrorWrapper", "ErrorWrapper,EmsiWrapper")
+    said = imports(shell, file_of(entry(A, V1)), f"{text}15-15_v9;EmsiWrapper")
+    assert {each.name: each.use_cases for each in content(shell).vhosts} == {
+        V1: (),
+        V3: ("RS-EDA", "EMSI"),
+        ACTIVE: ("RC-EDA", "EMSI"),
+    }
+    assert f"(RC-RI): {ACTIVE}." in said and f"carries what it did: {V1}." in said and "15-15_v9" in said
+    imports(shell, f"common;ReferenceWrapper,ErrorWrapper\n{V1};\n")
+    assert content(shell).vhosts[0].use_cases == ("RC-REF", "RS-ERROR")
+
+
+def test_files_give_the_same_directory_together_and_in_any_order(shell: Shell) -> None:
+    first = entry(A, V3, V1, SMUR, common_name="a", useXML=True, inhibitedUseCases=["EmsiWrapper"])
+    files = (file_of(first, entry(NEXSIS, RC), **TO_ACTIVE), WIDE, HELM, SUPPORTED)
+    imports(shell, *files)
+    together = content(shell).entries()
+    for order in permutations(files):
+        shell.directory.unlink()
+        for text in order:
+            imports(shell, text)
+        assert content(shell).entries() == together
+
+
+# ---- vhosts --------------------------------------------------------------------------------------
+
+
+def test_a_vhost_keeps_an_imported_pack_of_the_right_generation(shell: Shell) -> None:
+    (folder := shell.folder / "packs" / "3.4.1").mkdir(parents=True)
+    (folder / "manifest.json").write_bytes((shipped_packs() / "v3" / "manifest.json").read_bytes())
+    write_directory(shell.directory, (), vhosts=(Vhost(V3, "3.4.1", HEALTH),))
+    imports(shell, file_of(entry(A, V3), majorModelVersionPerVhost={V3: "v3"}))
+    assert content(shell).vhosts == (Vhost(V3, "3.4.1", HEALTH),)
+    assert "says v2, but its pack 3.4.1 is v3" in run(shell, file_of(majorModelVersionPerVhost={V3: "v2"}))[2]
+
+
+def test_clients_of_a_hub_with_one_vhost_stay_on_it(shell: Shell) -> None:
+    write_directory(shell.directory, [Client(B)], vhosts=(Vhost("v", "v3", HEALTH),))
+    imports(shell, WIDE)
+    assert client(shell, B) == Client(B, vhosts=("v",))
+
+
+# ---- NexSIS --------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "text, vhosts, said",
+    [
+        (file_of(entry(NEXSIS, ACTIVE, RC), vhostTargetPerHubexPartner={"fire": RC}), (ACTIVE, RC), "Partner says"),
+        (file_of(entry(NEXSIS, RC, useXML=False), **TO_ACTIVE), (RC, ACTIVE), "always get XML"),
+        (file_of(entry(A, V3), **TO_ACTIVE), (ACTIVE,), "It was added"),
+        (file_of(entry(NEXSIS, RC, GPS)), (RC,), f"NexSIS is not on: {GPS}"),
+        (file_of(entry(NEXSIS, RC, ACTIVE)), (RC, ACTIVE), "its own vhost, since no file has"),
+    ],
+    ids=["named", "not listed there", "not listed", "last listed", "active"],
+)
+def test_nexsis_becomes_the_fire_services_hub(shell: Shell, text: str, vhosts: tuple[str, ...], said: str) -> None:
+    assert said in imports(shell, text)
+    nexsis = client(shell, NEXSIS)
+    assert (nexsis.vhosts, nexsis.publish_keys, nexsis.users) == (vhosts, ("fr.fire.sga",), (NEXSIS,))
+    assert (nexsis.is_health, nexsis.reports, nexsis.wire_format) == (False, False, Format.XML)
+    version = applied(shell, None)
+    assert {route(version, on, party) for on in vhosts for party in ("fr.fire.sdis1", "fr.cisu.x")} == {vhosts[-1]}
+    assert imports(shell, text).endswith("nothing changed")
+
+
+def test_the_entry_of_nexsis_routing_key_is_a_login_of_nexsis(shell: Shell) -> None:
+    text = file_of(entry("fr.fire.sga", RC, common_name="sga"), entry(NEXSIS, ACTIVE))
+    imports(shell, text)
+    assert [(each.id, each.users, each.vhosts) for each in content(shell).clients] == [
+        (NEXSIS, (NEXSIS, "sga"), (ACTIVE, RC))
+    ]
+    assert imports(shell, text).endswith("nothing changed")
+
+
+def test_direct_cisu_changes_no_route_and_the_import_says_for_whom_that_matters(shell: Shell) -> None:
+    entries = entry(A, V3, RC), entry(B, V3, directCisu=True), entry(C, V3, RC, directCISU=True)
+    said = imports(shell, file_of(*entries, entry("fr.fire.sdis76", RC), **TO_ACTIVE))
+    assert [route(applied(shell, None), ACTIVE, each) for each in (A, B, C)] == [RC, V3, RC]
+    assert "directCISU plays no part" in said and f"its inboxes there: {A}." in said and f"health models: {B}." in said
+    assert "nor send for it: fr.fire.sdis76." in said
+
+
+# ---- logins --------------------------------------------------------------------------------------
+
+
+def test_additional_permissions_are_given_renamed_and_taken_away(shell: Shell) -> None:
+    def logins(**platform: object) -> list[tuple[str, ...]]:
+        imports(shell, file_of(entry(A, V3, common_name="a"), entry(B, V3), entry(C, V3, **platform)))
+        return [each.users for each in content(shell).clients]
+
+    assert logins(common_name="c", additional_permissions=[A, B]) == [("a", "c"), (B, "c"), ("c",)]
+    imports(shell, WIDE)
+    assert client(shell, A).users == ("a", "c")
+    assert logins(common_name="d", additionalPermissions=[A]) == [("a", "d"), (B,), ("d",)]
+    assert logins(common_name="d") == [("a",), (B,), ("d",)]
+
+
+def test_the_old_topology_values_and_a_column_give_permissions_by_short_ids(shell: Shell) -> None:
+    imports(shell, f"client_id;CommonName;additionalPermissions;P: 15-15\n{A};a;;2.1\n{B};;;2.1\n{C};;samu76A;2.1")
+    assert [each.users for each in content(shell).clients] == [("a", C), (B,), (C,)]
+    imports(shell, file_of({"client_id": "region", "common_name": C, "additional_permissions": ["samu76B"]}))
+    assert [each.users for each in content(shell).clients] == [("a",), (B, C), (C,)]
+
+
+# ---- a second import -----------------------------------------------------------------------------
+
+
+def test_a_second_import_shows_and_applies_new_versions(shell: Shell) -> None:
+    imports(shell, file_of(entry(A, V1, inhibitedUseCases=["EmsiWrapper"]), entry(B, V1, V3), entry(C, V3)))
+    first = applied(shell, None)
+    text = file_of(entry(A, V3, GPS, RC), entry(B, V3, V1), entry("fr.health.new", V2))
+    said = imports(shell, text).splitlines()
+    assert {
+        f"+ vhost {GPS} (15-GPS, pack v3)",
+        f"    vhosts: {V1} -> {V3}, {RC}, {GPS}",
+        "    declines: EMSI -> (not set)",
+        f"route of {A}, 15-15: {V1} -> {V3}",
+        f"  In the directory but not in the files; they stay until `hubex clients remove`: {C}.",
+    } <= {*said}
+    assert read_directory_file(shell.directory).version == 1, "only `topology apply` makes a version"
+    second = applied(shell, first)
+    assert [route(second, on, A) for on in (V1, RC, GPS)] == [V3, RC, GPS] and route(second, V2, B) == V1
+    before = shell.directory.stat().st_ino
+    assert imports(shell, text).endswith("nothing changed") and shell.directory.stat().st_ino == before
+
+
+def test_a_second_import_keeps_what_national_files_cannot_say(shell: Shell) -> None:
+    own = Client(A, test=True, blocked=True, phone="15", groups=("west",), vhosts=(V1, "own"), logins=(A, "spare"))
+    write_directory(shell.directory, [own], vhosts=(Vhost(V1, "v1", HEALTH), Vhost("own", "v3", "15-GPS")))
+    rule = '\n# ours\n[[sharing.rule]]\nname = "no"\nallow = false\nfrom = ["group:west"]\n'
+    shell.directory.write_text(shell.directory.read_text() + rule)
+    said = imports(shell, file_of(entry(A, V3)))
+    assert client(shell, A) == replace(own, vhosts=(V3, "own"), receives=(V3, "own"))
+    assert rule in shell.directory.read_text()
+    assert f"spare for {A}" in said and 'naming = "flat"' in said and "cannot speak of own" in said
+
+
+def test_three_hundred_new_clients_fit_on_a_screen(shell: Shell) -> None:
+    said = imports(shell, file_of(*(entry(f"fr.health.samu{at}", V1, V3, lrm_test=True) for at in range(300))))
+    assert "+ 300 clients" in said and "and 294 more" in said and len(said) < 80 * 15
+
+
+def test_an_import_is_audited_once_or_not_done(shell: Shell) -> None:
+    (audit := shell.folder / "audit.log").mkdir()
+    code, _, err = run(shell, file_of(entry(A, V3)))
+    assert code == 2 and "audit file" in err and not shell.directory.exists()
+    audit.rmdir()
+    for _ in range(2):
+        imports(shell, file_of(entry(A, V3)))
+    (line,) = map(json.loads, audit.read_text().splitlines())
+    assert (line["action"], line["changes"]) == ("clients import", [f"+ vhost {V3} (15-15, pack v3)", f"+ {A}"])
+
+
+# ---- faults --------------------------------------------------------------------------------------
+
+WRONG: list[tuple[str | bytes, str]] = [
+    (file_of(entry(A, V3, allowedSenders=[B])), "allowedSenders is unknown; take it out if it does not decide who"),
+    (file_of(entry(A, V3, inhibitedUseCase=["EmsiWrapper"])), "(inhibitedUseCases?)"),
+    (file_of(entry(A, V3, inhibitedUseCases=["PatientWrapper"])), "unknown class PatientWrapper"),
+    (file_of(entry(A, V3, "15-moon_v1.0")), "'15-moon_v1.0' is of no known perimeter"),
+    (file_of(entry(A, "15-15_v2.2")), "'15-15_v2.2' has no line in majorModelVersionPerVhost"),
+    (file_of(entry(A)), "must list at least one perimeter"),
+    (file_of(entry(B, V3), {"client_id": A}), f"has no perimeter: {A}"),
+    (file_of({"client_id": A, "perimeters": [{"name": "15-15", "versions": []}]}), "15-15 without a version"),
+    (file_of({"client_id": A, "perimeters": [{"versions": ["2.1"]}]}), "without `name`"),
+    (file_of({"client_id": A, "perimeters": [{"name": "15-15", "versions": "2.1", "only": "x"}]}), "key only"),
+    (file_of(entry(A, V3, lrmPerimeterVersions=["1.5"])), "a second time, differently"),
+    (file_of(entry(A, V3, useXML=True, useXml=False)), "a second time, differently"),
+    (file_of(entry(A, V3, useXML="maybe")), "not true or false"),
+    (file_of(entry(A, V3, editor=["X"])), "editor is not a text"),
+    (file_of(entry(A, V3, annuaire={"moon": True})), "unknown perimeter moon"),
+    (file_of(entry(A, V3, additional_permissions=["nobody"])), "fr.health.nobody, which is no client"),
+    (file_of(entry(A, V3), entry(A, V1)), f"listed twice: {A}"),
+    (file_of({"editor": "X"}), "client_id is missing"),
+    (file_of(entry("fr.health.a b", V3)), "no blank"),
+    (file_of(entry(NEXSIS, V3)), "needs a version of 15-nexsis"),
+    (file_of(vhostTargetPerHubexPartner={"fire": V3}), "not of the perimeter 15-nexsis"),
+    (file_of(vhostTargetPerHubexPartner={"police": RC}), "other than fire: police"),
+    (file_of(vhostTargetPerHubexPartners={"fire": RC}), "(vhostTargetPerHubexPartner?)"),
+    (file_of(majorModelVersionPerVhost={V3: "v4"}), "has 'v4'"),
+    (file_of(majorModelVersionPerVhost=[V3]), "not a table"),
+    (f"clients:\n- client_id: {A}\n  useXML: true\n  useXML: false\n", "line 4: the key useXML is there twice"),
+    ("clients: [", "is not YAML"),
+    ("clients: !!bool x", "is not YAML"),
+    ("clients: 3", "not a list"),
+    ("", "is no file of the national hub"),
+    (b"fr.x;true;true;\xe9\n", "is not UTF-8"),
+    (f"client_id;15-15;blocked\n{A};2.1;true\n", "blocked is unknown"),
+    (f"client_id;15-15;15-15\n{A};2.1;1.5\n", "column 15-15 is there twice"),
+    (f"client_id;15-15;\n{A};2.1;1.9\n{B}\n", "do not fit the columns client_id;15-15;: line 2, line 3"),
+    (f"client_id;15-15\n{A};2.1 1.5\n", "which is no version"),
+    ('a;true;false;X\n"b"c;true;false;X\n', "line 2: is not CSV"),
+    (f"{SUPPORTED}{GPS},EmsiWrapper\n", "line 4 is not a vhost, a semicolon"),
+    (f"{SUPPORTED}{GPS};MoonWrapper\n", "unknown class MoonWrapper"),
+]
+
+
+@pytest.mark.parametrize("text, told", WRONG, ids=[told[:24] for _, told in WRONG])
+def test_a_wrong_file_is_refused_and_nothing_is_written(shell: Shell, text: str | bytes, told: str) -> None:
+    code, out, err = run(shell, text)
+    assert (code, out) == (2, []) and told in err
+    assert not shell.directory.exists() and not (shell.folder / "audit.log").exists()
+
+
+def test_all_faults_are_told_at_once_and_a_repeated_one_once(shell: Shell) -> None:
+    imports(shell, WIDE)
+    before = shell.directory.read_bytes()
+    text = file_of(entry(A, V3, V1, SMUR, useXML=False, x="1"), entry("hub.b", V3, "15-gps_v9", x="1"))
+    lines = run(shell, WIDE, text)[2].splitlines()[1:]
+    parts = (f"what: {A}, hub.b", "useXML contradicts", "15-gps_v9", "are the hub's own")
+    assert len(lines) == len(parts) and all(any(part in line for line in lines) for part in parts)
+    assert "cannot be read (No such file" in shell("clients", "import", "missing")[2]
+    assert shell.directory.read_bytes() == before
