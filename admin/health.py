@@ -13,14 +13,14 @@ TIMEOUT_SECONDS: Final = 10.0
 """The router checks the balancer and Elasticsearch before it answers."""
 
 
-def fetch_health(http: HttpConfig) -> HealthReport:
+def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> HealthReport:
     """Return the report of the router at `http.host`, or one that says DOWN if it does not answer."""
     # A router that listens on every address is asked on this machine's own.
     host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(http.host, http.host)  # noqa: S104
     url = f"http://{host_and_port(host, http.port)}/health"
     try:
         try:
-            with opener().open(url, timeout=TIMEOUT_SECONDS) as answer:
+            with opener().open(url, timeout=timeout_seconds) as answer:
                 body = answer.read()
         except urllib.error.HTTPError as error:  # the report of a hub that is down comes with 503
             with error:

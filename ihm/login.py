@@ -21,7 +21,7 @@ from starlette.routing import Route
 
 from ihm.access import in_force
 from ihm.provider import Attempt, Identity, LoginError, Provider, Refusal
-from ihm.requests import COOKIE, ApiError, answer, find_guest, has_provider, hub_of, set_cookie
+from ihm.requests import COOKIE, ApiError, answer, find_guest, has_provider, hub_of, plain_page, set_cookie
 from router.observe.audit import Audit, AuditError
 from router.observe.logs import complain_on_stderr
 from router.observe.person import UNKNOWN, Person, Source
@@ -157,7 +157,7 @@ class Login:
             return self._refuse(error)
         # A page and no redirect: what follows a redirect still counts as coming from the provider's site.
         link = f'<p><a href="{FIRST_PAGE}">Exploitation</a></p>'
-        response = HTMLResponse(_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"})
+        response = HTMLResponse(plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"})
         set_cookie(request, response, COOKIE, cookie, self._config.login.session_seconds)
         response.delete_cookie(SEED_COOKIE)
         return response
@@ -226,15 +226,4 @@ class Login:
 <p><a href="{again}">Se connecter à nouveau</a></p>
 <div class="stack" lang="en"><h2>You are not logged in</h2><p>{escape(english)}</p>
 <p><a href="{again}">Log in again</a></p></div>"""
-        return HTMLResponse(_page("Connexion impossible", content), _STATUS.get(refusal, 403))
-
-
-def _page(title: str, content: str) -> str:
-    return f"""<!doctype html>
-<html lang="fr"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
-<meta name="color-scheme" content="light dark"><title>{title} · hubex</title>
-<link rel="stylesheet" href="/pages/look.css"><link rel="stylesheet" href="/pages/style.css">
-<link rel="icon" href="/pages/icon.svg" type="image/svg+xml"></head>
-<body><header><a class="brand" href="/">hubex</a></header>
-<main class="page"><div class="box stack narrow">{content}</div></main></body></html>
-"""
+        return HTMLResponse(plain_page("Connexion impossible", content), _STATUS.get(refusal, 403))

@@ -96,6 +96,11 @@ class Parties:
             await self.directories()
         return self.content
 
+    async def content_in_force(self) -> Content | None:
+        """Return what the broker last had in force, never this machine's file; None if it was never read."""
+        content = await self.newest_content()
+        return None if self._version is None else content
+
     async def directory(self, vhost: str) -> Directory:
         """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as `directories`."""
         return (await self.directories()).get(vhost) or Directory((), vhost)

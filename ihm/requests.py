@@ -31,6 +31,18 @@ def answer(value: Any, status: int = 200) -> Response:
     return Response(msgspec.json.encode(value), status, media_type="application/json")
 
 
+def plain_page(title: str, content: str) -> str:
+    """Return a page without scripts. `content` is HTML."""
+    return f"""<!doctype html>
+<html lang="fr"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark"><title>{title} · hubex</title>
+<link rel="stylesheet" href="/pages/look.css"><link rel="stylesheet" href="/pages/style.css">
+<link rel="icon" href="/pages/icon.svg" type="image/svg+xml"></head>
+<body><header><a class="brand" href="/">hubex</a></header>
+<main class="page"><div class="box stack narrow">{content}</div></main></body></html>
+"""
+
+
 def hub_of(request: Request) -> Hub:
     hub: Hub = request.app.state.hub
     return hub

@@ -1,4 +1,4 @@
-"""`hubex ihm`: the web server of the operators' pages and of the test interface."""
+"""`hubex ihm`: the web server of the operators' pages, of the test interface, and of the annuaire and /health."""
 
 import asyncio
 import sqlite3
@@ -33,6 +33,7 @@ from ihm.mailboxes import Mailboxes
 from ihm.overview import Overview
 from ihm.parties import Parties
 from ihm.players import Players
+from ihm.public.serving import Public, is_public
 from ihm.recette import api as recette_api
 from ihm.recette.runner import Runner
 from ihm.recette.store import Store
@@ -80,6 +81,8 @@ class SecurityMiddleware:
 def _is_foreign(request: Request) -> bool:
     """Return whether the request's Origin is another site. Browsers omit that header only for reads."""
     if request.scope["path"] == CALLBACK:  # it comes from the identity provider's site; its state protects it
+        return False
+    if is_public(request.scope["path"]):
         return False
     origin = request.headers.get("origin")
     return origin is not None and urlsplit(origin).netloc != request.headers.get("host")
@@ -132,6 +135,7 @@ def application(config: Config) -> Starlette:
             *api.ROUTES,
             *robot_api.ROUTES,
             *Login(config).routes(),
+            *Public(parties).routes(),
             *recette_api.ROUTES,
             *serving.ROUTES,
             Mount("/pages", StaticFiles(directory=PAGES)),
