@@ -106,7 +106,7 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
         yield f"  {key.client}"
         yield f"    serial {key.serial}{' (revoked or expired)' if is_over else ''}"
         if not is_over:
-            exposed.setdefault(key.client, []).append(known and known.name)
+            exposed.setdefault(key.client, []).append(known.name if known else None)
     if exposed:
         yield "A key logs in to the broker until its certificate is revoked. To end that:"
         for client, logins in exposed.items():

@@ -55,15 +55,19 @@ def shard_faults(actual: ActualVhost, shards: int) -> Iterable[SettingsFault]:
 
 
 def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
-    """Yield the clients and links that the broker has and the first version lacks: its file may be an old copy."""
+    """Yield the clients, logins and links that the broker has and the first version lacks: its file may be old."""
+    owners = {inbox: client for client in desired.clients.values() for inbox in names.all_inboxes(client.id)}
     logins = {login for client in desired.clients.values() for login in client.users}
-    inboxes = {inbox for client_id in desired.clients for inbox in names.all_inboxes(client_id)}
     unknown = []
     for each in filter(is_client_permission, actual.rights):
-        ids = {names.reader_of(inbox) for inbox in named_in(each.read) if inbox not in inboxes}
-        unknown += [f"client {client_id}" for client_id in ids]
-        if not ids and each.user not in logins:
+        inboxes = named_in(each.read)
+        if missing := [inbox for inbox in inboxes if inbox not in owners]:
+            unknown += [f"client {names.reader_of(inbox)}" for inbox in missing]
+        elif each.user not in logins:
             unknown.append(f"login {each.user}")
+        else:
+            others = (owners[inbox] for inbox in inboxes if each.user not in owners[inbox].users)
+            unknown += [f"login {each.user} of {client.id}" for client in others]
     if not desired.shovels and any(shovel.name.startswith(names.LINK_PREFIX) for shovel in actual.shovels):
         unknown.append("a link")
     for what in sorted(set(unknown)):

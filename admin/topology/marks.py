@@ -5,9 +5,9 @@ The rules are in docs/delivery.md#the-directory.
 
 from collections.abc import Iterable
 
-from admin.topology.broker_state import Actual
-from admin.topology.operations import LockOut, Operation, Unbind
-from admin.topology.rights import is_client_permission, permitted
+from admin.topology.broker_state import Actual, ActualVhost
+from admin.topology.operations import LockOut, Narrow, Operation, Unbind
+from admin.topology.rights import NOTHING, is_client_permission, permitted, without_client
 from router import names
 from router.core.clients import Client
 from router.core.version import Content, Version
@@ -51,10 +51,19 @@ def closing(actual: Actual, client: Client) -> Iterable[Operation]:
     own = names.all_inboxes(client.id)
     for vhost in actual.vhosts.values():
         if client.is_on(vhost.name) and vhost.exists:
-            yield from (LockOut(user, vhost.name) for user in client.users)
+            yield from (_taking(client, login, vhost) for login in client.users)
         for binding in sorted(vhost.bindings, key=str):
             if binding.source == names.INBOX_EXCHANGE and binding.queue in own:
                 yield Unbind(vhost.name, binding)
+
+
+def _taking(client: Client, login: str, vhost: ActualVhost) -> Operation:
+    """Return the operation that takes a client from a login, and leaves the login its other clients."""
+    rights = next((each for each in vhost.rights if each.user == login), None)
+    topic = next((each for each in vhost.topic_rights if (each.user, each.exchange) == (login, names.ENTRANCE)), None)
+    if rights and topic and (left := without_client(rights, topic, client.id))[0].read != NOTHING:
+        return Narrow(vhost.name, *left, tuple(sorted(client.inboxes)))
+    return LockOut(login, vhost.name)
 
 
 def _last_known(version: Version) -> Iterable[Client]:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from admin.topology.desired import desired_vhost
 from admin.topology.diff import Plan, plan
 from admin.topology.lockout import narrow
+from admin.topology.marks import closing
 from admin.topology.operations import CreateUser, DeleteUser, LockOut, Narrow, SetRights, SetTopicRights, SetUserLimits
 from admin.topology.rights import login_rights, login_topic_rights, named_in, permitted, without_client
 from router import names
@@ -78,6 +79,12 @@ def test_a_client_that_leaves_a_vhost_narrows_its_login_only_there() -> None:
     assert result.lock_out == (only(A, lost=B, vhost="w"),)
 
 
+def test_closing_the_inboxes_of_one_client_leaves_its_login_the_others() -> None:
+    actual = applied(CONFIG, version(A, B, C))
+    for client, taken in ((B, only(A, lost=B)), (C, LockOut(C.id, VHOST))):
+        assert next(iter(closing(actual, replace(client, vhosts=(VHOST,))))) == taken
+
+
 def test_a_login_gains_a_client_only_after_the_routers_know_it() -> None:
     new = replace(C, logins=(LOGIN,))
     for clients, loss in (((A, B, new), ()), ((A, new), (only(A, lost=B),)), ((new,), (LockOut(LOGIN, VHOST),))):
@@ -127,6 +134,7 @@ def test_a_login_that_is_the_hubs_or_has_tags_is_refused(login: str) -> None:
     [
         ((A, B), []),
         ((A,), [f"[v] client {B.id}"]),
+        ((A, replace(B, logins=("former",))), [f"[v] login {LOGIN} of {B.id}"]),
         ((replace(A, logins=()), replace(B, logins=())), [f"[v] login {LOGIN}"]),
     ],
 )
