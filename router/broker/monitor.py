@@ -189,7 +189,7 @@ class Monitor:
         return _rows(Consumer, answer.get("consumer_details", []) if isinstance(answer, dict) else None)
 
     def connections(self) -> list[Connection]:
-        """Return the connections from outside. A link's shovels log in as its client, which may be away all the same."""
+        """Return the connections from outside. A link's shovels log in as its client, who may be away."""
         return [each for each in self._list(Connection, "connections") if each.type != BY_THE_BROKER]
 
     def policies(self, vhost: str, which: str) -> Any:

@@ -68,6 +68,8 @@ def test_stories_of_new_seeds_keep_the_invariants(
         ("newest_vhost", "a message goes where its recipient reads"),
         ("old_inbox", "a report goes where its sender reads"),
         ("credulous", "nobody has what is forbidden"),
+        ("force_by_id", "no patient's data leave the health force"),
+        ("one_vhost", "a message goes where its recipient reads"),
     ],
 )
 def test_the_model_finds_a_fault_that_the_hub_once_had(

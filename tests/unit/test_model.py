@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from tests.support.model.ledger import CANARY, Ledger, Sent, Violation
-from tests.support.model.oracle import FIRST, SDIS, A, B, C, Inbox, Message
+from tests.support.model.oracle import FIRST, LOG, NEXSIS, SDIS, A, B, C, E, Inbox, Message
 from tests.support.selection import ROOT
 
 INBOX_OF_B, INBOX_OF_SDIS = Inbox(B, "v3", "message"), Inbox(SDIS, "fire", "message")
@@ -53,6 +53,50 @@ def test_nothing_forbidden_may_arrive_and_nothing_allowed_be_refused() -> None:
         ledger.read(send(ledger, A, SDIS), INBOX_OF_SDIS, 0, "RC-EDA", CANARY, is_marked=False)
     with pytest.raises(Violation, match="a report is true"):
         ledger.reported(send(ledger, A, SDIS), INFO_OF_A, 501, "")
+
+
+def test_the_id_of_a_partner_does_not_make_it_a_health_client() -> None:
+    ledger = Ledger(FIRST)
+    with pytest.raises(Violation, match="patient"):
+        ledger.read(send(ledger, A, NEXSIS), Inbox(NEXSIS, "fire", "message"), 0, "RC-EDA", CANARY, is_marked=False)
+    assert send(Ledger(FIRST.moved(NEXSIS, "v2")), A, NEXSIS).inboxes == {}
+
+
+def test_a_message_stays_on_a_vhost_where_its_recipient_receives_and_else_goes_to_the_last() -> None:
+    for receives in (("v2", "v3"), ("v3", "v2")):
+        member = FIRST.moved(E, *receives).members[E]
+        assert [member.route(vhost) for vhost in ("v2", "v3", "fire", "gps")] == ["v2", "v3", receives[-1], None]
+
+
+def test_a_declined_use_case_is_refused_also_when_a_conversion_makes_it() -> None:
+    for message in (Message(A, "v2", E, "RS-SR"), Message(SDIS, "fire", E, "RC-RI")):
+        assert FIRST.verdict(message, None) == (None, (), {501})
+
+
+def test_a_client_that_reads_no_reports_is_owed_a_line_in_the_log() -> None:
+    ledger = Ledger(FIRST)
+    ledger.confirmed(Message(NEXSIS, "fire", A, "RC-EDA", flaw="cut_json"), "0", ())
+    (refused,), other = ledger.due([LOG]), send(ledger, A, "fr.health.nobody")
+    with pytest.raises(Violation, match="where its sender reads"):
+        ledger.reported(refused, Inbox(NEXSIS, "fire", "info"), 102, "")
+    with pytest.raises(Violation, match="a report is true"):
+        ledger.logged_refusal(refused, 300)
+    ledger.logged_refusal(refused, 102)
+    ledger.logged_refusal(other, 501)
+    assert ledger.open() == [other]
+
+
+def test_a_refused_error_report_is_open_until_it_is_found_parked() -> None:
+    ledger = Ledger(FIRST)
+    for to in (B, "fr.health.nobody"):
+        ledger.confirmed(Message(A, "v2", to, "RS-ERROR", "Error"), to, ())
+    good, refused = ledger.open()
+    with pytest.raises(Violation, match="about a report"):
+        ledger.reported(refused, INFO_OF_A, 501, "")
+    with pytest.raises(Violation, match="parked as refused"):
+        ledger.parked_as_refused(good)
+    ledger.parked_as_refused(refused)
+    assert ledger.open() == [good]
 
 
 def test_the_status_of_a_vehicle_must_arrive() -> None:

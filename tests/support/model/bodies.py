@@ -71,7 +71,8 @@ def write(message: Message, identifier: str, story: str, number: int) -> tuple[b
     written = messages.encoded(whole)
     if message.xml:
         written = _pack(pack).xml.write_message(written)
-    return (written.replace(status.encode(), b"Bogus") if message.flaw == "invalid" else written), times
+    flawed = {"invalid": written.replace(status.encode(), b"Bogus"), "cut_json": written[:-1]}
+    return flawed.get(message.flaw, written), times
 
 
 def _add_canary(use_case: str, body: Body) -> None:
@@ -80,6 +81,8 @@ def _add_canary(use_case: str, body: Body) -> None:
         body["medicalNote"][0]["freetext"] = CANARY
     elif use_case == "RS-RI" and "patientId" in body["resource"][0]:
         body["resource"][0]["patientId"] = CANARY
+    elif use_case == "RC-EDA":
+        body["additionalInformation"] = {"customMap": [{"key": "patient", "value": CANARY}]}
     elif use_case == "RS-ERROR":
         body |= {"errorCause": f"{CANARY} est inconnu", "sourceMessage": {"note": CANARY}}
 

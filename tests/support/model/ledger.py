@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from tests.support.model.oracle import ABOUT_VEHICLES, WITH_DEADLINE, Directory, Inbox, Message, is_health
+from tests.support.model.oracle import ABOUT_VEHICLES, LOG, PARKING, WITH_DEADLINE, Directory, Inbox, Message, is_health
 
 CANARY = "Canari-du-patient"
 """Health clients write it where the models have a patient's data."""
@@ -38,7 +38,8 @@ class Sent:
     codes: set[int] = field(default_factory=set)
     report_inboxes: set[Inbox] = field(default_factory=set)
     is_excused: bool = False
-    """It may end without a word: nobody gets the report, or the broker was lost."""
+    """It may end without a word: its client was removed, it is a report that died in an inbox, or the broker or the
+    log's last lines were lost."""
     is_held_up: bool = False
     """It met a full inbox, or waits behind a message that did."""
     is_resent: bool = False
@@ -121,6 +122,7 @@ class Ledger:
     def worker_killed(self) -> None:
         for sent in self.sent.values():
             sent.may_lack_notice = True
+            sent.is_excused |= LOG in sent.places
 
     def _judge(self, sent: Sent) -> None:
         """Add what the directory in force and the full inboxes may do to a message."""
@@ -129,14 +131,17 @@ class Ledger:
         sent.codes |= verdict.codes
         if verdict.inbox is not None:
             sent.inboxes[verdict.inbox] = verdict.use_cases
-            sent.codes |= {UNDELIVERED} if message.rejected or message.short_lived else set()
+            may_die = verdict.inbox != LOG and (message.rejected or message.short_lived)
+            sent.codes |= {UNDELIVERED} if may_die else set()
         sent.codes |= {400} if message.short_lived else set()
         report_inbox = self.directory.report_inbox(message)
         if report_inbox is not None:
             sent.report_inboxes.add(report_inbox)
-        sent.is_excused |= bool(sent.codes) and (report_inbox is None or message.kind == "Error")
+        sent.is_excused |= (
+            bool(sent.codes) if report_inbox is None else report_inbox == PARKING and UNDELIVERED in sent.codes
+        )
         member = self.directory.members.get(message.client)
-        wants_notices = member is not None and member.notices
+        wants_notices = member is not None and member.notices and member.reports
         is_timed = message.use_case in WITH_DEADLINE and message.kind not in ("Ack", "Error")
         sent.may_be_noticed |= wants_notices and is_timed and bool(sent.inboxes)
         sent.may_lack_notice |= not wants_notices
@@ -229,6 +234,25 @@ class Ledger:
         if sent.notice_id not in ("", identifier):
             raise Violation("a repeated notice has the same id", detail, sent)
         sent.notice_id = identifier
+
+    # ---- what the operator finds -----------------------------------------------------------------
+
+    def logged_refusal(self, sent: Sent, code: int) -> None:
+        """Judge a refusal in the log. It stands for the report to a client that reads none. Raises Violation."""
+        if LOG in sent.report_inboxes:
+            self.reported(sent, LOG, code, "")
+
+    def logged_report(self, sent: Sent) -> None:
+        """Judge a client's error report that the hub has recorded in place of queueing it. Raises Violation."""
+        if LOG not in sent.inboxes:
+            raise Violation("a message goes where its recipient reads", "it was only recorded", sent)
+        sent.is_done = True
+
+    def parked_as_refused(self, sent: Sent) -> None:
+        """Judge a message that is parked as a refused error report. Raises Violation."""
+        if PARKING not in sent.places:
+            raise Violation("only an error report with a fault is parked as refused", "it is parked", sent)
+        sent.is_done = True
 
     # ---- what is missing -------------------------------------------------------------------------
 

@@ -21,12 +21,14 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 from tests.support.model import bodies
 from tests.support.model.ledger import Violation
 from tests.support.model.oracle import (
-    BEHIND,
     CODE_OF_FLAW,
     FIRE,
     HEALTH,
+    NEXSIS,
     PARTIES,
+    PLATFORM,
     POLICIES,
+    SPOKEN_FOR,
     VHOSTS,
     Inbox,
     Message,
@@ -46,6 +48,9 @@ USUAL = {
     "15-SMUR": ("RS-EDA", "RS-BPV", "RC-REF"),
 }
 """Three of four messages have one of these use cases, the others any."""
+
+NOBODY = "fr.health.model.nobody"
+"""Who writes to it gets a report."""
 
 _T = TypeVar("_T")
 
@@ -128,6 +133,14 @@ class Story(RuleBasedStateMachine):
         self._maybe_wait(data)
 
     @rule(data=st.data())
+    def health_writes_of_patients_to_nexsis(self, data: Any) -> None:
+        """Let each health client write a case to the id of NEXSIS, which looks like one of their own force."""
+        for client, vhost in self._ways:
+            if is_health(client) and (perimeter := VHOSTS[vhost].perimeter) in (HEALTH, FIRE):
+                self._do("send", Message(client, vhost, NEXSIS, "RS-EDA" if perimeter == HEALTH else "RC-EDA"))
+        self._talk(data, NEXSIS)
+
+    @rule(data=st.data())
     def an_inbox_fills(self, data: Any) -> None:
         client = self._pick(data, self._clients)
         vhost = self._pick(data, self.world.directory.members[client].receives)
@@ -141,7 +154,7 @@ class Story(RuleBasedStateMachine):
 
     @rule(data=st.data())
     def the_operator_adds(self, data: Any) -> None:
-        client = self._pick(data, [party for party in PARTIES if party != BEHIND])
+        client = self._pick(data, [party for party in PARTIES if party not in SPOKEN_FOR.values()])
         self._do("add_client", client, self._pick(data, self.world.directory.vhosts))
         self._talk(data, client)
 
@@ -162,11 +175,26 @@ class Story(RuleBasedStateMachine):
             self._talk(data, client)
 
     @rule(data=st.data())
+    def the_operator_gives_a_client_several_vhosts(self, data: Any) -> None:
+        """Let it receive on both vhosts of 15-15, or turn their order round. Then everybody writes to it."""
+        client = self._pick(data, self._clients)
+        now = self.world.directory.members[client].receives_in(HEALTH)
+        vhosts = self._pick(data, [each for each in itertools.permutations(("v2", "v3")) if each != now])
+        for vhost in vhosts:
+            self._do("add_client", client, vhost)
+        self._do("receive_on", client, vhosts)
+        for sender, vhost in self._ways:
+            to = NOBODY if sender == client else client
+            self._do("send", Message(sender, vhost, to, "RC-REF", "Ack"))
+        self._talk(data, client)
+
+    @rule(data=st.data())
     def the_operator_blocks_or_unblocks(self, data: Any) -> None:
         blocked = [client for client, member in self.world.directory.members.items() if member.blocked]
-        client = self._pick(data, blocked or self._clients)
+        client = self._pick(data, blocked or self._pick(data, (self._clients, self._sharing or self._clients)))
         self._do("unblock" if blocked else "block", client)
-        self._talk(data, client)
+        for each in dict.fromkeys((client, *self._sharing) if client in self._sharing else (client,)):
+            self._talk(data, each)
 
     @precondition(lambda self: len(self._clients) > 3)
     @rule(data=st.data())
@@ -245,6 +273,11 @@ class Story(RuleBasedStateMachine):
         return list(self.world.directory.members)
 
     @property
+    def _sharing(self) -> list[str]:
+        """The clients of the shared login."""
+        return [client for client in self._clients if self.world.directory.login_of(client) == PLATFORM]
+
+    @property
     def _ways(self) -> list[tuple[str, str]]:
         """Who may publish where."""
         members = self.world.directory.members.items()
@@ -285,20 +318,21 @@ class Story(RuleBasedStateMachine):
         pack, perimeter = VHOSTS[vhost]
         use_case = self._pick(data, list(bodies.use_cases(pack)) if rarely(4) else USUAL[perimeter])
         kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(use_case)
-        speaks_as = BEHIND if self.world.directory.members[client].speaks_for and not rarely(3) else ""
+        speaks_as = SPOKEN_FOR[client] if self.world.directory.members[client].speaks_for and not rarely(3) else ""
         if rarely(12):
             speaks_as = self._pick(data, [party for party in PARTIES if party != client])
         # The hub of another force need not publish persistent messages.
         flaws = [flaw for flaw in CODE_OF_FLAW if flaw != "transient" or is_health(client)]
+        flaw = self._pick(data, flaws) if rarely(8) else ""
         return Message(
             client,
             vhost,
             to,
             use_case,
             kind or self._pick(data, ("Report", "Update", "Cancel")),
-            xml=rarely(3),
+            xml=rarely(3) and flaw != "cut_json",
             speaks_as=speaks_as,
-            flaw=self._pick(data, flaws) if rarely(8) else "",
+            flaw=flaw,
             exercise=rarely(8),
             short_lived=rarely(8),
             rejected=rarely(6),

@@ -14,7 +14,7 @@ CARRIED = {
     "15-GPS": ("GEO-*", "RC-REF", "RS-ERROR"),
     "15-SMUR": (
         *("RS-EDA", "RS-EDA-MAJ", "RS-RI", "RS-SR", "RS-ER", "RS-BPV", "RS-RPIS", "RS-URL"),
-        *("RC-REF", "RS-ERROR"),
+        *("GEO-*", "RC-REF", "RS-ERROR"),
     ),
 }
 OTHER_PERIMETER = {HEALTH: FIRE, FIRE: HEALTH}
@@ -28,7 +28,7 @@ ABOUT_VEHICLES = ("RS-RI", "RS-SR", "RC-RI")
 INBOX_OF_KIND = {"Report": "message", "Update": "message", "Cancel": "message", "Ack": "ack", "Error": "info"}
 WITH_DEADLINE = ("RS-EDA", "RC-EDA", "RS-DR")
 """The use cases that must be acknowledged within a second. No client of the model does, so they are all overdue."""
-CODE_OF_FLAW = {"transient": 100, "content_type": 101, "invalid": 300, "expired": 400}
+CODE_OF_FLAW = {"transient": 100, "content_type": 101, "cut_json": 102, "invalid": 300, "expired": 400}
 NOT_CONVERTED = frozenset((501, 600))
 """A client of v2 reads 501 for 600."""
 
@@ -50,8 +50,13 @@ VHOSTS = {
 
 A, B, C, D = (f"fr.health.model.{letter}" for letter in "abcd")
 SDIS, PARTNER, BEHIND = "fr.fire.model.sdis50", "fr.fire.model.hub", "fr.fire.model.sdis76"
-PARTIES = (A, B, C, SDIS, BEHIND, D, PARTNER)
-"""BEHIND is never a client: PARTNER speaks for it. D is none until a story adds it."""
+E, NEXSIS, BEHIND_NEXSIS = "fr.health.model.E76", "fr.health.model.fire", "fr.cisu.model.sdis14"
+PARTIES = (A, B, C, SDIS, BEHIND, D, PARTNER, E, NEXSIS, BEHIND_NEXSIS)
+"""D is no client until a story adds it. NEXSIS has the id of a health client, and is of the fire force."""
+SPOKEN_FOR = {PARTNER: BEHIND, NEXSIS: BEHIND_NEXSIS}
+"""The party behind each partner hub, which is never a client."""
+PLATFORM = "platform.model.example.org"
+"""The login that A and E share."""
 
 GROUP = "north"
 POLICIES: dict[str, dict[str, Any]] = {
@@ -73,6 +78,10 @@ class Inbox(NamedTuple):
     client: str
     vhost: str
     kind: str
+
+
+LOG, PARKING = Inbox("the hub's", "", "log"), Inbox("the hub's", "", "parking")
+"""The hub records a report for a client that reads none, and parks an error report that it refuses."""
 
 
 @dataclass(frozen=True)
@@ -115,11 +124,22 @@ class Member:
     in_group: bool = False
     blocked: bool = False
     notices: bool = True
+    login: str = ""
+    key: str = ""
+    force: str = ""
+    reports: bool = True
+    declines: tuple[str, ...] = ()
 
-    def route(self, perimeter: str) -> str | None:
-        """Return the vhost where it receives what is sent in this perimeter."""
-        by_perimeter = {VHOSTS[vhost].perimeter: vhost for vhost in self.receives}
-        return by_perimeter.get(perimeter) or by_perimeter.get(OTHER_PERIMETER.get(perimeter, ""))
+    def receives_in(self, perimeter: str) -> tuple[str, ...]:
+        return tuple(vhost for vhost in self.receives if VHOSTS[vhost].perimeter == perimeter)
+
+    def route(self, sent_on: str) -> str | None:
+        """Return the vhost where it receives what is sent on this one: the same, else the last one that fits."""
+        if sent_on in self.receives:
+            return sent_on
+        perimeter = VHOSTS[sent_on].perimeter
+        fitting = self.receives_in(perimeter) or self.receives_in(OTHER_PERIMETER.get(perimeter, ""))
+        return fitting[-1] if fitting else None
 
 
 class Verdict(NamedTuple):
@@ -150,17 +170,20 @@ class Directory:
         if member is None:
             new = Member((vhost,), (vhost,), xml=not is_health(client))
             return replace(self, members=self.members | {client: new})
-        receives = member.receives if member.route(VHOSTS[vhost].perimeter) else (*member.receives, vhost)
+        receives = member.receives if member.route(vhost) else (*member.receives, vhost)
         return self.with_member(client, vhosts=(*member.vhosts, vhost), receives=receives)
 
-    def moved(self, client: str, to: str) -> "Directory":
-        """Return it after `clients move`."""
-        before, perimeter = self.members[client].receives, VHOSTS[to].perimeter
-        receives = tuple(to if VHOSTS[vhost].perimeter == perimeter else vhost for vhost in before)
-        return self.with_member(client, receives=receives if to in receives else (*receives, to))
+    def moved(self, client: str, *to: str) -> "Directory":
+        """Return it with the client receiving on these vhosts, and on no other one of their perimeter."""
+        member = self.members[client]
+        left = member.receives_in(VHOSTS[to[0]].perimeter)
+        return self.with_member(client, receives=(*(vhost for vhost in member.receives if vhost not in left), *to))
 
     def without(self, client: str) -> "Directory":
         return replace(self, members={name: member for name, member in self.members.items() if name != client})
+
+    def login_of(self, client: str) -> str:
+        return self.members[client].login or client
 
     @property
     def is_valid(self) -> bool:
@@ -181,7 +204,11 @@ class Directory:
         member = self.members.get(message.client)
         if member is None:
             return None
-        return Inbox(message.client, member.route(VHOSTS[message.vhost].perimeter) or member.receives[0], "info")
+        if message.kind == "Error":
+            return PARKING
+        if not member.reports:
+            return LOG
+        return Inbox(message.client, member.route(message.vhost) or member.receives[0], "info")
 
     def verdict(self, message: Message, is_announced: bool | None) -> Verdict:
         """Judge a message. `is_announced`: whether the hub knows the vehicle of this RS-SR, None if that is open.
@@ -189,13 +216,18 @@ class Directory:
         A message with several faults may be refused for any of them.
         """
         routed = self._routed(message, is_announced)
-        codes = {CODE_OF_FLAW[message.flaw]} if message.flaw else set()
+        flaw = message.flaw
+        if flaw == "content_type" and not is_health(message.client):  # from another force, all but JSON is XML
+            flaw = "" if message.xml else "invalid"
+        codes = {CODE_OF_FLAW[flaw]} if flaw else set()
         if message.speaks_as and self.reader_of(message.speaks_as) != message.client:
             codes.add(200)
         if not (is_health(message.sender) or is_health(message.to)):
             codes.add(501)
-        is_forbidden = routed.inbox is not None and any(
-            self._forbids(message, routed.inbox.client, use_case) for use_case in (message.use_case, *routed.use_cases)
+        reader = self.reader_of(message.to)
+        is_forbidden = reader is not None and any(
+            use_case in self.members[reader].declines or self._forbids(message, reader, use_case)
+            for use_case in (message.use_case, *routed.use_cases)
         )
         if message.client not in self.members:  # the documents do not say which groups and rights it keeps
             return routed._replace(codes=routed.codes | codes | {200, 501})
@@ -206,9 +238,11 @@ class Directory:
     def _routed(self, message: Message, is_announced: bool | None) -> Verdict:
         unroutable = Verdict(None, (), frozenset((501,)))
         source, reader = VHOSTS[message.vhost], self.reader_of(message.to)
-        vhost = reader and self.members[reader].route(source.perimeter)
+        vhost = reader and self.members[reader].route(message.vhost)
         if not (reader and vhost and _among(message.use_case, CARRIED[source.perimeter])):
             return unroutable
+        if message.kind == "Error" and not self.members[reader].reports:
+            return Verdict(LOG, (message.use_case,))
         target = VHOSTS[vhost]
         use_cases = _converted(message, source.perimeter, target.perimeter)
         if not all(_among(use_case, CARRIED[target.perimeter]) for use_case in use_cases):
@@ -240,24 +274,37 @@ class Directory:
 
     def _fits(self, parties: tuple[str, ...], patterns: list[str] | None) -> bool:
         groups = [f"group:{GROUP}" for party in parties if party in self.members and self.members[party].in_group]
-        return patterns is None or any(_among(name, patterns) for name in (*parties, *groups))
+        forces = [f"{self.members[party].force}." for party in parties if party in self.members]
+        return patterns is None or any(_among(name, patterns) for name in (*parties, *groups, *forces))
 
 
 FIRST = Directory(
     ("v2", "v3", "fire", "gps"),
     {
-        A: Member(("v2",), ("v2",)),
-        B: Member(("v3", "gps"), ("v3", "gps"), xml=True, flat=True, in_group=True),
+        A: Member(("v2",), ("v2",), login=PLATFORM),
+        B: Member(("v3", "gps"), ("v3", "gps"), xml=True, flat=True, in_group=True, login="b.model.example.org"),
         C: Member(("v2", "v3", "fire"), ("v3", "fire"), strict=True),
         SDIS: Member(("fire", "gps"), ("fire", "gps"), notices=False),
         PARTNER: Member(("fire",), ("fire",), xml=True, speaks_for="fr.fire.model"),
+        E: Member(("v2", "v3"), ("v3", "v2"), login=PLATFORM, declines=("RS-SR",)),
+        NEXSIS: Member(
+            ("fire",),
+            ("fire",),
+            xml=True,
+            flat=True,
+            speaks_for="fr.cisu",
+            key="fr.fire.sga",
+            force="fr.fire",
+            reports=False,
+        ),
     },
 )
 """Every story begins with it."""
 
 
 def is_health(party: str) -> bool:
-    return party.startswith("fr.health.")
+    """Return whether a party is of the health force. No story changes a force."""
+    return party.startswith("fr.health.") and party != NEXSIS
 
 
 def _among(name: str, patterns: tuple[str, ...] | list[str]) -> bool:

@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import signal
 import time
 import tomllib
@@ -30,17 +31,20 @@ from tests.support import log_lines
 from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
 from tests.support.hub import MIB, Hub
 from tests.support.model import bodies
-from tests.support.model.ledger import Ledger, Sent, Violation
+from tests.support.model.ledger import UNDELIVERED, Ledger, Sent, Violation
 from tests.support.model.oracle import (
     FIRST,
     GROUP,
     INBOX_OF_KIND,
+    LOG,
+    NEXSIS,
     PARTIES,
     POLICIES,
     VHOSTS,
     WITH_DEADLINE,
     Directory,
     Inbox,
+    Member,
     Message,
 )
 from tests.support.party import KINDS, is_marked
@@ -60,6 +64,7 @@ DUE_SECONDS = 45.0
 """For a message that nothing may delay. After 60 s the hub parks what holds it up, and the delay would go unseen."""
 PATIENCE_SECONDS = 180.0
 """For all else. After a restore the router's pauses between its attempts have grown to 30 s."""
+_IDENTIFIER = re.compile(rb"[\w.]+_S\d+-\d+")
 _POLL_SECONDS, _POLL_MAX_SECONDS = 0.01, 0.25
 
 
@@ -91,6 +96,7 @@ class World:
         self._payloads: dict[str, bytes] = {}
         self._ballast: Counter[Inbox] = Counter()
         self._old_files: list[tuple[Directory, str]] = []
+        hub.log.touch()
         self._log_offset = 0
         self._workers_by_version: dict[str, set[int]] = {}
         self._remembered: set[str] = set()
@@ -139,7 +145,7 @@ class World:
         def is_accounted_for() -> bool:
             if self.ledger.open() or self._is_anything_held_up:
                 retried = self._hasten_retries()
-                if any(self._admin(vhost).depth("hub.parked") for vhost in self.directory.vhosts):
+                if sum(map(self._take_refused_reports, self.directory.vhosts)):
                     self.replay()
                 return not (retried or self.ledger.open())
             return True
@@ -161,7 +167,7 @@ class World:
         """Read until all has come that no full or unread inbox holds up."""
         if self.hub.process is not None:
             read = {inbox for link in self._links.values() for inbox in link.inboxes.values()}
-            due = partial(self.ledger.due, read)
+            due = partial(self.ledger.due, {*read, LOG})
             self._wait("messages pass", lambda: not due(), due, DUE_SECONDS)
 
     # ---- steps of clients ------------------------------------------------------------------------
@@ -219,18 +225,30 @@ class World:
     def add_client(self, client: str, vhost: str) -> None:
         """Add a client, or give it the right to one more vhost."""
         member = self.directory.members.get(client)
+        if member is None and client == NEXSIS:  # the command would make a health client of it
+            return
         if vhost in self.directory.vhosts and (member is None or vhost not in member.vhosts):
             self._change(self.directory.added(client, vhost), "clients", "add", client, "--vhost", self._name(vhost))
+        if member is None and client in FIRST.members and FIRST.members[client].login:
+            self._expect_shut_out(client, FIRST.members[client])
 
     def move_client(self, client: str, to: str, force: bool) -> None:
         member = self.directory.members.get(client)
-        if member is None or to not in member.vhosts or to in member.receives:
+        if member is None or to not in member.vhosts or member.receives_in(VHOSTS[to].perimeter) == (to,):
             return
         command = "clients", "move", client, "--to", self._name(to), *(["--force"] if force else [])
         if force or not (member.blocked or client in self.paused):
             self._change(self.directory.moved(client, to), *command)
         else:
             self._command(*command, expected=REFUSED)
+
+    def receive_on(self, client: str, vhosts: tuple[str, ...]) -> None:
+        """Let a client receive on these vhosts of one perimeter, in this order."""
+        member = self.directory.members.get(client)
+        if member is None or {*vhosts} - {*member.vhosts} or member.receives_in(VHOSTS[vhosts[0]].perimeter) == vhosts:
+            return
+        after = self.directory.moved(client, *vhosts)
+        self._apply(after, client, receives=[*map(self._name, after.members[client].receives)])
 
     def leave_vhost(self, client: str, vhost: str) -> None:
         """Take away the right to a vhost where the client receives no longer, once it has read all there."""
@@ -256,8 +274,7 @@ class World:
         if member is None or member.blocked:
             return
         self._change(self.directory.with_member(client, blocked=True), "clients", "block", client)
-        with contextlib.suppress(Closed, Lost), self._log_in(client, member.vhosts[0]):
-            raise Violation("a blocked client stays out", f"{client} has logged in")
+        self._expect_shut_out(client, member)
 
     def unblock(self, client: str) -> None:
         if client in self.directory.members and self.directory.members[client].blocked:
@@ -270,7 +287,10 @@ class World:
             # Without --force, which would send the ballast back: it has no sender.
             self._command("clients", "remove", client, expected=REFUSED)
         else:
+            member = self.directory.members[client]
             self._change(self.directory.without(client), "clients", "remove", client, "--force")
+            if client not in self.directory.members:
+                self._expect_shut_out(client, member)
 
     def change_group(self, client: str) -> None:
         """Put a client into the group, or take it out."""
@@ -365,7 +385,9 @@ class World:
             self._command(*command, expected=REFUSED)
             self._file.write_text(before)
             return
-        for client, vhost in self._links.keys() - _rights(after):
+        # The hub closes the connections of a login that loses a right, also those that serve its other clients.
+        losing = {self.directory.login_of(client) for client, _ in self._links.keys() - _rights(after)}
+        for client, vhost in [way for way in self._links if self.directory.login_of(way[0]) in losing]:
             self._hang_up(client, vhost)
         self._old_files.append((self.directory, before))
         self._command(*command)
@@ -386,6 +408,11 @@ class World:
         self._connect()
 
     def _workers_with(self, version: str) -> set[int]:
+        self._read_log()
+        return self._workers_by_version.get(version, set())
+
+    def _read_log(self) -> None:
+        """Note which directory each worker has, and tell the ledger what the hub has only recorded."""
         with self.hub.log.open("rb") as log:
             log.seek(self._log_offset)
             text = log.read()
@@ -394,7 +421,15 @@ class World:
             if b'"directory_used"' in line:
                 notice = log_lines.plain(line)
                 self._workers_by_version.setdefault(notice["text"].split()[1], set()).add(notice["worker"])
-        return self._workers_by_version.get(version, set())
+                continue
+            event = log_lines.plain(line)
+            if (sent := self.ledger.sent.get(event.get("distribution_id", "").partition(":hub-")[0])) is None:
+                continue
+            if event["event"] in ("refused", "expired"):
+                self.ledger.logged_refusal(sent, event.get("status_code") or UNDELIVERED)
+            elif event.get("reason") == "reads_no_reports":
+                self.outcomes["report recorded"] += 1
+                self.ledger.logged_report(sent)
 
     def _first_file(self) -> dict[str, Any]:
         clients = [
@@ -408,6 +443,11 @@ class World:
                 "groups": [GROUP] if member.in_group else [],
                 "speaks_for": [member.speaks_for] if member.speaks_for else [],
                 "notices": member.notices,
+                "logins": [member.login] if member.login else [],
+                "key": member.key,
+                "force": member.force,
+                "reports": member.reports,
+                "declines": [*member.declines],
             }
             for client, member in FIRST.members.items()
         ]
@@ -428,7 +468,7 @@ class World:
         """Connect each client to all its vhosts. Unless it has paused, it reads all its inboxes there."""
         for client, vhost in _rights(self.directory):
             if (client, vhost) not in self._links:
-                self._links[client, vhost] = Link(self._log_in(client, vhost))
+                self._links[client, vhost] = Link(self._log_in(self.directory.login_of(client), vhost))
             link = self._links[client, vhost]
             if client in self.paused:
                 self._unsubscribe(link)
@@ -439,9 +479,24 @@ class World:
         self._wait("an inbox can be read", lambda: all(self._ballast[inbox] <= 0 for inbox in filled))
         self.ledger.full -= filled
 
-    def _log_in(self, client: str, vhost: str) -> Amqp:
+    def _log_in(self, login: str, vhost: str) -> Amqp:
         cluster = self.hub.cluster
-        return Amqp(cluster.address, cluster.amqp_port, self._name(vhost), client, cluster.clients_password)
+        return Amqp(cluster.address, cluster.amqp_port, self._name(vhost), login, cluster.clients_password)
+
+    def _expect_shut_out(self, client: str, member: Member) -> None:
+        """Try a login that has lost this client. It may come in for another one, but not read or publish for this."""
+        login, invariant = member.login or client, "a login that has lost a client cannot act for it"
+        served = {vhost for other, vhost in _rights(self.directory) if self.directory.login_of(other) == login}
+        for vhost in member.vhosts:
+            with contextlib.suppress(Closed, Lost), self._log_in(login, vhost) as amqp:
+                if vhost not in served:
+                    raise Violation(invariant, f"{login} has logged in to {vhost}")
+                with contextlib.suppress(Closed):
+                    amqp.consume(_queue_name(client, member, "message"))
+                    raise Violation(invariant, f"{login} reads the inbox of {client} in {vhost}")
+                amqp.publish("hubsante", _key(client, member, "message"), b"", Properties())
+                amqp.confirm()
+                raise Violation(invariant, f"{login} has published for {client} in {vhost}")
 
     def _unsubscribe(self, link: Link) -> None:
         for consumer in link.inboxes:
@@ -462,12 +517,10 @@ class World:
         self._admins.clear()
 
     def _queue(self, inbox: Inbox) -> str:
-        is_flat = self.directory.members[inbox.client].flat
-        return f"{inbox.client}.{inbox.kind}" if is_flat else f"{inbox.client}.in.{inbox.kind}"
+        return _queue_name(inbox.client, self.directory.members[inbox.client], inbox.kind)
 
     def _publish(self, message: Message, identifier: str) -> None:
-        is_flat = self.directory.members[message.client].flat
-        key = message.client if is_flat else f"{message.client}.out.{INBOX_OF_KIND[message.kind]}"
+        key = _key(message.client, self.directory.members[message.client], INBOX_OF_KIND[message.kind])
         content_type = (
             "text/plain" if message.flaw == "content_type" else f"application/{'xml' if message.xml else 'json'}"
         )
@@ -482,6 +535,7 @@ class World:
     def _read_all(self) -> None:
         for link in self._links.values():
             self._read(link)
+        self._read_log()
 
     def _read(self, link: Link) -> None:
         while (arrived := link.amqp.next(0.0)) is not None:
@@ -549,6 +603,21 @@ class World:
                     found = True
         return found
 
+    def _take_refused_reports(self, vhost: str) -> int:
+        """Take the refused error reports out of parking, and return how many other messages stay there."""
+        admin = self._admin(vhost)
+        parked = [each for _ in range(admin.depth("hub.parked")) if (each := admin.get("hub.parked")) is not None]
+        others = [each for each in parked if each.headers.get("x-hub-reason") != "report_refused"]
+        for each in parked:
+            if each in others:
+                admin.reject(each, requeue=True)
+                continue
+            admin.ack(each)
+            if (sent := self.ledger.sent.get(_IDENTIFIER.findall(each.body)[0].decode())) is not None:
+                self.outcomes["refused report parked"] += 1
+                self.ledger.parked_as_refused(sent)
+        return len(others)
+
     def _wipe_broker(self) -> None:
         """Delete the hub's vhosts and clients. The watch goes with them, and so does its file."""
         self._watch.kill()
@@ -558,7 +627,7 @@ class World:
         self._disconnect()
         api = self.hub.management
         ours = {self.hub.bench.config.hub.vhost, *map(self._name, VHOSTS)}
-        for kind, names in (("vhosts", ours), ("users", set(PARTIES))):
+        for kind, names in (("vhosts", ours), ("users", {*PARTIES, *map(FIRST.login_of, FIRST.members)})):
             for name in names & {each["name"] for each in api.get(kind)}:
                 api.delete(kind, name)
 
@@ -616,6 +685,15 @@ class World:
             self._read_all()
 
 
+def _queue_name(client: str, member: Member, kind: str) -> str:
+    return f"{client}.{kind}" if member.flat else f"{client}.in.{kind}"
+
+
+def _key(client: str, member: Member, kind: str) -> str:
+    name = member.key or client
+    return name if member.flat else f"{name}.out.{kind}"
+
+
 def _rights(directory: Directory) -> Iterator[tuple[str, str]]:
     """Yield who may connect where."""
     for client, member in directory.members.items():
@@ -623,9 +701,10 @@ def _rights(directory: Directory) -> Iterator[tuple[str, str]]:
 
 
 def _content(directory: Directory) -> object:
-    """Return what is equal for equal directories, whatever the order of their lists."""
-    members = {
-        client: replace(member, vhosts=tuple(sorted(member.vhosts)), receives=tuple(sorted(member.receives)))
-        for client, member in directory.members.items()
-    }
-    return replace(directory, members=members)
+    """Return what is equal for equal directories. Of their lists, only the order within a perimeter counts."""
+
+    def in_order(member: Member) -> Member:
+        receives = sorted(member.receives, key=lambda vhost: VHOSTS[vhost].perimeter)
+        return replace(member, vhosts=tuple(sorted(member.vhosts)), receives=tuple(receives))
+
+    return replace(directory, members={client: in_order(member) for client, member in directory.members.items()})

@@ -1,11 +1,23 @@
-"""A router that guesses where a client reads: in the last of its vhosts, as soon as it has the right."""
+"""A router that guesses where a client reads: on each of its vhosts, as soon as it has the right."""
 
 import sys
+from collections.abc import Iterable
+
+from msgspec.structs import replace
 
 from router.core.clients import Client
+from router.core.routes import Routes
+from router.core.vhosts import Vhost
 from router.process.worker import main
 
-Client.receives_on = Client.is_on  # type: ignore[method-assign]
+_init = Routes.__init__
+
+
+def guess(routes: Routes, clients: Iterable[Client], vhosts: Iterable[Vhost], force: str) -> None:
+    _init(routes, (replace(client, receives=()) for client in clients), vhosts, force)
+
+
+Routes.__init__ = guess  # type: ignore[method-assign, assignment]
 
 if __name__ == "__main__":
     sys.exit(main())

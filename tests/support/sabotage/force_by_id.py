@@ -1,0 +1,11 @@
+"""A router that takes each client whose id begins like a health client's for one."""
+
+import sys
+
+from router.core.clients import Client
+from router.process.worker import main
+
+Client.is_health = property(lambda client: client.id.startswith("fr.health."))  # type: ignore[assignment, method-assign]
+
+if __name__ == "__main__":
+    sys.exit(main())
