@@ -3,14 +3,13 @@
 import re
 import shutil
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
-import msgspec
 import orjson
 import typer
 
 from cli.app import add_group
-from cli.parts.fail import fail, failing, unknown
+from cli.parts.fail import fail, failing, tell, unknown
 from cli.parts.files import PackName
 from cli.parts.models import models_of, named_folder
 from cli.parts.settings import ConfigFile, settings_of
@@ -18,24 +17,38 @@ from cli.parts.terminal import say
 from ihm.specs.compare import compare
 from ihm.specs.text import as_json, comparison, details, markdown, tree
 from router.conversions.convert import GENERATIONS
+from router.core.report import report_faults
 from router.core.vhosts import PACK_NAME
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
-from validators import Lang, PackError, load_pack
+from validators import Lang, Pack, PackError, load_pack, sentence
 from validators.code_maps import CODE_MAPS, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
+from validators.release import XSD_SUFFIX, Options
+
+_RESOURCES: Final = Path("src/main/resources")
+_JSON_FOLDER: Final = "json-schema"
+_XSD_FOLDER: Final = "xsd"
+_ROOT_AND_NAMESPACE: Final = re.compile(r"(?:([\w.-]+)=)?(.*)", re.DOTALL)
 
 Language = Annotated[Lang, typer.Option("--lang", help="Of labels and sentences.")]
 Packs = Annotated[list[str] | None, typer.Argument(metavar="[DIR|PACK]...", help="Default: every pack.")]
-Published = Annotated[Path, typer.Argument(metavar="DIR", help="A folder of published JSON Schemas.")]
-Name = Annotated[str | None, typer.Option(help="The new pack's name. Default: the folder's, in lower case.")]
+Published = Annotated[
+    Path, typer.Argument(metavar="DIR", help="A release: its root, src/main/resources, or json-schema.")
+]
+Name = Annotated[str | None, typer.Option(help="The new pack's name. Default: the release's folder, in lower case.")]
 Namespace = Annotated[
-    str | None, typer.Option(help="Its base XML namespace. Default: that of the newest shipped pack.")
+    list[str] | None,
+    typer.Option(
+        metavar="[ROOT=]URI",
+        help="Where no XSD tells: the base XML namespace, or that of one root element. May be repeated.",
+    ),
 ]
 Generation = Annotated[
-    str | None, typer.Option(help="The shipped pack that it is converted like. Default: the one of its namespace.")
+    str | None,
+    typer.Option(metavar="|".join(GENERATIONS), help="Where the files do not tell: the pack to convert it like."),
 ]
 
 
@@ -131,38 +144,42 @@ def import_(
     generation: Generation = None,
     config: ConfigFile = None,
 ) -> None:
-    """Make a pack of published models, in `packs.folder`. Every fault is a line, and then nothing is written.
+    """Make a pack of a release of the models, in `packs.folder`.
 
-    The envelope is EDXL-DE-full.schema.json or EDXL-DE.schema.json, or the one file that leads to use cases. Namespaces
-    are not published with the schemas: they are made as in the shipped pack of the same base, else of the newest. Files
-    that the envelope does not lead to are left out. A vhost then names the pack; SIGHUP reloads. Exit code 1: faults.
+    Namespaces come from its XSDs; the generation from those and its fields.
+    Where the files do not tell, it asks for an option.
+    It refuses an option that contradicts them.
+
+    A vhost then names the pack; SIGHUP reloads.
+    Exit code 1: each fault is a line, and nothing is written.
     """
-    if not directory.is_dir():
-        fail(f"{directory}: is not a folder")
-    called = name or directory.resolve().name.lower()
-    base = namespace or _shipped_manifests()[-1].base_namespace
-    pattern = _pattern(base)
-    if generation is not None:
-        if generation not in GENERATIONS:
-            fail(f"--generation: {generation!r} is none of {', '.join(GENERATIONS)}")
-        pattern = msgspec.structs.replace(pattern, generation=generation)
+    options = _options(generation, namespace or [])
+    schemas, xsds = _find_files(directory)
+    called = name or _release_name(directory)
     settings = _load(config)
     target = _new_folder(called, settings)
     try:
-        files = {path.name: path.read_bytes() for path in sorted(directory.glob(f"*{SUFFIX}"))}
-        made = import_models(files, called, pattern, base)
-        pack_version = _write(made, target, Audit.of(settings))
+        files = {path.name: path.read_bytes() for path in (*schemas, *xsds)}
+        made, sources = import_models(files, called, _shipped_manifests(), options)
+        pack = _write(made, target, Audit.of(settings))
     except (ImportFaults, PackError) as error:
         for fault in error.faults:
             say(f"{directory}: {fault}", err=True)
         raise typer.Exit(1) from None
     except OSError as error:
         fail(str(error))
-    left_out = sorted(files.keys() - made.keys() - {file_of(model) for model in ENVELOPES})
-    use_cases = len(made[MANIFEST]["use_cases"])
-    say(f"{target}: version {pack_version}, {use_cases} use cases, converted like {pattern.generation}")
+    left_out = sorted({path.name for path in schemas} - made.keys() - {file_of(model) for model in ENVELOPES})
+    use_cases = len(pack.manifest.use_cases)
+    say(f"{target}: version {pack.version}, {use_cases} use cases, converted like {pack.manifest.generation}")
+    say(f"  {len(schemas)} JSON Schemas, from {schemas[0].parent}")
+    if xsds:
+        say(f"  {len(xsds)} XSDs, from {xsds[0].parent}")
+    for source in sources:
+        say(f"  {source}")
     if left_out:
         say(f"left out, since the envelope does not lead there: {', '.join(left_out)}")
+    for refused in report_faults(pack):
+        tell(f"no vhost can use this pack: it cannot hold the hub's error reports: {sentence(refused, 'en')}")
 
 
 def codes(
@@ -225,14 +242,47 @@ def _shipped_manifests() -> list[Manifest]:
     return [read_manifest(path.read_bytes()) for path in sorted(shipped_packs().glob(f"*/{MANIFEST}"))]
 
 
-def _pattern(base: str) -> Manifest:
-    """Return the shipped pack whose namespaces to imitate: the newest with this base, else the newest."""
-    shipped = _shipped_manifests()
-    return ([manifest for manifest in shipped if manifest.base_namespace == base] or shipped)[-1]
+def _options(generation: str | None, namespaces: list[str]) -> Options:
+    """Parse the options of an import. End the command if one is malformed."""
+    if generation not in (None, *GENERATIONS):
+        fail(f"--generation: {generation!r} is none of {', '.join(GENERATIONS)}")
+    by_root: dict[str, str] = {}
+    for given in namespaces:
+        root, uri = _ROOT_AND_NAMESPACE.findall(given)[0]
+        if not re.fullmatch(r"[A-Za-z][A-Za-z0-9+.-]*:\S+", uri):
+            fail(f"--namespace: {uri!r} is no URI, such as urn:emergency:eda:1.9")
+        if by_root.setdefault(root, uri) != uri:
+            fail(f"--namespace: {root or 'the base'} is given twice")
+    return Options(generation, by_root.pop("", None), by_root)
 
 
-def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> str:
-    """Write a pack to a temporary folder, load and audit it, then move it into place; return its version.
+def _find_files(directory: Path) -> tuple[list[Path], list[Path]]:
+    """Return the JSON Schemas and the XSDs of a release. End the command if it has no JSON Schema."""
+    if not directory.is_dir():
+        fail(f"{directory}: is not a folder")
+    schemas = _first_found(SUFFIX, directory, directory / _JSON_FOLDER, directory / _RESOURCES / _JSON_FOLDER)
+    if not schemas:
+        fail(f"{directory}: has no *{SUFFIX}, nor has {_JSON_FOLDER} or {_RESOURCES / _JSON_FOLDER} in it")
+    folder = schemas[0].parent
+    return schemas, _first_found(XSD_SUFFIX, folder, folder / _XSD_FOLDER, folder.resolve().parent / _XSD_FOLDER)
+
+
+def _first_found(suffix: str, *folders: Path) -> list[Path]:
+    """Return the files with this suffix in the first folder that has any."""
+    return next(filter(None, (sorted(folder.glob(f"*{suffix}")) for folder in folders)), [])
+
+
+def _release_name(directory: Path) -> str:
+    """Return the name of the release's root, so that the three ways to point at a release make the same pack."""
+    parts = directory.resolve().parts
+    for inside in (_RESOURCES.parts, (*_RESOURCES.parts, _JSON_FOLDER)):
+        if parts[-len(inside) :] == inside:
+            return parts[-len(inside) - 1].lower()
+    return parts[-1].lower()
+
+
+def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> Pack:
+    """Write a pack to a temporary folder, load and audit it, then move it into place; return it.
 
     Raises PackError or OSError.
     """
@@ -247,6 +297,6 @@ def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> s
         pack.compile()
         audit.note("schemas import", pack=target.name, version=pack.version, folder=str(target.parent))
         beside.rename(target)
-        return pack.version
+        return pack
     finally:
         shutil.rmtree(beside, ignore_errors=True)

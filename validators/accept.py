@@ -1,5 +1,5 @@
 """The fast path of validation: msgspec decodes a message into Structs generated from the model, and one generated
-function checks its strings.
+function checks its strings and the limits of its numbers.
 
 It never accepts an invalid message, but leaves some valid ones to the slow path: unknown fields of an open class, 1.0
 for an integer, integers beyond 64 bits, 29 February.
@@ -16,7 +16,8 @@ from typing import Annotated, Any, Final, Literal, NamedTuple
 import msgspec
 from msgspec import Meta
 
-from validators.dates import STRICT, STRICT_WITHOUT_FRACTION
+from validators.dates import STRICT, STRICT_WITHOUT_FRACTION, is_date
+from validators.explain import is_valid_text
 from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.patterns import Matcher, matcher
 
@@ -56,7 +57,7 @@ def are_date_times(texts: list[str]) -> bool:
 class StructMaker:
     """Generates one Struct for each class of a model.
 
-    The types do not check patterns and date-times: `generate_check` does. With `listed`, a string that uses a
+    The types do not check patterns, dates and limits: `generate_check` does. With `listed`, a string that uses a
     nomenclature accepts only its codes.
     """
 
@@ -72,7 +73,8 @@ class StructMaker:
             case Text():
                 return self._text(node)
             case Number(integer):
-                return _INT64 if integer else float
+                # A double would round a large whole number, perhaps into its limits.
+                return _INT64 if integer else _INT64 | float if node.limits else float
             case Boolean():
                 return bool
             case Array():
@@ -85,14 +87,14 @@ class StructMaker:
                 return self._made[id(node)]
 
     def binds(self, node: Text) -> bool:
-        """Return whether the string needs a check beyond its type: a pattern or a date-time."""
-        return node.codes is None and not self._takes_its_list(node) and (node.date_time or node.pattern is not None)
+        """Return whether the string needs a check beyond its type: a pattern, a date or a length."""
+        return node.codes is None and not self._takes_its_list(node) and _is_restricted(node)
 
     def _text(self, node: Text) -> Any:
         if self._takes_its_list(node):
-            return _listed(node)
+            return _literal(sorted(node.nomenclature_codes or ()), node)
         if node.codes is not None:
-            return Literal[node.codes] if node.pattern is None and not node.date_time else None
+            return _literal(node.codes, node) if _is_restricted(node) else Literal[node.codes]
         return None if node.date_time and node.pattern is not None and not _is_model_date_time(node) else str
 
     def _takes_its_list(self, node: Text) -> bool:
@@ -115,14 +117,14 @@ class StructMaker:
         return make_struct(node.name, fields)
 
 
-def _listed(node: Text) -> Any:
-    """Return a Literal of the nomenclature's codes that the schema also accepts, which replaces the pattern."""
-    fitting = [
-        code
-        for code in sorted(node.nomenclature_codes or ())
-        if (node.codes is None or code in node.codes) and (node.pattern is None or matcher(node.pattern)(code))
-    ]
-    return Literal[tuple(fitting)] if fitting and not node.date_time else None
+def _is_restricted(node: Text) -> bool:
+    return node.pattern is not None or node.date_time or node.date or bool(node.limits)
+
+
+def _literal(codes: Iterable[str], node: Text) -> Any:
+    """Return a Literal of those codes that the field takes, which replaces its other checks; None if it takes none."""
+    fitting = tuple(code for code in codes if is_valid_text(code, node))
+    return Literal[fitting] if fitting else None
 
 
 def _is_model_date_time(node: Text) -> bool:
@@ -186,7 +188,7 @@ class _TooLong(Exception):
 class _Writer:
     def __init__(self, maker: StructMaker) -> None:
         self.source: list[str] = []
-        self.names: dict[str, Any] = {"are_date_times": are_date_times}
+        self.names: dict[str, Any] = {"are_date_times": are_date_times, "is_date": is_date}
         self._maker = maker
         self._bound: dict[int, bool] = {}
         self._matchers: dict[Matcher, str] = {}
@@ -207,9 +209,14 @@ class _Writer:
             case Text():
                 if _is_model_date_time(node):
                     self.add(depth, f"date({variable})")
-                else:
+                elif node.date_time or node.pattern is not None:
                     match = self._name(_is_date_time if node.pattern is None else matcher(node.pattern))
                     self.add(depth, f"if {match}({variable}) is None: return False")
+                if node.date:
+                    self.add(depth, f"if not is_date({variable}): return False")
+                self._limits(f"len({variable})", node, depth)
+            case Number():
+                self._limits(variable, node, depth)
             case Array(items):
                 item = self._variable()
                 self.add(depth, f"for {item} in {variable}:")
@@ -217,8 +224,14 @@ class _Writer:
             case Object():
                 self.lines(variable, self._maker.fields[id(node)], depth)
 
+    def _limits(self, measure: str, node: Text | Number, depth: int) -> None:
+        for limit in node.limits:
+            self.add(depth, f"if not {measure} {limit.kind.sign} {limit.number!r}: return False")
+
     def _is_bound(self, node: Node) -> bool:
-        """Return whether the node contains a pattern or a date-time."""
+        """Return whether the node contains a pattern, a date or a limit."""
+        if isinstance(node, Number):
+            return bool(node.limits)
         if isinstance(node, Array):
             return self._is_bound(node.items)
         if isinstance(node, Text):

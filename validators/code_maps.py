@@ -8,8 +8,8 @@ import io
 from collections.abc import Mapping
 from typing import Final
 
+from validators.explain import is_valid_text
 from validators.model import Array, Object, Text
-from validators.patterns import matcher
 
 CODE_MAPS: Final = "code_maps.json"
 COLUMNS: Final = ("from", "to", "to_label")
@@ -64,7 +64,7 @@ def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
             faults.append(f"{name}: the pack has no {root}.qualification.{field}")
             continue
         for code, (new, _) in maps[name].items():
-            if new and ((node.codes and new not in node.codes) or (node.pattern and not matcher(node.pattern)(new))):
+            if new and not is_valid_text(new, node):
                 faults.append(f"{name}: {code} becomes {new}, which the models refuse")
     return faults
 

@@ -1,10 +1,11 @@
-"""The hub's only parser of RFC 3339 date-times.
+"""The hub's only parser of RFC 3339 date-times and dates.
 
 The law: an offset is required, `T` and `Z` may be lower case, a leap second (`:60`) and the year 0000 are refused, the
 day must exist in its month. Digits are ASCII. A fraction may be of any length; beyond the microsecond it is dropped.
 """
 
 import re
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
 from typing import Final
@@ -24,6 +25,7 @@ STRICT: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9](?:\.[0-9]+)?(?:Z|{_OFFSET})\Z"
 _SHAPE: Final = re.compile(
     rf"[0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[Tt][0-9]{{2}}:[0-9]{{2}}:[0-9]{{2}}(?:\.[0-9]+)?(?:[Zz]|{_OFFSET})"
 ).fullmatch
+_DATE_SHAPE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}").fullmatch
 _FRACTION_CHARACTERS: Final = 7  # the point and the microseconds
 _EPOCH: Final = datetime(1970, 1, 1)
 _read: Final = datetime.fromisoformat
@@ -64,6 +66,21 @@ def is_date_time(text: str) -> bool:
     except ValueError:
         return False
     return True
+
+
+def is_date(text: str) -> bool:
+    """Return whether the text is an RFC 3339 `full-date`, such as 2024-01-31."""
+    if _DATE_SHAPE(text) is None:
+        return False
+    try:
+        _read(text)
+    except ValueError:
+        return False
+    return True
+
+
+FORMATS: Final[Mapping[str, Callable[[str], bool]]] = {"date-time": is_date_time, "date": is_date}
+"""The values of `format` that a model may use, each with its check."""
 
 
 def to_the_second(text: str) -> str:

@@ -5,7 +5,7 @@ It finds a fault exactly when `verdict` refuses the value; tests check this.
 
 from typing import Any
 
-from validators.dates import is_date_time
+from validators.dates import is_date, is_date_time
 from validators.faults import Findings, field_path, kind_of
 from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.patterns import matcher
@@ -25,6 +25,13 @@ def collect(value: Any, node: Node, path: str, findings: Findings) -> None:
         case Boolean():
             if not isinstance(value, bool):
                 findings.add(path, "type", "boolean", kind_of(value))
+
+
+def is_valid_text(text: str, node: Text) -> bool:
+    """Return whether the field takes the text. It is too slow to be called for each message."""
+    findings = Findings()
+    _text(text, node, "$", findings)
+    return not findings.faults()
 
 
 def expected_kind(node: Node) -> str:
@@ -80,6 +87,11 @@ def _text(value: Any, node: Text, path: str, findings: Findings) -> None:
         findings.add(path, "pattern", node.pattern, "string")
     elif node.date_time and not is_date_time(value):
         findings.add(path, "format", "date-time", "string")
+    elif node.date and not is_date(value):
+        findings.add(path, "format", "date", "string")
+    for limit in node.limits:
+        if not limit.admits(len(value)):
+            findings.add(path, limit.kind.rule, str(limit.number), "string")
 
 
 def _number(value: Any, node: Number, path: str, findings: Findings) -> None:
@@ -87,3 +99,7 @@ def _number(value: Any, node: Number, path: str, findings: Findings) -> None:
         findings.add(path, "type", expected_kind(node), kind_of(value))
     elif node.integer and isinstance(value, float) and not value.is_integer():
         findings.add(path, "type", "integer", "number")
+    else:
+        for limit in node.limits:
+            if not limit.admits(value):
+                findings.add(path, limit.kind.rule, str(limit.number), "number")

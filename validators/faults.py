@@ -11,6 +11,8 @@ from typing import Final
 
 import msgspec
 
+from validators.limits import RULES as LIMIT_RULES
+
 RULES: Final = (
     "json",  # the bytes are no JSON text (depth, numbers out of range and lone surrogates included)
     "utf8",  # the bytes are not UTF-8
@@ -19,7 +21,8 @@ RULES: Final = (
     "unknown",  # a field that the model does not know
     "enum",  # a code outside its list
     "pattern",  # a text outside its pattern
-    "format",  # a text that is no date-time
+    "format",  # a text that is no date-time, or no date
+    *LIMIT_RULES,  # a text's length or a number beyond the limit `expected`
     "min_items",
     "max_items",
     "use_case",  # not exactly one use case

@@ -3,17 +3,18 @@
 The published form is a folder with one JSON Schema per model, code lists inline, and an envelope whose
 `embeddedJsonContent` is a `oneOf` over `<root>: {$ref: <file>}`, with the header's file beside it (`allOf`) where the
 use case has the header. The header alone may be a use case too, in the base namespace: where the `oneOf` has it, the
-pack has it. It has no nomenclatures and no namespaces; namespaces are modelled on an existing pack.
+pack has it. It has no nomenclatures. Namespaces are in the XSDs beside it (`release.py`).
 """
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import orjson
 
 from validators.loading import CODES_FOLDER
 from validators.manifest import MANIFEST, Manifest
+from validators.release import RENAMED, Options, Release
 from validators.schema import DEFINITION, NOTE
 
 SUFFIX: Final = ".schema.json"
@@ -29,6 +30,8 @@ Schema = dict[str, Any]
 ENVELOPES: Final = ("EDXL-DE-full", "EDXL-DE")
 """Which model is the envelope when several could be, best first."""
 ENVELOPE_MODEL: Final = "EDXL-DE"
+HEADER_ROOT: Final = "distributionElement"
+"""The header's root element, unless the envelope names another."""
 
 _ENVELOPE_ORDER: Final = (
     "distributionID", "senderID", "dateTimeSent", "dateTimeExpires", "distributionStatus", "distributionKind",
@@ -45,13 +48,20 @@ class ImportFaults(Exception):
         self.faults = tuple(faults)
 
 
-def import_models(files: Mapping[str, bytes], name: str, pattern: Manifest, base_namespace: str) -> dict[str, Schema]:
-    """Convert the published `files` into the files of the pack `name`, keyed by relative path.
+class Imported(NamedTuple):
+    """The files of a pack by relative path, and a line for each fact of its manifest that says where it was read."""
 
-    Root elements that the pack `pattern` knows get a namespace like theirs, under `base_namespace`; others get their
-    own name. Raises ImportFaults. Unsupported keywords are left for `load_pack` to find.
+    files: dict[str, Schema]
+    sources: list[str]
+
+
+def import_models(files: Mapping[str, bytes], name: str, shipped: Sequence[Manifest], options: Options) -> Imported:
+    """Convert the published `files`, JSON Schemas and XSDs by name, into the pack `name`.
+
+    `shipped` has the manifest of each generation. Raises ImportFaults. Unsupported keywords are left for `load_pack`
+    to find.
     """
-    return _Import(files, name, pattern, base_namespace).made()
+    return _Import(files, name, Release(files, options, shipped)).made()
 
 
 class _Branch(NamedTuple):
@@ -63,13 +73,14 @@ class _Branch(NamedTuple):
 
 
 class _Import:
-    def __init__(self, files: Mapping[str, bytes], name: str, pattern: Manifest, base_namespace: str) -> None:
-        self._name, self._pattern, self._base = name, pattern, base_namespace
-        self._faults: list[str] = []
-        self._schemas = {file: schema for file in sorted(files) if (schema := self._read(file, files[file]))}
+    def __init__(self, files: Mapping[str, bytes], name: str, release: Release) -> None:
+        self._name, self._release = name, release
+        self._faults = release.faults
+        named = sorted(file for file in files if file.endswith(SUFFIX))
+        self._schemas = {file: schema for file in named if (schema := self._read(file, files[file]))}
         self._codes = _CodeLists()
 
-    def made(self) -> dict[str, Schema]:
+    def made(self) -> Imported:
         envelope = self._envelope()
         branches = _branches_of(self._schemas[envelope]) if envelope else []
         header = self._header(branches)
@@ -77,14 +88,13 @@ class _Import:
         self._faults += [f"{file}: {envelope} needs it" for file in sorted(wanted - self._schemas.keys())]
         roots = [branch.root for branch in branches]
         self._faults += [f"{envelope}: {root!r} twice" for root in sorted({r for r in roots if roots.count(r) > 1})]
-        if self._faults:
-            raise ImportFaults(self._faults)
+        manifest = None if self._faults else self._manifest(envelope, header, branches)
+        if manifest is None:
+            raise ImportFaults(list(dict.fromkeys(self._faults)))
         made = {file_of(ENVELOPE_MODEL): self._made_envelope(self._schemas[envelope], header, branches)}
         for file in dict.fromkeys((header, *(case.file for case in branches))):
             made[file] = self._codes.model(model_of(file), self._schemas[file])
-        root = next((branch.root for branch in branches if branch.file == header), self._pattern.header.root)
-        manifest = self._manifest(root, header, branches)
-        return {**made, **self._codes.files, MANIFEST: manifest}
+        return Imported({**made, **self._codes.files, MANIFEST: manifest}, self._release.sources)
 
     def _read(self, file: str, text: bytes) -> Schema:
         try:
@@ -135,26 +145,34 @@ class _Import:
         definitions["Message"] = {"type": "object", "allOf": [{"oneOf": one}, {"oneOf": branches}]}
         return made
 
-    def _manifest(self, header_root: str, header: str, cases: list[_Branch]) -> Schema:
-        pattern, same = self._pattern, self._pattern.base_namespace == self._base
-        below = {
-            case.root: case.namespace.removeprefix(pattern.base_namespace)
-            for case in pattern.use_cases
-            if case.namespace.startswith(pattern.base_namespace)
-        }
-        below[header_root] = ""
+    def _manifest(self, envelope: str, header: str, cases: list[_Branch]) -> Schema | None:
+        """Return the manifest, or None if it has added a fault."""
+        release = self._release
+        header_root = next((case.root for case in cases if case.file == header), HEADER_ROOT)
+        base = release.base(header_root, model_of(header))
+        if not base:
+            return None
+        schemas = {case.root: self._schemas[case.file] for case in cases}
+        ways = (field.split(".") for pair in RENAMED for field in pair)
+        like = release.generation(base, [".".join(way) for way in ways if _has_field(schemas.get(way[0], {}), way[1:])])
+        if like is None:
+            return None
+        namespaces = release.namespaces({case.root: model_of(case.file) for case in cases}, header_root, base, like)
+        # EDXL-DE is a standard of its own, the same in every release.
+        outer, _ = release.declared(like.envelope.root, model_of(envelope)) or (like.envelope.namespace, "")
+        if self._faults:
+            return None
         versions = [str(schema["version"]) for schema in self._schemas.values() if "version" in schema]
         return {
             "pack": self._name,
-            "version": max(versions, default=self._base.rpartition(":")[2]),
-            "generation": pattern.generation,
-            "base_namespace": self._base,
-            "namespace_aliases": list(pattern.namespace_aliases) if same else [],
-            "envelope": _entry(ENVELOPE_MODEL, pattern.envelope.root, pattern.envelope.namespace),
-            "header": _entry(model_of(header), header_root, self._base),
+            "version": max(versions, default=base.rpartition(":")[2]),
+            "generation": like.generation,
+            "base_namespace": base,
+            "namespace_aliases": list(like.namespace_aliases) if like.base_namespace == base else [],
+            "envelope": _entry(ENVELOPE_MODEL, like.envelope.root, outer),
+            "header": _entry(model_of(header), header_root, base),
             "use_cases": [
-                _entry(model_of(case.file), case.root, self._base + below.get(case.root, f":{case.root}"))
-                | {"header": case.header is not None}
+                _entry(model_of(case.file), case.root, namespaces[case.root]) | {"header": case.header is not None}
                 for case in cases
             ],
         }
@@ -214,6 +232,16 @@ def _branches(schema: Any, header: str | None, envelope: Schema, depth: int) -> 
 def _header(part: Any) -> str | None:
     """Return the header's file if this part of an `allOf` refers to it, directly or through `message`."""
     return _other_file(part) or _other_file(_field(part, "message"))
+
+
+def _has_field(model: Schema, names: list[str]) -> bool:
+    """Return whether a model has a field at the end of these names."""
+    place: Any = model
+    for name in names:
+        place = _resolved(_field(place, name), model)
+        if isinstance(place, dict) and "items" in place:
+            place = _resolved(place["items"], model)
+    return place is not None
 
 
 def _parts(schema: Schema, keyword: str) -> list[Any]:

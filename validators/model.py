@@ -5,6 +5,8 @@ Fields keep the schema's order. A class that occurs in several places is one sha
 
 from dataclasses import dataclass, field
 
+from validators.limits import Limit
+
 
 @dataclass(frozen=True, eq=False)
 class Text:
@@ -17,6 +19,9 @@ class Text:
     """The nomenclature that the field draws on."""
     nomenclature_codes: frozenset[str] | None = None
     """The nomenclature's codes, if the schema also allows others: those cause a warning. None disables the warning."""
+    date: bool = False
+    """Whether it is a day without a time."""
+    limits: tuple[Limit, ...] = ()
 
 
 @dataclass(frozen=True, eq=False)
@@ -24,6 +29,7 @@ class Number:
     """A number, `integer` when it must be whole (1.0 is whole)."""
 
     integer: bool = False
+    limits: tuple[Limit, ...] = ()
 
 
 @dataclass(frozen=True, eq=False)

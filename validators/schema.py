@@ -8,6 +8,8 @@ annotation that is read is `x-nomenclature`, the name of the nomenclature that a
 from collections.abc import Mapping
 from typing import Any, Final
 
+from validators.dates import FORMATS
+from validators.limits import BOUNDS, LENGTHS, Limit, limits_of
 from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.patterns import PatternError, matcher
 
@@ -21,9 +23,9 @@ _ANNOTATIONS: Final = frozenset(
     ("$schema", "$id", "$comment", "title", "description", "default", "example", "examples", "definitions", NOTE)
 )
 _KEYWORDS: Final[Mapping[str, frozenset[str]]] = {
-    "string": frozenset(("enum", "pattern", "format")),
-    "number": frozenset(),
-    "integer": frozenset(),
+    "string": frozenset(("enum", "pattern", "format", *LENGTHS)),
+    "number": frozenset(BOUNDS),
+    "integer": frozenset(BOUNDS),
     "boolean": frozenset(),
     "array": frozenset(("items", "minItems", "maxItems")),
     "object": frozenset(("properties", "required", "additionalProperties")),
@@ -91,7 +93,22 @@ class SchemaReader:
             if high is not None and high < low:
                 self._fault(where, "maxItems is below minItems")
             return Array(self._node(schema.get("items"), f"{where}/items"), low, high)
-        return Number(integer=kind == "integer") if kind in ("number", "integer") else Boolean()
+        return Number(kind == "integer", self._limits(schema, where)) if kind in ("number", "integer") else Boolean()
+
+    def _limits(self, schema: Schema, where: str) -> tuple[Limit, ...]:
+        """Read the limits of a text's length, or of a number."""
+        is_text = schema.get("type") == "string"
+        usable = {"type": schema.get("type")}
+        for keyword in LENGTHS if is_text else BOUNDS:
+            value = schema.get(keyword)
+            if (type(value) is int and value >= 0) if is_text else type(value) in (int, float):
+                usable[keyword] = value
+            elif value is not None:
+                self._fault(where, f"{keyword} must be {'a whole number, 0 or more' if is_text else 'a number'}")
+        limits = limits_of(usable)
+        if len(limits) == 2 and not (limits[0].admits(limits[1].number) and limits[1].admits(limits[0].number)):
+            self._fault(where, "no value is within its limits")
+        return limits
 
     def _limit(self, value: Any, where: str) -> int:
         if isinstance(value, int) and not isinstance(value, bool) and value >= 0:
@@ -169,7 +186,7 @@ class SchemaReader:
         if codes is not None and not (isinstance(codes, list) and codes and all(isinstance(c, str) for c in codes)):
             self._fault(where, "enum must list strings")
             codes = None
-        if form not in (None, "date-time"):
+        if form not in (None, *FORMATS):
             self._fault(where, f"format {form!r} is not supported")
         if pattern is not None and not isinstance(pattern, str):
             self._fault(where, "pattern must be a string")
@@ -180,7 +197,7 @@ class SchemaReader:
                 self._fault(where, str(error))
         listed = None if codes is None else tuple(codes)
         name, warned = self._nomenclature(schema.get(NOMENCLATURE), listed, where)
-        return Text(listed, pattern, form == "date-time", name, warned)
+        return Text(listed, pattern, form == "date-time", name, warned, form == "date", self._limits(schema, where))
 
     def _nomenclature(
         self, name: Any, listed: tuple[str, ...] | None, where: str

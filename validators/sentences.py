@@ -88,7 +88,17 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "unknown": lambda f: f"champ inconnu (champs permis : {_listed(f.expected) or 'aucun'})",
     "enum": lambda f: f"code hors de sa liste (codes permis : {_listed(f.expected)})",
     "pattern": lambda f: f"attendu : {described(f.expected, 'fr')}",
-    "format": lambda f: "attendu : date et heure RFC 3339 avec décalage horaire, comme 2024-01-31T12:00:00+01:00",
+    "format": lambda f: (
+        "attendu : une date qui existe, sans heure ni fuseau, comme 2024-01-31"
+        if f.expected == "date"
+        else "attendu : date et heure RFC 3339 avec décalage horaire, comme 2024-01-31T12:00:00+01:00"
+    ),
+    "min_length": lambda f: f"texte trop court (longueur minimale : {f.expected})",
+    "max_length": lambda f: f"texte trop long (longueur maximale : {f.expected})",
+    "minimum": lambda f: f"nombre trop petit (minimum : {f.expected})",
+    "maximum": lambda f: f"nombre trop grand (maximum : {f.expected})",
+    "exclusive_minimum": lambda f: f"nombre trop petit (attendu : plus de {f.expected})",
+    "exclusive_maximum": lambda f: f"nombre trop grand (attendu : moins de {f.expected})",
     "min_items": lambda f: f"trop peu d'éléments (minimum : {f.expected})",
     "max_items": lambda f: f"trop d'éléments (maximum : {f.expected})",
     "use_case": lambda f: _use_cases(
@@ -123,7 +133,17 @@ _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
     "unknown": lambda f: f"unknown field (allowed fields: {_listed(f.expected) or 'none'})",
     "enum": lambda f: f"code outside its list (allowed codes: {_listed(f.expected)})",
     "pattern": lambda f: f"expected: {described(f.expected, 'en')}",
-    "format": lambda f: "expected: RFC 3339 date and time with its offset, such as 2024-01-31T12:00:00+01:00",
+    "format": lambda f: (
+        "expected: a date that exists, without time or zone, such as 2024-01-31"
+        if f.expected == "date"
+        else "expected: RFC 3339 date and time with its offset, such as 2024-01-31T12:00:00+01:00"
+    ),
+    "min_length": lambda f: f"text too short (minimum length: {f.expected})",
+    "max_length": lambda f: f"text too long (maximum length: {f.expected})",
+    "minimum": lambda f: f"number too small (minimum: {f.expected})",
+    "maximum": lambda f: f"number too large (maximum: {f.expected})",
+    "exclusive_minimum": lambda f: f"number too small (expected: more than {f.expected})",
+    "exclusive_maximum": lambda f: f"number too large (expected: less than {f.expected})",
     "min_items": lambda f: f"too few items (minimum: {f.expected})",
     "max_items": lambda f: f"too many items (maximum: {f.expected})",
     "use_case": lambda f: _use_cases(

@@ -1,6 +1,6 @@
 """The slow path of validation: one fastjsonschema function per model, compiled from its JSON Schema.
 
-Patterns and date-times are handed to our own functions (`patterns`, `dates`) as formats, so that they mean the same on
+Patterns and dates are handed to our own functions (`patterns`, `dates`) as formats, so that they mean the same on
 all paths.
 """
 
@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import fastjsonschema
 
-from validators.dates import is_date_time
+from validators.dates import FORMATS
 from validators.patterns import Matcher, matcher
 from validators.schema import DEFINITION, Schema
 
@@ -62,13 +62,14 @@ class Verdict:
         if "items" in out:
             out["items"] = self._translated(out["items"])
         if "pattern" in out or "format" in out:
-            out["format"] = self._format(out.pop("pattern", None), "format" in out)
+            out["format"] = self._format(out.pop("pattern", None), out.get("format"))
         return out
 
-    def _format(self, pattern: str | None, date_time: bool) -> str:
-        """Register a format that checks a pattern, a date-time or both; return its name."""
+    def _format(self, pattern: str | None, form: str | None) -> str:
+        """Register a format that checks a pattern, one of `FORMATS` or both; return its name."""
         name = f"format-{len(self._formats)}"
-        match = is_date_time if pattern is None else matcher(pattern)
-        both = pattern is not None and date_time
-        self._formats[name] = (lambda text: match(text) and is_date_time(text)) if both else match
+        checks: list[Matcher] = [] if pattern is None else [matcher(pattern)]
+        checks += [] if form is None else [FORMATS[form]]
+        first, last = checks[0], checks[-1]
+        self._formats[name] = first if first is last else lambda text: first(text) and last(text)
         return name

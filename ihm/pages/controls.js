@@ -13,7 +13,7 @@ export function control(about) {
   if (node.type === "boolean") return choice(about, shown, [["true", text("yes")], ["false", text("no")]]);
   if (node.enum && node.enum.length <= FEW_CODES) return choice(about, shown, guide.codes ?? node.enum.map((code) => [String(code)]));
   if (guide.codes?.length) return code(about, shown);
-  if (node.format === "date-time" || DATE.test(guide.fits ?? "")) return date(about, shown);
+  if (["date-time", "date"].includes(node.format) || DATE.test(guide.fits ?? "")) return date(about, shown);
   const { id, bad } = about, change = onChange(about, (written) => read(written, node));
   if (shown.length > LONG_TEXT || shown.includes("\n") || /freetext(\[\d+\])?$/.test(about.at)) {
     return html`<textarea id=${id} rows="3" aria-invalid=${bad} .shown=${shown} @change=${change}></textarea>`;

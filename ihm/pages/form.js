@@ -79,7 +79,7 @@ export function form(value, model, { path, faults, changed, memory, author }) {
   }
 
   const title = (raw, name) => label(model.resolve(raw), name, model.resolve);
-  const note = (at) => (guide(at).note ? html`<p class="hint">${told(guide(at).note)}</p>` : "");
+  const note = (at) => [guide(at).note, guide(at).limits].filter(Boolean).map((each) => html`<p class="hint">${told(each)}</p>`);
   const wrong = (at) => [...faults.errors.map((fault) => [fault, "fault"]), ...faults.warnings.map((fault) => [fault, "fault warn"])]
     .filter(([fault]) => fault.path === at).map(([fault, kind]) => html`<span class=${kind}>${fault.rule === "required" ? text("toFill") : fault.message}</span>`);
 

@@ -32,6 +32,7 @@ _SENTENCES: Final[Mapping[str, tuple[str, str]]] = {
     "type": ("change de type : {old} → {new}", "changes its type: {old} → {new}"),
     "pattern": ("change de forme : {old} → {new}", "changes its pattern: {old} → {new}"),
     "pattern_detail": ("change un détail de sa forme ({new})", "changes a detail of its pattern ({new})"),
+    "limits": ("change de limites : {old} → {new}", "changes its limits: {old} → {new}"),
     "filled": ("n'accepte plus de liste vide", "takes no empty list any more"),
     "emptied": ("accepte une liste vide", "takes an empty list"),
     "codes_added": ("accepte de nouveaux codes : {new}", "takes new codes: {new}"),
@@ -48,7 +49,11 @@ _DATE: Final = (
     r"(\.[0-9]+)?(Z|[+\-]([01][0-9]|2[0-3]):[0-5][0-9])"
 )
 """Date-times, but for days that not every month has: enough to tell two patterns of them apart."""
-_WIDER: Final = {("integer", "number"), ("integer[]", "number[]"), ("date", "text"), ("date[]", "text[]")}
+_WIDER: Final = {
+    (narrow + many, wide + many)
+    for narrow, wide in (("integer", "number"), ("date", "text"), ("day", "text"))
+    for many in ("", "[]")
+}
 
 
 class Change(Struct, frozen=True):
@@ -72,6 +77,8 @@ class Change(Struct, frozen=True):
             old, new = (rule_of(each, lang) if each else anything for each in (old, new))
             if old == new:
                 return _SENTENCES["pattern_detail"][lang == "en"].format(new=new)
+        elif self.what == "limits":
+            old, new = (each or ("none" if lang == "en" else "aucune") for each in (old, new))
         elif self.what == "list_opened":
             new = new and f" ({rule_of(new, lang)})"
         return _SENTENCES[self.what][lang == "en"].format(old=old, new=new).strip()
@@ -125,7 +132,10 @@ def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
         widened = (words.shape_of(before), words.shape_of(after)) in _WIDER
         narrowed = (words.shape_of(after), words.shape_of(before)) in _WIDER
         yield Change("", "", "type", not widened, not narrowed, words.shape_of(before), words.shape_of(after))
+        if widened or narrowed:
+            yield from _limits(before, after)
         return
+    yield from _limits(before, after)
     yield from _times(before, after)
     yield from _texts(before, after, old, new)
     if before.is_open != after.is_open:
@@ -142,6 +152,19 @@ def _times(before: Field, after: Field) -> Iterator[Change]:
         yield Change("", "", "cardinality", fewer, more, before.cardinality, after.cardinality)
     elif before.fewest != after.fewest:
         yield Change("", "", "filled" if after.fewest else "emptied", after.fewest > 0, before.fewest > 0)
+
+
+def _limits(before: Field, after: Field) -> Iterator[Change]:
+    """Yield the change in the limits of a number, or of a text's length."""
+    if before.limits != after.limits:
+        old, new = (", ".join(f"{each.keyword} {each.number}" for each in field.limits) for field in (before, after))
+        yield Change("", "", "limits", _is_stricter(after, before), _is_stricter(before, after), old, new)
+
+
+def _is_stricter(field: Field, other: Field) -> bool:
+    """Return whether `field` has a limit that `other` lacks or has wider."""
+    theirs = {limit.is_lower: limit.strictness() for limit in other.limits}
+    return any(limit.strictness() > theirs.get(limit.is_lower, (-inf, False)) for limit in field.limits)
 
 
 def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:

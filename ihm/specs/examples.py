@@ -10,6 +10,7 @@ import orjson
 
 from client.messages import MessageIdentity, new_id, new_message
 from ihm.specs.fields import Field, Models
+from validators.limits import admit
 from validators.manifest import UseCase
 from validators.pattern_words import DATE_TIME, example_of
 from validators.patterns import matcher
@@ -42,10 +43,27 @@ def text_for(field: Field) -> str:
     if field.is_date:
         return DATE_TIME
     if field.codes:
-        return next((text for text in _told_of(field) if text in field.codes), field.codes[0])
-    fits = matcher(field.pattern) if field.pattern else lambda _: True
-    told = next((text for text in _told_of(field) if isinstance(text, str) and fits(text)), "")
-    return told or (example_of(field.pattern) if field.pattern else field.french)
+        codes = [code for code in field.codes if admit(field.limits, len(code))] or field.codes
+        return next((text for text in _told_of(field) if text in codes), codes[0])
+    matches = matcher(field.pattern) if field.pattern else lambda _: True
+    fitting = (text for text in _texts(field) if text and admit(field.limits, len(text)) and matches(text))
+    return next(fitting, "")
+
+
+def _texts(field: Field) -> Iterator[str]:
+    """Yield texts that may suit the field, the most telling first."""
+    if field.is_day:
+        moment = datetime.fromisoformat(DATE_TIME)
+        yield from (moment.replace(year).date().isoformat() for year in range(moment.year, 1900, -1))
+    yield from (text for text in _told_of(field) if isinstance(text, str))
+    yield (plain := example_of(field.pattern) if field.pattern else field.french)
+    for limit in field.limits:
+        length = int(limit.number)
+        if limit.is_lower:  # a pattern may let any of the characters repeat
+            start = plain or "x"
+            yield from (start[:at] + start[at] * (length - len(start)) + start[at:] for at in range(len(start))[::-1])
+        else:
+            yield plain[:length]
 
 
 def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:
@@ -67,7 +85,14 @@ def _value(field: Field, models: Models) -> Any:
     if field.kind == "boolean":
         return next((each for each in _told_of(field) if isinstance(each, bool)), False)
     told = next((each for each in _told_of(field) if type(each) in (int, float)), _NUMBER)
-    return int(told) if field.kind == "integer" else told
+    return _within(int(told) if field.kind == "integer" else told, field)
+
+
+def _within(wanted: float, field: Field) -> float:
+    """Return `wanted` if the field's limits admit it, else a number at or near them."""
+    ends = [limit.number for limit in field.limits]
+    near = (wanted, *ends, *(end + step for end in ends for step in (1, -1)), sum(ends) / 2)
+    return next((number for number in near if admit(field.limits, number)), wanted)
 
 
 def _told_of(field: Field) -> tuple[Any, ...]:

@@ -10,6 +10,7 @@ import orjson
 from msgspec import Struct
 
 from ihm.specs.notes import note_of
+from validators.limits import Limit, limits_of
 from validators.manifest import MANIFEST, Manifest, ModelEntry, UseCase, read_manifest
 from validators.schema import DEFINITION, NOMENCLATURE, NOTE
 
@@ -38,6 +39,9 @@ class Field(Struct, frozen=True):
     """For a group, whether it allows fields that it does not list."""
     note: tuple[str, str] = ("", "")
     """What goes into it, in French and English, where its label is not enough."""
+    is_day: bool = False
+    """Whether it is a date without a time; `is_date` says that it has one."""
+    limits: tuple[Limit, ...] = ()
 
     @property
     def name(self) -> str:
@@ -113,6 +117,8 @@ class Models:
             item.get(NOMENCLATURE, ""),
             item["type"] == "object" and item.get("additionalProperties", True) is not False,
             (own, own) if (own := node.get(NOTE) or item.get(NOTE)) else note_of(schema.get("$id", ""), path),
+            item.get("format") == "date",
+            limits_of(item),
         )
 
     def _resolved(self, node: Any, schema: Any) -> Any:

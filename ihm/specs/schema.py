@@ -6,6 +6,7 @@ from typing import Any, Final
 
 import orjson
 
+from ihm.specs import words
 from ihm.specs.fields import Models
 from validators.manifest import ModelEntry, UseCase
 from validators.schema import DEFINITION
@@ -72,8 +73,9 @@ def table(models: Models, root: str) -> Iterator[tuple[str, ...]]:
             codes = field.codes if field.codes is not None else models.codes_of(field.nomenclature)
             strict = "" if not codes else "refusés" if field.codes is not None else "avertissement"
             listed = " ".join(codes)
-            kind = "date-time" if field.is_date else field.kind
+            kind = "date-time" if field.is_date else "date" if field.is_day else field.kind
+            form = " ; ".join(filter(None, (field.pattern, words.limits(field, "fr"))))
             yield (
                 *(field.name, field.french, field.english, field.cardinality, kind),
-                *(field.pattern, listed, field.nomenclature, strict),
+                *(form, listed, field.nomenclature, strict),
             )

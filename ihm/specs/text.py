@@ -21,7 +21,10 @@ _SIDES: Final = (
 )
 _MOST_CODES: Final = 400
 _COLUMNS: Final = 80
-_XML_TYPES: Final = {"text": "xs:string", "number": "xs:decimal", "integer": "xs:int", "boolean": "xs:boolean"}
+_XML_TYPES: Final = {
+    "text": "xs:string", "date": "xs:dateTime", "day": "xs:date", "number": "xs:decimal", "integer": "xs:int",
+    "boolean": "xs:boolean", "group": "",
+}  # fmt: skip
 
 
 def sides(changes: list[Change], lang: Lang) -> Iterator[tuple[str, list[Change]]]:
@@ -94,11 +97,12 @@ def label(field: Field, lang: Lang) -> str:
 
 
 def _type(field: Field, lang: Lang, as_xml: bool) -> str:
+    shape = words.shape_of(field).removesuffix("[]")
     if as_xml:
-        return "" if field.kind == "group" else "xs:dateTime" if field.is_date else _XML_TYPES[field.kind]
-    kind = words.shape(words.shape_of(field).removesuffix("[]"), lang)
+        return _XML_TYPES[shape]
     codes = f" ({len(field.codes)} codes)" if field.codes else ""
-    return f"{kind}{codes}"
+    limits = f" ({words.limits(field, lang)})" if field.limits else ""
+    return f"{words.shape(shape, lang)}{codes}{limits}"
 
 
 def details(models: Models, root: str, field: Field, lang: Lang) -> Iterator[str]:

@@ -5,6 +5,7 @@ the envelope's (`main.xsd`), the message's (the base namespace), and one a use c
 """
 
 import re
+from decimal import Decimal
 from functools import cache
 from xml.sax.saxutils import escape, quoteattr
 
@@ -15,6 +16,7 @@ from validators.manifest import UseCase
 from validators.model import Array, Boolean, Node, Number, Object, Text
 
 XLINK = "http://www.w3.org/1999/xlink"
+DATE = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
 DATE_TIME = r"\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+\-]\d{2}:\d{2})".replace(r"\d", "[0-9]")
 SIMPLE = f"""
 <xs:simpleType name="dateTime"><xs:restriction base="xs:dateTime"><xs:pattern value=".*(Z|[+\\-]..:..)"/>
@@ -54,29 +56,35 @@ class _File:
         kind = self._named(node)
         if kind is not None:
             return f'<xs:element name="{name}" type="{kind}" {bounds}/>'
-        assert isinstance(node, Text)
-        return f'<xs:element name="{name}" {bounds}>{self._restricted(node)}</xs:element>'
+        assert isinstance(node, Text | Number)
+        base, facets = self._text_facets(node) if isinstance(node, Text) else _number_facets(node)
+        simple = f'<xs:simpleType><xs:restriction base="{base}">{facets}</xs:restriction></xs:simpleType>'
+        return f'<xs:element name="{name}" {bounds}>{simple}</xs:element>'
 
     def _named(self, node: Node) -> str | None:
         match node:
             case Object():
                 return self.type_of(node)
-            case Number(integer):
+            case Number(integer, limits=()):
                 return "xs:int" if integer else "xs:decimal"
             case Boolean():
                 return "xs:boolean"
-            case Text(codes=None, pattern=None, date_time=False):
+            case Text(codes=None, pattern=None, date_time=False, date=False, limits=()):
                 return "xs:token" if self._token else "xs:string"
         return None
 
-    def _restricted(self, node: Text) -> str:
+    def _text_facets(self, node: Text) -> tuple[str, str]:
+        """Return the type that a text restricts, and the facets."""
         facets = "".join(f"<xs:enumeration value={quoteattr(code)}/>" for code in node.codes or ())
         if node.pattern is not None and not node.date_time:
             facets += f'<xs:pattern value="{escape(_xsd_pattern(node.pattern))}"/>'
-        base = "xs:token" if self._token else "xs:string"
         if node.date_time:
-            base = "envelopeTime" if self._token else "dateTime"
-        return f'<xs:simpleType><xs:restriction base="{base}">{facets}</xs:restriction></xs:simpleType>'
+            return "envelopeTime" if self._token else "dateTime", facets
+        if node.date:
+            # Several patterns would be alternatives: the field's own stands alone.
+            return "xs:date", facets if node.pattern is not None else f'{facets}<xs:pattern value="{DATE}"/>'
+        facets += "".join(f'<xs:{limit.kind.facet} value="{limit.number}"/>' for limit in node.limits)
+        return "xs:token" if self._token else "xs:string", facets
 
     def type_of(self, node: Object) -> str:
         if not node.fields and not node.closed:
@@ -87,6 +95,15 @@ class _File:
             fields = "".join(self.element(n, inner, n in node.required) for n, inner in node.fields.items())
             self.parts.append(f'<xs:complexType name="{name}"><xs:sequence>{fields}</xs:sequence></xs:complexType>')
         return self._types[id(node)]
+
+
+def _number_facets(node: Number) -> tuple[str, str]:
+    """Return the type that a number restricts, and the facets. A facet's value must itself be of that type."""
+    facets = ""
+    for limit in node.limits:
+        number = min(max(limit.number, -(2**31)), 2**31 - 1) if node.integer else limit.number
+        facets += f'<xs:{limit.kind.facet} value="{Decimal(str(number)):f}"/>'
+    return "xs:int" if node.integer else "xs:decimal", facets
 
 
 def _xsd_pattern(pattern: str) -> str:

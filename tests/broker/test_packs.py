@@ -58,11 +58,11 @@ def test_packs_are_replaced_under_load_and_a_broken_one_is_refused_whole(cluster
             b.receives(a.send(with_new_field(a.message(b))))
 
             (folder / "RC-REF.schema.json").write_text("{")
-            edited(folder / "RC-EDA.schema.json", lambda schema: schema["properties"]["caseId"].update(minLength=1))
+            edited(folder / "RC-EDA.schema.json", lambda schema: schema["properties"]["caseId"].update(multipleOf=1))
             hub.signal(signal.SIGHUP)
             wait_until("both workers refuse", lambda: len(hub.events("notice", name="directory_refused")) == 2)
             for line in hub.events("notice", name="directory_refused"):
-                assert "RC-REF.schema.json" in line["text"] and "minLength" in line["text"], line
+                assert "RC-REF.schema.json" in line["text"] and "multipleOf" in line["text"], line
             b.receives(a.send(with_new_field(a.message(b))))
             before = load.confirmed
             wait_until("more load", lambda: load.confirmed >= before + 200)

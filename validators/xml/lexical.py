@@ -1,6 +1,6 @@
 """Texts and values: XML Schema's lexical forms of numbers, booleans and date-times, and the characters that XML 1.0
-carries. The types are those of the published schemas: `decimal`, `int`, `boolean`, `dateTime`, `string`, and for the
-texts of the envelope `token`.
+carries. The types are those of the published schemas: `decimal`, `int`, `boolean`, `dateTime`, `date`, `string`, and
+for the texts of the envelope `token`.
 
 A text that is no number, boolean or date-time stays a text, so that the pack's own check names it. Blanks around these,
 and around a text of the envelope, are no part of them (`whiteSpace` collapse); every other text is taken as it stands.
@@ -78,6 +78,11 @@ def date_time(text: str) -> str:
         return stripped if "t" in stripped or "z" in stripped else to_the_second(stripped)
     except ValueError:
         return stripped
+
+
+def date(text: str) -> str:
+    """Return an `xs:date` without the blanks around it."""
+    return text.strip(BLANKS)
 
 
 def token(text: str) -> str:

@@ -175,4 +175,6 @@ def _convert(node: Node) -> Convert | None:
             return lexical.boolean
         case Text(date_time=True):
             return lexical.date_time
+        case Text(date=True):
+            return lexical.date
     return None

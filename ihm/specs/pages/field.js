@@ -12,7 +12,7 @@ export async function details(here, model, field, by, changes, earlier) {
   const data = `data/${here.pack.name}`, path = field.path.split(".");
   const lists = field.codes ? await load(`${data}/codes.json`) : null;
   const example = model.is_case ? await inExample(`${data}/${model.name}.example`, model, path, by) : null;
-  const type = [field.is_list ? say("list") : "", say(field.kind), field.is_open ? say("free") : "", field.count ? `${say("listOf")} ${field.count} codes` : ""].filter(Boolean).join(", ");
+  const type = [field.is_list ? say("list") : "", say(field.kind), field.limits ? label(field.limits) : "", field.is_open ? say("free") : "", field.count ? `${say("listOf")} ${field.count} codes` : ""].filter(Boolean).join(", ");
   const labels = path.map((_, at) => label(by.get(path.slice(0, at + 1).join("."))));
   return html`<article class="stack" aria-label=${label(field)}>
     <h2>${labels.join(" › ")}</h2>

@@ -12,7 +12,7 @@ export const printed = (of) => { what = of; };
 
 function type(field) {
   const kind = say(field.kind), form = field.pattern ? label(field.asks) : "";
-  return [form.startsWith(kind) ? "" : kind, field.codes, form].filter(Boolean).join(", ");
+  return [form.startsWith(kind) ? "" : kind, field.codes, form, field.limits && label(field.limits)].filter(Boolean).join(", ");
 }
 
 addEventListener("beforeprint", () => {

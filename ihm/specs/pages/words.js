@@ -16,7 +16,7 @@ const WORDS = {
   codesTable: ["Codes (CSV)", "Codes (CSV)"], sampleJson: ["Exemple JSON", "JSON sample"], sampleXml: ["Exemple XML", "XML sample"], print: ["Imprimer", "Print"],
   allSchema: ["Messages entiers : JSON Schema", "Whole messages: JSON Schema"], allXsd: ["Messages entiers : XSD (ZIP)", "Whole messages: XSD (ZIP)"],
   chooseField: ["Choisissez un champ.", "Choose a field."], open: ["Ouvrir", "Open"], openAll: ["tout ouvrir", "open all"], closeAll: ["tout fermer", "close all"], close: ["Fermer", "Close"],
-  text: ["texte", "text"], date: ["date et heure", "date and time"], number: ["nombre", "number"], integer: ["nombre entier", "whole number"],
+  text: ["texte", "text"], date: ["date et heure", "date and time"], day: ["date", "date"], number: ["nombre", "number"], integer: ["nombre entier", "whole number"],
   boolean: ["oui ou non", "yes or no"], group: ["groupe", "group"], list: ["répété", "repeated"], listOf: ["liste de", "list of"], free: ["contenu libre", "free content"],
   times: ["Présence", "Occurs"], once: ["obligatoire", "required"], maybe: ["facultatif", "optional"], atLeast: ["obligatoire, répétable", "required, repeatable"],
   many: ["facultatif, répétable", "optional, repeatable"], type: ["Type", "Type"], form: ["Forme", "Form"], such: ["comme", "such as"],

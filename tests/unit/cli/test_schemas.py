@@ -12,7 +12,7 @@ from cli import app as command_line
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.packs import Packs, PacksError
-from tests.unit.validators.published_form import published
+from tests.unit.validators.published_form import published, written, xsds
 from tests.unit.validators.support import content_bytes, own_message
 from validators import load_pack
 
@@ -36,11 +36,14 @@ def shell(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytes
 
 @pytest.fixture
 def models(tmp_path: Path) -> Path:
-    """A folder of published models."""
-    folder = tmp_path / "Models-26.1"
-    folder.mkdir()
-    for name, content in published(shipped_packs() / "v3").items():
-        (folder / name).write_text(json.dumps(content))
+    """A folder of published models, with their XSDs."""
+    return written(published(shipped_packs() / "v3") | xsds(shipped_packs() / "v3"), tmp_path / "Models-26.1")
+
+
+def release(folder: Path, like: str) -> Path:
+    """Write a shipped pack as a release, in the folders of the national ones."""
+    written(published(shipped_packs() / like), folder / "src/main/resources/json-schema")
+    written(xsds(shipped_packs() / like), folder / "src/main/resources/xsd")
     return folder
 
 
@@ -72,11 +75,11 @@ def test_check_of_all_and_of_some(shell: Shell) -> None:
 def test_check_names_every_fault(shell: Shell, tmp_path: Path) -> None:
     folder = Path(shutil.copytree(shipped_packs() / "v3", tmp_path / "packs" / "broken"))
     (folder / "RC-REF.schema.json").unlink()
-    change(folder / "RC-EDA.schema.json", lambda schema: schema["properties"]["caseId"].update(minLength=1))
+    change(folder / "RC-EDA.schema.json", lambda schema: schema["properties"]["caseId"].update(multipleOf=1))
     code, out, err = shell("check", "broken", "v3")
     assert (code, err) == (1, [])
     assert sorted(out) == [
-        "broken: RC-EDA.schema.json#/caseId: keyword 'minLength' is not supported here",
+        "broken: RC-EDA.schema.json#/caseId: keyword 'multipleOf' is not supported here",
         "broken: RC-REF.schema.json: No such file or directory",
         "v3: whole, 23 use cases",
     ]
@@ -87,7 +90,15 @@ def test_check_names_every_fault(shell: Shell, tmp_path: Path) -> None:
 def test_an_import_makes_a_pack_that_a_vhost_may_name(shell: Shell, models: Path, tmp_path: Path) -> None:
     code, out, err = shell("import", str(models))
     target = tmp_path / "packs" / "models-26.1"
-    assert (code, err, out) == (0, [], [f"{target}: version 1.9, 23 use cases, converted like v3"])
+    assert (code, err) == (0, [])
+    assert out == [
+        f"{target}: version 1.9, 23 use cases, converted like v3",
+        f"  24 JSON Schemas, from {models}",
+        f"  24 XSDs, from {models}",
+        "  base namespace urn:emergency:eda:1.9, from RC-DE.xsd",
+        "  generation v3, from the namespace urn:emergency:eda:1.9",
+        "  namespaces of 23 use cases, from the XSDs",
+    ]
     assert load_pack(target).check(content_bytes(own_message())) == ("RC-EDA",)
     assert sorted(path.name for path in target.parent.iterdir()) == ["models-26.1"]
     packs = Packs(load_config(None, {}).packs.folder)
@@ -112,13 +123,60 @@ def test_an_import_goes_where_the_configuration_says_under_the_name_given(
 ) -> None:
     (tmp_path / "hubex.toml").write_text('[packs]\nfolder = "elsewhere"')
     (models / "RC-SR.schema.json").write_text("{}")
-    code, out, _ = shell("import", str(models), "--name", "v4", "--namespace", "urn:next:2.0", "--generation", "v2")
-    assert code == 0 and out == [
-        f"{tmp_path / 'elsewhere' / 'v4'}: version 1.9, 23 use cases, converted like v2",
+    code, out, _ = shell("import", str(models), "--name", "v4")
+    assert code == 0 and [out[0], out[-1]] == [
+        f"{tmp_path / 'elsewhere' / 'v4'}: version 1.9, 23 use cases, converted like v3",
         "left out, since the envelope does not lead there: RC-SR.schema.json",
     ]
-    manifest = load_pack(tmp_path / "elsewhere" / "v4").manifest
-    assert (manifest.pack, manifest.base_namespace) == ("v4", "urn:next:2.0")
+    assert load_pack(tmp_path / "elsewhere" / "v4").name == "v4"
+
+
+@pytest.mark.parametrize(
+    ("like", "inside"), [("v1", "."), ("v2", "src/main/resources"), ("v1", "src/main/resources/json-schema")]
+)
+def test_an_import_finds_the_xsds_from_each_folder_of_a_release(
+    shell: Shell, tmp_path: Path, like: str, inside: str
+) -> None:
+    folder = release(tmp_path / "V3-3.0.0", like)  # a name that misleads
+    assert shell("import", str(folder / inside))[::2] == (0, [])
+    ours, theirs = load_pack(shipped_packs() / like).manifest, load_pack(tmp_path / "packs" / "v3-3.0.0").manifest
+    assert (theirs.generation, theirs.base_namespace, theirs.use_cases) == (like, ours.base_namespace, ours.use_cases)
+
+
+def test_old_models_without_xsds_do_not_become_v3(shell: Shell, tmp_path: Path) -> None:
+    folder = written(published(shipped_packs() / "v1"), tmp_path / "published")
+    code, out, (line,) = shell("import", str(folder))
+    assert (code, out) == (1, []) and "--generation v1|v2|v3" in line
+    assert not (tmp_path / "packs").exists()
+    assert shell("import", str(folder), "--generation", "v1")[0] == 0
+    manifest = load_pack(tmp_path / "packs" / "published").manifest
+    assert (manifest.generation, manifest.base_namespace) == ("v1", "urn:emergency:cisu:2.0")
+
+
+def test_an_option_gives_the_namespace_of_a_model_without_xsd(shell: Shell, models: Path, tmp_path: Path) -> None:
+    (models / "RS-ERROR.xsd").unlink()
+    assert shell("import", str(models), "--namespace", "error=https://site.example/?v=1")[0] == 0
+    assert load_pack(tmp_path / "packs" / "models-26.1").manifest.use_cases[-1].namespace == "https://site.example/?v=1"
+
+
+def test_an_import_warns_of_a_pack_without_error_reports(shell: Shell, models: Path) -> None:
+    change(models / "EDXL-DE-full.schema.json", lambda it: it["definitions"]["EmbeddedJsonContent"]["oneOf"].pop())
+    code, _, (line,) = shell("import", str(models))
+    assert code == 0 and "no vhost can use this pack: it cannot hold the hub's error reports" in line
+
+
+def test_an_imported_release_is_converted_like_its_generation(
+    shell: Shell, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert shell("import", str(release(tmp_path / "old", "v1")))[0] == 0
+    Packs(tmp_path / "packs").load("old")  # it refuses a pack that cannot hold the hub's error reports
+    (tmp_path / "case.json").write_text(json.dumps(own_message()))
+    results = []
+    for pack in ("old", "v1"):
+        with pytest.raises(SystemExit):
+            command_line.assemble(["convert"])(["convert", "case.json", "--to", pack, "--to", "xml"])
+        results.append(capsys.readouterr().out)
+    assert results[0] == results[1] and "<obsDatime>" in results[0]
 
 
 def test_an_import_with_faults_names_all_and_writes_nothing(shell: Shell, models: Path, tmp_path: Path) -> None:
@@ -144,6 +202,10 @@ def test_an_import_with_faults_names_all_and_writes_nothing(shell: Shell, models
     ("arguments", "told"),
     [
         (["import", "nowhere"], "nowhere: is not a folder"),
+        (["import", "."], "has no *.schema.json"),
+        (["import", "Models-26.1", "--generation", "v9"], "'v9' is none of v1, v2, v3"),
+        (["import", "Models-26.1", "--namespace", "error="], "'' is no URI"),
+        (["import", "Models-26.1", "--namespace", "urn:a", "--namespace", "urn:b"], "the base is given twice"),
         (["import", "Models-26.1", "--name", "v3"], "pack 'v3' already exists"),
         (["import", "Models-26.1", "--name", "../x"], "'../x' is not a valid pack name"),
         (["check", "v9"], "v9: is neither a folder nor a pack"),

@@ -4,8 +4,11 @@ import json
 from pathlib import Path
 from typing import Any
 
+from tests.unit.validators.support import PACK_FOLDER, dumped
+from validators.importing import Imported, import_models
 from validators.loading import CODES_FOLDER
 from validators.manifest import Manifest, ModelEntry, UseCase, read_manifest
+from validators.release import Options
 
 CLASSPATH = "classpath:/json-schema/schema#"
 PUBLISHED_ORDER = (
@@ -36,6 +39,40 @@ def published(pack: Path) -> dict[str, Any]:
         json.loads((pack / manifest.envelope.file).read_text()), lists, manifest
     )
     return files
+
+
+def xsd(root: str, namespace: str) -> bytes:
+    """Return an XSD that declares one root element."""
+    schema = f'xmlns="http://www.w3.org/2001/XMLSchema" targetNamespace="{namespace}" elementFormDefault="qualified"'
+    return f'<schema {schema}><element name="{root}"/></schema>'.encode()
+
+
+def xsds(pack: Path) -> dict[str, bytes]:
+    """Return an XSD for each model of a pack, by file name."""
+    manifest = read_manifest((pack / "manifest.json").read_bytes())
+    entries: list[ModelEntry | UseCase] = [manifest.envelope, manifest.header, *manifest.use_cases]
+    return {f"{entry.model}.xsd": xsd(entry.root, entry.namespace) for entry in entries}
+
+
+def add_model(files: dict[str, Any], model: str, root: str, schema: dict[str, Any]) -> None:
+    """Add a use case with header to published files."""
+    files[f"{model}.schema.json"] = schema
+    branches = files["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"]["oneOf"]
+    branches.append(_branch(root, f"{model}.schema.json", True, "RC-DE.schema.json"))
+
+
+def run_import(files: dict[str, Any], declared: dict[str, bytes], **options: Any) -> Imported:
+    """Import published JSON Schemas and the XSDs `declared` as the pack `next`."""
+    shipped = [read_manifest(path.read_bytes()) for path in sorted(PACK_FOLDER.parent.glob("*/manifest.json"))]
+    texts = {name: dumped(content) for name, content in files.items()}
+    return import_models(texts | declared, "next", shipped, Options(**options))
+
+
+def written(files: dict[str, Any], folder: Path) -> Path:
+    for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(content if isinstance(content, bytes) else dumped(content))
+    return folder
 
 
 def _with_lists(schema: Any, lists: dict[str, Any]) -> Any:

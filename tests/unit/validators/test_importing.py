@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.validators.published_form import published
+from tests.unit.validators.published_form import published, run_import, written, xsds
 from tests.unit.validators.support import (
     PACK_FOLDER,
     REFERENCE,
@@ -20,29 +20,16 @@ from tests.unit.validators.support import (
     wrapped,
 )
 from validators import ContentFaults, Pack, load_pack
-from validators.importing import ImportFaults, import_models
-from validators.manifest import Manifest, read_manifest
+from validators.importing import ImportFaults
+from validators.manifest import Manifest
 from validators.model import Array, Node, Object, Text
 
 SCHEMAS = PACK_FOLDER.parent
 PACKS = ("v1", "v2", "v3")
 
 
-def manifest_of(name: str) -> Manifest:
-    return read_manifest((SCHEMAS / name / "manifest.json").read_bytes())
-
-
-def written(files: dict[str, Any], folder: Path) -> Path:
-    for name, content in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(json.dumps(content, ensure_ascii=False))
-    return folder
-
-
-def imported(files: dict[str, Any], like: str = "v3", base: str | None = None) -> dict[str, Any]:
-    pattern = manifest_of(like)
-    texts = {name: dumped(content) for name, content in files.items()}
-    return import_models(texts, "next", pattern, base or pattern.base_namespace)
+def imported(files: dict[str, Any], like: str = "v3") -> dict[str, Any]:
+    return run_import(files, xsds(SCHEMAS / like)).files
 
 
 def facts(node: Node, seen: tuple[int, ...] = ()) -> Any:
@@ -143,20 +130,6 @@ def test_other_shapes_of_the_envelope_say_the_same() -> None:
     assert made["manifest.json"] == wanted["manifest.json"]
 
 
-def test_namespaces_are_made_as_in_the_pack_at_hand() -> None:
-    files = published(PACK_FOLDER)
-    envelope = files["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"]
-    text = json.dumps(envelope).replace('"createCase"', '"brandNew"')
-    files["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"] = json.loads(text)
-    manifest = imported(files, base="urn:next:2.0")["manifest.json"]
-    assert (manifest["base_namespace"], manifest["namespace_aliases"]) == ("urn:next:2.0", [])
-    assert manifest["header"]["namespace"] == "urn:next:2.0"
-    namespaces = {case["root"]: case["namespace"] for case in manifest["use_cases"]}
-    assert namespaces["resourcesInfo"] == "urn:next:2.0:resourcesinfo"
-    assert namespaces["customContent"] == "urn:next:2.0"
-    assert namespaces["brandNew"] == "urn:next:2.0:brandNew"
-
-
 def test_the_header_alone_is_a_use_case_where_the_envelope_has_it() -> None:
     files = published(PACK_FOLDER)
     alone = {
@@ -164,15 +137,14 @@ def test_the_header_alone_is_a_use_case_where_the_envelope_has_it() -> None:
         "file": "RC-DE.schema.json",
         "root": "distributionElement",
         "header": False,
-        "namespace": "urn:next:2.0",
+        "namespace": "urn:emergency:eda:1.9",
     }
-    # v2 has no such use case to take the namespace from.
-    manifest = imported(files, like="v2", base="urn:next:2.0")["manifest.json"]
+    manifest = imported(files)["manifest.json"]
     assert manifest["use_cases"][2] == alone
     assert manifest["header"] == {name: told for name, told in alone.items() if name != "header"}
     embedded = files["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"]
     del embedded["oneOf"][2]
-    without = imported(files, base="urn:next:2.0")["manifest.json"]
+    without = imported(files)["manifest.json"]
     assert without["header"] == manifest["header"]
     assert len(without["use_cases"]) == len(manifest["use_cases"]) - 1
     assert "RC-DE" not in [case["model"] for case in without["use_cases"]]

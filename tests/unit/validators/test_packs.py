@@ -79,7 +79,7 @@ def test_a_broken_pack_is_refused_whole_and_every_fault_named(copied: Path) -> N
     (copied / "RC-REF.schema.json").unlink()
     (copied / "RS-SR.schema.json").write_text("{")
     (copied / "GEO-REQ.schema.json").write_text("[]")
-    edit(copied / "RC-EDA.schema.json", lambda s: s["properties"]["caseId"].update(pattern="(?=a)", minLength=1))
+    edit(copied / "RC-EDA.schema.json", lambda s: s["properties"]["caseId"].update(pattern="(?=a)", multipleOf=1))
     edit(copied / "RC-EDA.schema.json", lambda s: s["properties"]["location"].update({"$ref": "#/definitions/Nowhere"}))
     edit(copied / "RS-DR.schema.json", lambda s: s["required"].append("phantom"))
     edit(copied / "RS-RR.schema.json", lambda s: s["properties"]["caseId"].update(format="uuid"))
@@ -103,7 +103,7 @@ def test_a_broken_pack_is_refused_whole_and_every_fault_named(copied: Path) -> N
         "RS-SR.schema.json: ",
         "GEO-REQ.schema.json: a schema is due",
         "RC-EDA.schema.json#/caseId: pattern not understood",
-        "RC-EDA.schema.json#/caseId: keyword 'minLength'",
+        "RC-EDA.schema.json#/caseId: keyword 'multipleOf'",
         "RC-EDA.schema.json#/location: $ref to an unknown definition: 'Nowhere'",
         "RS-DR.schema.json#: 'phantom' is required",
         "RS-RR.schema.json#/caseId: format 'uuid'",

@@ -1,14 +1,12 @@
 """What the specifications say of a field beyond its label."""
 
-import json
 from pathlib import Path
 
 from ihm.specs.fields import Models, parents
 from ihm.specs.notes import MODELS, NOTES
-from tests.unit.validators.published_form import published
-from tests.unit.validators.support import PACK_FOLDER, pack
+from tests.unit.validators.published_form import published, run_import, written, xsds
+from tests.unit.validators.support import PACK_FOLDER
 from validators import load_pack
-from validators.importing import import_models
 
 
 def test_each_note_is_about_a_field() -> None:
@@ -20,13 +18,9 @@ def test_each_note_is_about_a_field() -> None:
 
 
 def test_the_description_of_an_imported_field_is_its_note_and_not_its_label(tmp_path: Path) -> None:
-    files, manifest = published(PACK_FOLDER), pack().manifest
+    files = published(PACK_FOLDER)
     files["RS-DR.schema.json"]["properties"]["caseId"] |= {"title": "Dossier", "description": "À valoriser avec…"}
-    bodies = {name: json.dumps(content).encode() for name, content in files.items()}
-    for name, content in import_models(bodies, tmp_path.name, manifest, manifest.base_namespace).items():
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text(json.dumps(content))
-    load_pack(tmp_path)
+    load_pack(written(run_import(files, xsds(PACK_FOLDER)).files, tmp_path))
     field = Models(tmp_path).by_name["RS-DR"]["caseId"]
     assert (field.french, field.english, field.note[0]) == ("Dossier", "Dossier", "À valoriser avec…")
 
