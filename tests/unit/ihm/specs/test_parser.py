@@ -16,7 +16,7 @@ from router.settings.config import Config
 from tests.support.hub import CHECKOUT, HUBEX
 from tests.support.needs import in_node
 from tests.support.specs import VHOSTS
-from tests.unit.validators.published_form import published
+from tests.unit.validators.published_form import published, written, xsds
 from tests.unit.validators.support import PACK_FOLDER, PACKS
 
 pytestmark = pytest.mark.covers("ihm/specs", "schemas")
@@ -38,9 +38,7 @@ const { readFileSync } = require('fs');
 def test_no_document_has_an_error_for_the_parser_of_asyncapi(config: Config, tmp_path: Path) -> None:
     """Those of every pack, of one that is imported with another code and field, and of a client that reads XML."""
     changed = json.dumps(published(PACK_FOLDER)).replace('"RECU"', '"ARRIVE"').replace('"refused"', '"declined"')
-    (models := tmp_path / "published").mkdir()
-    for name, content in json.loads(changed).items():
-        (models / name).write_text(json.dumps(content))
+    models = written(json.loads(changed) | xsds(PACK_FOLDER), tmp_path / "published")
     arguments = ("schemas", "import", str(models), "--name", "next", "--config", str(tmp_path / "hubex.toml"))
     subprocess.run([*HUBEX, *arguments], cwd=CHECKOUT, check=True, capture_output=True)
     imported = tmp_path / "packs" / "next"
