@@ -17,6 +17,8 @@ from tests.support.model.world import INBOX_MAX_BYTES, WORKERS, World
 from tests.support.shell import Shell
 
 FIXED_SEED = 4
+BY_A_WRONG_ROUTE = {"a message goes where its recipient reads", "a report is true"}
+"""What a wrong route breaks: the message arrives in the wrong vhost, or is refused because it may not go there."""
 MakeWorld = Callable[..., World]
 
 
@@ -63,17 +65,17 @@ def test_stories_of_new_seeds_keep_the_invariants(
 
 @pytest.mark.covers("tests/support/model")
 @pytest.mark.parametrize(
-    ("sabotage", "invariant"),
+    ("sabotage", "invariants"),
     [
-        ("newest_vhost", "a message goes where its recipient reads"),
-        ("old_inbox", "a report goes where its sender reads"),
-        ("credulous", "nobody has what is forbidden"),
-        ("force_by_id", "no patient's data leave the health force"),
-        ("one_vhost", "a message goes where its recipient reads"),
+        ("newest_vhost", BY_A_WRONG_ROUTE),
+        ("old_inbox", {"a report goes where its sender reads"}),
+        ("credulous", {"nobody has what is forbidden"}),
+        ("force_by_id", {"no patient's data leave the health force"}),
+        ("one_vhost", BY_A_WRONG_ROUTE),
     ],
 )
 def test_the_model_finds_a_fault_that_the_hub_once_had(
-    make_world: MakeWorld, capsys: pytest.CaptureFixture[str], sabotage: str, invariant: str
+    make_world: MakeWorld, capsys: pytest.CaptureFixture[str], sabotage: str, invariants: set[str]
 ) -> None:
     world = make_world(sabotage)
     with pytest.raises(Violation) as found:
@@ -81,4 +83,4 @@ def test_the_model_finds_a_fault_that_the_hub_once_had(
             explore(world, seed, tour=True)
     with capsys.disabled():
         print(f"\n{found.value}")
-    assert found.value.invariant == invariant
+    assert found.value.invariant in invariants
