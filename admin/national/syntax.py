@@ -5,7 +5,7 @@ import io
 from collections.abc import Hashable
 from typing import Any, Final
 
-import yaml
+import yaml  # type: ignore[import-untyped]
 
 _MERGE: Final = "tag:yaml.org,2002:merge"
 _KEPT_TAGS: Final = (_MERGE, "tag:yaml.org,2002:null")
@@ -15,7 +15,7 @@ class Unreadable(ValueError):
     """The text is not YAML, or not CSV; one line."""
 
 
-class _TextLoader(yaml.SafeLoader):
+class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
     """Reads no numbers, because version 1.10 is not 1.1. Refuses a repeated key, where YAML drops the first value."""
 
     yaml_implicit_resolvers = {
