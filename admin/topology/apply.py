@@ -203,7 +203,7 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
             raise ManagementError("another command has made the directory meanwhile: run this one again")
     if options.before_write is not None:
         options.before_write(writer)
-    closed = _close_inboxes(config, api, writer, planned, say)
+    closed = _close_inboxes(config, api, writer, planned)
     if planned.is_new:
         say(f"version {version.number} of the directory: {', '.join(planned.changes)}")
         writer.write(version)
@@ -351,7 +351,7 @@ def _side_faults(api: Management, writer: Writer, actual: Actual, clients: Itera
             yield SettingsFault(f"client {client.id}", problem, "this change once they are read or have expired")
 
 
-def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Planned, say: Say) -> bool:
+def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Planned) -> bool:
     """Close the inboxes of the clients whose `test` changes, and count again. Returns whether there are such clients.
 
     The plan's count is not enough: a message may have come since, and the API shows an unacknowledged one seconds late.
@@ -360,8 +360,6 @@ def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Pla
     before, clients = planned.before, changing_sides(planned.before, planned.version.content)
     if before is None or not clients:
         return False
-    for client in clients:
-        say(f"{client.id} is cut off while `test` changes: if this command dies, run it again")
     actual = _read(config, api, (vhost.name for vhost in before.content.vhosts))
     _perform(config, api, writer, [each for client in clients for each in closing(actual, client)], lambda _: None)
     time.sleep(SETTLE_SECONDS)

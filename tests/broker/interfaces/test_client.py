@@ -10,7 +10,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
+from admin.topology.writer import Writer
 from client.messages import sample_case, summary
 from client.receive import receive
 from deploy.local import LocalCluster
@@ -109,7 +111,7 @@ def test_acknowledgements_and_error_reports_are_not_acknowledged(hub: Hub) -> No
     assert done.returncode == 0 and "without distributionID" in done.stdout
     got = recv(hub, S, "--ack", "--count", "1")
     assert f"{S}.in.info  RS-ERROR  Error  fr.health.hub_" in got.stdout
-    assert "(300 INVALID_MESSAGE distributionId_could_not_be_extracted)" in got.stdout
+    assert "(102 UNRECOGNIZED_MESSAGE_FORMAT distributionId_could_not_be_extracted)" in got.stdout
     assert "acknowledged" not in got.stdout
 
 
@@ -210,6 +212,23 @@ def test_a_lost_connection_is_told_and_made_again(hub: Hub) -> None:
         out, said = process.communicate(timeout=PATIENCE_SECONDS)
     assert "lost; trying again in" in lost and (again, said) == ("hubex: connected again\n", "")
     assert process.returncode == 0 and identifier in out
+
+
+def test_recv_does_not_connect_again_once_its_client_is_real(hub: Hub) -> None:
+    with Writer(load_config(hub.config, {}), print) as writer:
+        writer.lock()
+        now = writer.read()
+        assert now is not None
+        real = tuple(replace(each, test=False) if each.id == A else each for each in now.content.clients)
+        try:
+            with started("recv", "--as", A, "--config", str(hub.config)) as process:
+                consumers(hub, A, 1)
+                writer.write(replace(now, number=now.number + 1, content=replace(now.content, clients=real)))
+                hub.cluster.ctl("close_all_user_connections", A, "test")
+                _, said = process.communicate(timeout=PATIENCE_SECONDS)
+        finally:
+            writer.write(replace(now, number=now.number + 2))
+    assert process.returncode == 2 and "is not marked `test = true`" in said
 
 
 def test_fewer_messages_than_asked_for_are_told(hub: Hub) -> None:
