@@ -38,8 +38,8 @@ MIXES: Final[Mapping[str, Mapping[str, float]]] = {"rc-eda": HEADLINE, "first": 
 
 INVALID: Final[Mapping[str, int]] = {
     "content_type": 101,
-    "truncated": 300,
-    "not_utf8": 300,
+    "truncated": 102,
+    "not_utf8": 102,
     "missing_field": 300,
     "unknown_field": 300,
     "wrong_type": 300,

@@ -155,7 +155,7 @@ ERROR_CODES: Final = (
     ErrorCode(
         102,
         "UNRECOGNIZED_MESSAGE_FORMAT",
-        ("L'enveloppe d'un message valide ne peut être lue.", "The envelope of a valid message cannot be read."),
+        ("Le JSON, ou l'enveloppe, ne peut être lu.", "The JSON, or the envelope, cannot be read."),
         _MODELS,
     ),
     ErrorCode(

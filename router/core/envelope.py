@@ -181,6 +181,9 @@ def is_error_report(body: bytes) -> bool:
 
 # ---- the whole message ---------------------------------------------------------------------------
 
+Explain = Callable[[Sequence[Fault]], str]
+"""Writes the cause of a refusal."""
+
 
 class Reading(Struct, frozen=True):
     """A valid message. `text` is its JSON (the body itself where that is JSON), `expires` epoch seconds. `warnings`,
@@ -217,7 +220,7 @@ def read_xml(body: bytes, pack: Pack) -> Reading | Unread:
         if isinstance(found, Reading) and mapped.warnings:
             return structs.replace(found, warnings=(*mapped.warnings, *found.warnings))
         return found
-    return _refused(mapped.json, fast_read(mapped.json), explain(pack.all_faults(mapped)))
+    return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), explain)
 
 
 def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope, float] | None:
@@ -230,7 +233,7 @@ def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope
         return None
 
 
-def read_json(text: bytes, pack: Pack, explain: Callable[[Sequence[Fault]], str] = cause_of) -> Reading | Unread:
+def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> Reading | Unread:
     """Parse a JSON body and validate it. An invalid one gets code 300, one that cannot be read 102."""
     if is_crowded_json(text):
         quick = fast_read(text)
@@ -253,15 +256,13 @@ def read_json(text: bytes, pack: Pack, explain: Callable[[Sequence[Fault]], str]
             faults = refused.faults
     faults = faults or pack.check_message(text)
     if faults:
-        refused = _refused(text, quick, explain(faults))
-        return (
-            structs.replace(refused, code=Code.UNRECOGNIZED_MESSAGE_FORMAT) if faults[0].rule in _NO_JSON else refused
-        )
+        return _refused(text, quick, faults, explain)
     slow = slow_read(text)
     if slow is None:
         return Unread(Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None)
     return Reading(*slow, *pack.judge(slow[0].content), text)
 
 
-def _refused(text: bytes, quick: tuple[Envelope, float] | None, why: str) -> Unread:
-    return Unread(Code.INVALID_MESSAGE, why, reference_id(text), quick[0] if quick else None)
+def _refused(text: bytes, quick: tuple[Envelope, float] | None, faults: Sequence[Fault], explain: Explain) -> Unread:
+    code = Code.UNRECOGNIZED_MESSAGE_FORMAT if faults[0].rule in _NO_JSON else Code.INVALID_MESSAGE
+    return Unread(code, explain(faults), reference_id(text), quick[0] if quick else None)

@@ -104,7 +104,7 @@ def test_29_forged_headers_mislead_no_refusal(hub: Hub) -> None:
     a, s = hub.party(A), hub.party(S)
     body = a.message("fr.health.nobody")
     a.send(body, headers=FORGED)
-    a.reported(501, body["distributionID"], "fr.health.nobody.in.message")
+    a.reported(501, body["distributionID"], "fr.health.nobody is unknown")
     hub.quiet(a, s)
 
 

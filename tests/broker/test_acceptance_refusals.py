@@ -11,6 +11,7 @@ from tests.support.hub import A2, BEHIND_PARTNER, PARTNER, POLICE, A, Hub, S
 from tests.support.messages import Body, encoded, in_seconds, inner, message
 from tests.support.party import UNAVAILABLE
 from tests.support.perimeter import full
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.quick
 
@@ -65,7 +66,7 @@ def test_12_an_xml_body_under_the_json_type(hub: Hub) -> None:
     a = hub.party(A)
     identifier = f"{A}_xml-1"
     a.send(XML.format(identifier=identifier, sender=A).encode())
-    a.reported(300, identifier)
+    a.reported(102, identifier)
     hub.quiet(a)
 
 
@@ -86,19 +87,22 @@ def test_13_bytes_that_are_no_json_the_id_found_in_them(hub: Hub, spoil: Callabl
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     a.send(spoil(body))
-    a.reported(300, body["distributionID"])
+    a.reported(102, body["distributionID"])
     hub.quiet(a, b)
 
 
 @pytest.mark.parametrize(
-    "payload",
-    [b"[]", b"null", b"", b"{}", b'"distributionID"', b"\xff\xfe", b"\0", b"   ", b"[" * 100_000, b'{"a":' * 20_000],
-    ids=["list", "null", "empty", "object", "string", "utf-16-mark", "nul", "blanks", "deep-list", "deep-object"],
+    ("payload", "code"),
+    [
+        *((payload, 300) for payload in (b"[]", b"null", b"{}", b'"distributionID"', b"[" * 100_000)),
+        *((payload, 102) for payload in (b"", b"\xff\xfe", b"\0", b"   ", b'{"a":' * 20_000)),
+    ],
+    ids=["list", "null", "object", "string", "deep-list", "empty", "utf-16-mark", "nul", "blanks", "deep-object"],
 )
-def test_13_bytes_without_an_id(hub: Hub, payload: bytes) -> None:
+def test_13_bytes_without_an_id(hub: Hub, payload: bytes, code: int) -> None:
     a = hub.party(A)
     a.send(payload)
-    a.reported(300, UNAVAILABLE)
+    a.reported(code, UNAVAILABLE)
     hub.quiet(a)
 
 
@@ -262,13 +266,13 @@ def test_21_a_distribution_id_without_its_senders_prefix(hub: Hub, identifier: s
     hub.quiet(a, b)
 
 
-@pytest.mark.parametrize(("kind", "inbox"), [("Report", "message"), ("Ack", "ack")])
-def test_22_a_recipient_without_inbox(hub: Hub, kind: str, inbox: str) -> None:
+@pytest.mark.parametrize("kind", ["Report", "Ack"])
+def test_22_a_recipient_without_inbox(hub: Hub, kind: str) -> None:
     a = hub.party(A)
     for recipient in ("fr.health.nobody", "fr.health.hub", "fr.fire.nexsis.sdis-51"):
         body = a.message(recipient, kind)
         a.send(body)
-        a.reported(501, body["distributionID"], f"{recipient}.in.{inbox}")
+        a.reported(501, body["distributionID"], f"{recipient} is unknown")
     hub.quiet(a)
 
 
@@ -295,7 +299,7 @@ def test_23_no_health_actor(hub: Hub, recipient: str) -> None:
 def test_22_a_partners_message_without_an_id(hub: Hub) -> None:
     partner = hub.party(PARTNER)
     partner.send(partner.message("fr.health.nobody", identifier=""))
-    partner.reported(501, UNAVAILABLE, "fr.health.nobody.in.message")
+    partner.reported(501, UNAVAILABLE, "fr.health.nobody is unknown")
     hub.quiet(partner)
 
 
@@ -340,13 +344,17 @@ def test_28_a_kind_under_the_key_of_another(hub: Hub, kind: str, used: str, righ
 
 
 @pytest.mark.parametrize(("recipient", "used", "code"), [("fr.health.nobody", "info", 501), (S, "message", 300)])
-def test_nobody_is_told_of_a_refused_error_report(hub: Hub, recipient: str, used: str, code: int) -> None:
-    """Two programs that answer each report by a report would never end. The log has it."""
+def test_a_refused_error_report_is_parked_and_not_answered(hub: Hub, recipient: str, used: str, code: int) -> None:
+    """Two programs that answer each report by a report would never end."""
     a, b = hub.party(A), hub.party(S)
     body = a.message(recipient, "Error")
     a.send(body, key=a.key(used))
-    refused = hub.wait_event("refused", distribution_id=body["distributionID"])
-    assert refused["status_code"] == code and "nobody gets a report" in refused["text"]
+    parked = hub.wait_event("parked", distribution_id=body["distributionID"])
+    assert (parked["status_code"], parked["reason"]) == (code, "report_refused")
+    assert body["distributionID"] in hub.hubex("parked", "list", "--config", str(hub.config)).stdout
+    assert hub.hubex("parked", "replay", "--all", "--config", str(hub.config)).returncode == 0
+    wait_until("it is parked again", lambda: len(hub.events("parked", distribution_id=body["distributionID"])) == 2)
+    assert hub.clear() == {"hub.parked": 1}
     hub.quiet(a, b)
 
 

@@ -253,7 +253,7 @@ def _no_inbox(body: Body, how: How) -> bytes:
 
 TEN_WAYS: tuple[tuple[Callable[[Body, How], bytes], int], ...] = (
     (_type, 101),
-    (_truncated, 300),
+    (_truncated, 102),
     (_missing, 300),
     (_unknown, 300),
     (_two_use_cases, 300),

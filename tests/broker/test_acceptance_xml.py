@@ -109,7 +109,7 @@ def test_12_each_body_under_the_other_type(hub: Hub) -> None:
     b.send(body, content_type=XML_TYPE)
     b.reported(300, body["distributionID"])
     b.send(in_xml(hub, body))
-    b.reported(300, body["distributionID"])
+    b.reported(102, body["distributionID"])
     hub.quiet(b, hub.party(A))
 
 
@@ -170,7 +170,7 @@ def test_reports_reach_a_client_in_xml_in_xml(hub: Hub) -> None:
     b.send(b"<no/>", content_type=XML_TYPE)
     b.reported(300, UNAVAILABLE)
     b.send(b.message("fr.health.nobody"))
-    b.report(501, "fr.health.nobody.in.message")
+    b.report(501, "fr.health.nobody is unknown")
     odd = b.message("fr.health.nobody")
     odd["distributionID"] += "\a"
     b.send(odd)

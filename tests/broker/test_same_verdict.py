@@ -22,7 +22,7 @@ from validators.documents import judge
 
 pytest_plugins = ("tests.support.acceptance",)
 
-INVALID = 300
+INVALID = (102, 300)
 OTHER_REASONS = ("distributionKind Error est réservé", "distributionID doit commencer")
 """Refusals with the same code that say nothing of the message's own form."""
 
@@ -75,7 +75,7 @@ def test_validate_and_the_hub_agree(hub: Hub, scale: Scale, form: str, text: Any
         if arrived.consumer == told:
             error = error_of(orjson.loads(arrived.body))
             other = any(reason in error["errorCause"] for reason in OTHER_REASONS)
-            valid = error["errorCode"]["statusCode"] != INVALID or other
+            valid = error["errorCode"]["statusCode"] not in INVALID or other
         document = judge(hub.pack, body)
         assert (document.faults == ()) == valid, (document.faults, arrived.body, json.dumps(body.decode()))
         seen[valid] += 1

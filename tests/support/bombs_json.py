@@ -39,7 +39,7 @@ def _nested(room: Room, case: Way, whole: Way) -> Made:
     nest = (b"[" * 900) + (b"]" * 900)
     yield "no message, nested lists", b"[" * room.bytes, 300
     yield "no message, nested objects", b'{"a":' * (room.bytes // 5), 300
-    yield "nested beyond any reader", room.filled(case("freetext"), b"["), 300
+    yield "nested beyond any reader", room.filled(case("freetext"), b"["), 102
     yield "nested as deep as it may be, often", room.filled(_list(beside), nest, between=b","), TAKEN
     yield "empty lists beside the case", room.filled(_list(beside), b"[]", between=b","), TAKEN
     yield "empty objects beside the case", room.filled(_list(beside), b"{}", between=b","), TAKEN
@@ -83,8 +83,8 @@ def _names(room: Room, sender: str, recipient: str, case: Way) -> Made:
     cases = _at(message(sender, recipient), "content", 0, *_MESSAGE, "createCase")
     yield "the same case again and again", room.filled(cases, b'{},"createCase":', b"{}"), 300
     yield "the same id again and again", room.filled((b"{", b"}"), b'"distributionID":"a"', between=b","), 300
-    yield "ids of no message", b'"distributionID"' * (room.bytes // 16), 300
-    yield "an id behind blanks", b'{"distributionID"' + b" " * (room.bytes - 18), 300
+    yield "ids of no message", b'"distributionID"' * (room.bytes // 16), 102
+    yield "an id behind blanks", b'{"distributionID"' + b" " * (room.bytes - 18), 102
 
 
 def _contents(room: Room, sender: str, recipient: str, whole: Way) -> Made:
@@ -99,7 +99,7 @@ def _numbers(room: Room, case: Way) -> Made:
     head, tail = case("location", "geometry")
     point = head + b'{"datetime":"2024-03-12T08:12:00+01:00","point":{"coord":{"lat":'
     behind = b',"lon":0.7,"precision":"ADRESSE"}}}' + tail
-    starts = (("digits", b"7", 300), ("a fraction", b"0.", TAKEN), ("an exponent", b"1e", 300), ("a minus", b"-7", 300))
+    starts = (("digits", b"7", 102), ("a fraction", b"0.", TAKEN), ("an exponent", b"1e", 102), ("a minus", b"-7", 102))
     for name, start, code in starts:
         yield f"{name} without end", room.filled((point + start, behind), b"7"), code
 
@@ -124,10 +124,10 @@ def _texts(room: Room, case: Way, whole: Way) -> Made:
     yield "a text of commas", Room(room.bytes).filled(name, b","), TAKEN
     plain = room.filled(name, b"x")
     yield "a text without end", plain, TAKEN
-    yield "not UTF-8 at its end", plain[:-3] + b"\xff" + plain[-3:], 300
-    yield "cut off at its end", plain[:-1], 300
-    yield "spaces", b" " * room.bytes, 300
-    yield "zeros", b"\x00" * room.bytes, 300
+    yield "not UTF-8 at its end", plain[:-4] + b"\xff" + plain[-3:], 102
+    yield "cut off at its end", plain[:-1], 102
+    yield "spaces", b" " * room.bytes, 102
+    yield "zeros", b"\x00" * room.bytes, 102
 
 
 # ---- parts ---------------------------------------------------------------------------------------

@@ -31,7 +31,7 @@ def test_each_client_in_order_through_two_workers(make_hub: Callable[..., Hub], 
     assert verdict.in_order
     assert verdict.confirmed == verdict.delivered + verdict.reported == count
     assert verdict.reported == verdict.reports_by_code.get(300, 0) + sum(
-        verdict.reports_by_code.get(code, 0) for code in (100, 101, 200, 400, 501)
+        verdict.reports_by_code.get(code, 0) for code in (100, 101, 102, 200, 400, 501)
     )
     assert 0.08 < verdict.reported / count < 0.12
     assert verdict.marked_duplicates == verdict.resent == 0

@@ -147,7 +147,7 @@ def test_nothing_of_a_message_is_written_when_it_is_forwarded_refused_or_parked(
     sentence = sentences_for_ids(hub)
     everywhere = encoded(spoiled(a.message(a2)))
     refused(everywhere, 300)
-    refused(everywhere[:-30], 300)
+    refused(everywhere[:-30], 102)
     refused(xml.replace(b">Actual<", b">canary0000<"), 300, content_type="application/xml")
     refused(xml[:-30], 300, content_type="application/xml")
     refused(everywhere, 101, content_type=f"text/{canary()}")

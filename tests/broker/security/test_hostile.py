@@ -35,8 +35,8 @@ def workers(hub: Hub) -> list[int]:
 
 
 def unanswered(hub: Hub) -> int:
-    """Inputs that nobody is told about, since the hub's log began: error reports that were refused."""
-    return sum("nobody gets a report" in line["text"] for line in hub.events("refused"))
+    """Inputs that nobody is told about, since the hub's log began: refused error reports, which are parked."""
+    return len(hub.events("parked", reason="report_refused"))
 
 
 def all_answered(hub: Hub, stored: int, unanswered_before: int, *parties: Party) -> None:

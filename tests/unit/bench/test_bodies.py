@@ -140,7 +140,7 @@ def test_every_body_of_every_sample_is_valid_in_the_v3_pack(name: str) -> None:
         assert pack.check_message(bodies.message(0, A, B, number).body) == ()
 
 
-@pytest.mark.parametrize("way", [way for way, code in INVALID.items() if code == 300])
+@pytest.mark.parametrize("way", [way for way, code in INVALID.items() if code in (102, 300)])
 def test_what_a_pack_must_refuse_it_refuses(way: str) -> None:
     pack = load_pack(PACK)
     for shape in ("rc-eda-fire", "rc-ref", "rs-error"):

@@ -27,7 +27,7 @@ def test_a_line_has_the_ids_and_no_payload() -> None:
 
 def test_marks_are_shown() -> None:
     line = format_received(received(b"{}", marked=True, redelivered=True), NOW, body=False)
-    assert line.endswith("?  ?  distributionID_could_not_be_extracted  POSSIBLE DUPLICATE  redelivered")
+    assert line.endswith("?  ?  distributionId_could_not_be_extracted  POSSIBLE DUPLICATE  redelivered")
 
 
 def test_the_body_on_request() -> None:
