@@ -149,7 +149,8 @@ def digest(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 def metrics(messages: list[Delivery], _: Rules) -> Callable[[], object]:
     counts = Counts()
-    received, forwarded = counts.cell("hubex_messages_received_total", "v"), counts.cell("hubex_messages_expired_total", "v")
+    received = counts.cell("hubex_messages_received_total", "v")
+    forwarded = counts.cell("hubex_messages_forwarded_total", "v")
     delivery_times = counts.latency("hubex_delivery_seconds", "v")
     recorder_outcome = Recorder(EventLog("/dev/null", worker=0), counts, 0, "v").outcome
 
