@@ -33,7 +33,6 @@ from router.observe.audit import Audit, AuditError, AuditFact
 from router.observe.person import command_person
 from router.settings.config import Config
 from router.settings.directory_file import DirectoryFile
-from router.settings.pack_folders import shipped_use_cases
 from router.settings.packs import Packs, PacksError
 from router.settings.strict import SettingsError, SettingsFault
 
@@ -319,7 +318,7 @@ def _read_packs(
             faults += error.faults
         else:
             models |= {case.model for case in pack.manifest.use_cases}
-    declined = declined_faults(wanted.clients, models | shipped_use_cases())
+    declined = declined_faults(wanted.clients, models)
     return digests, faults or [*use_case_faults(wanted.sharing, models), *declined]
 
 

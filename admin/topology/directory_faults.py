@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from msgspec.structs import replace
 
+from admin.national.published import CLASSES
 from router.core.clients import Client, Naming, faults_of
 from router.core.routes import served_perimeters
 from router.core.sharing import GROUP, policy_faults
@@ -50,8 +51,10 @@ def kept_faults(in_force: Content, wanted: Content, kept: Iterable[Client]) -> I
             yield SettingsFault(place, f"has unread messages and would stay, with the parties of {other}", allowed)
 
 
-def declined_faults(clients: Iterable[Client], known: Collection[str]) -> Iterable[SettingsFault]:
-    """Yield a fault for each declined use case that is not `known`: misspelt, it would be delivered."""
+def declined_faults(clients: Iterable[Client], in_packs: Collection[str]) -> Iterable[SettingsFault]:
+    """Yield a fault for each declined use case that neither the hub's packs nor the national models have: misspelt, it
+    would be delivered."""
+    known = set(in_packs).union(*CLASSES.values())
     for client in clients:
         for use_case in (each for each in client.declines if each not in known):
             yield SettingsFault(f"client {client.id}", f"declines the unknown {use_case!r}", "names such as RS-DR")

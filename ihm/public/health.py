@@ -51,7 +51,7 @@ def fire_partners(content: Content) -> list[Client]:
         client
         for client in content.clients
         if client.speaks_for and not client.test
-        if FIRE_FORCES & {client.force_prefix, *map(force_of, client.speaks_for)}
+        if FIRE_FORCES & {*map(force_of, (client.force or client.id, *client.speaks_for))}
     ]
 
 

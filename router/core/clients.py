@@ -87,11 +87,6 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         return self.key or self.id
 
     @property
-    def force_prefix(self) -> str:
-        """Its force, as `force_of` writes it."""
-        return f"{self.force}." if self.force else force_of(self.id)
-
-    @property
     def wire_format(self) -> Format:
         if self.format is not None:
             return self.format

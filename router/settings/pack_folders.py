@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import schemas
-from validators.manifest import MANIFEST, read_manifest
+from validators.manifest import MANIFEST
 
 
 def shipped_packs() -> Path:
@@ -21,9 +21,3 @@ def pack_folders(imported: Path) -> dict[str, Path]:
     """Return the folder of every pack by name, the shipped ones first."""
     found = [*sorted(shipped_packs().glob(f"*/{MANIFEST}")), *sorted(imported.glob(f"[!.]*/{MANIFEST}"))]
     return {path.parent.name: pack_folder(path.parent.name, imported) for path in found}
-
-
-def shipped_use_cases() -> set[str]:
-    """Return the names of the use cases of all shipped packs, without loading them."""
-    manifests = (read_manifest(path.read_bytes()) for path in shipped_packs().glob(f"*/{MANIFEST}"))
-    return {case.model for manifest in manifests for case in manifest.use_cases}

@@ -11,7 +11,6 @@ from router.core.sharing import Policy, SharingRule
 from router.core.version import Content, Former
 from router.core.vhosts import HEALTH, Perimeter, Vhost
 from router.names import HUB_VHOST
-from router.settings.pack_folders import shipped_use_cases
 from tests.unit.admin.topology.support import AT, FIRE, LINK, A, config_in
 
 VHOSTS = (
@@ -72,7 +71,7 @@ def test_a_key_is_refused_while_another_client_has_it_or_had_it_lately() -> None
 
 
 def test_a_misspelt_declined_use_case_is_refused() -> None:
-    (fault,) = declined_faults([replace(A, declines=("RS-DR", "RS-dr"))], shipped_use_cases())
+    (fault,) = declined_faults([replace(A, declines=("OURS", "RC-SR", "RS-dr"))], {"OURS"})
     assert "declines the unknown 'RS-dr'" in str(fault)
 
 
