@@ -9,8 +9,9 @@ from difflib import get_close_matches
 from typing import Any, Final
 
 from admin.national.findings import Findings
-from admin.national.published import CLASSES, SHORT_NAMES
+from admin.national.published import SHORT_NAMES
 from router.names import HEALTH_PREFIX
+from validators.java_classes import CLASSES
 
 Facts = dict[str, Any]
 """What is said of one client: by the keys of `_READERS`, and its versions by `versions_key`."""

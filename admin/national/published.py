@@ -1,4 +1,4 @@
-"""What the national hub's public sources say and its files do not: perimeters, vhosts, classes, NexSIS."""
+"""What the national hub's public sources say and its files do not: perimeters, vhosts, NexSIS."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -42,34 +42,6 @@ VHOST_GENERATIONS: Final[Mapping[str, str]] = {
 }
 GENERATION_NAMES: Final[Mapping[str, str]] = {"v1": "v1", "v2": "v2", "v3": "v3", "vactive": "v3"}
 """hubex's generation for each value of `majorModelVersionPerVhost`."""
-
-CLASSES: Final[Mapping[str, tuple[str, ...]]] = {
-    "AppointmentWrapper": ("RS-SAS-RDV",),
-    "CreateCaseWrapper": ("RC-EDA",),
-    "CreateCaseHealthWrapper": ("RS-EDA",),
-    "CreateCaseHealthUpdateWrapper": ("RS-EDA-MAJ",),
-    "CustomContentWrapper": ("customContent",),
-    "CustomMessage": ("customContent",),
-    "DocumentLinkWrapper": ("RS-URL",),
-    "EmsiWrapper": ("EMSI",),
-    "ErrorWrapper": ("RS-ERROR",),
-    "GeoPositionsUpdateWrapper": ("GEO-POS",),
-    "GeoResourcesDetailsWrapper": ("GEO-RES",),
-    "GeoResourcesRequestWrapper": ("GEO-REQ",),
-    "InterventionReportWrapper": ("RS-BPV",),
-    "ReferenceWrapper": ("RC-REF",),
-    "ResourcesEngagementWrapper": ("RS-ER",),
-    "ResourcesInfoWrapper": ("RS-RI",),
-    "ResourcesInfoCisuWrapper": ("RC-RI",),
-    "ResourcesRequestWrapper": ("RS-DR",),
-    "ResourcesResponseWrapper": ("RS-RR",),
-    "ResourcesStatusWrapper": ("RS-SR",),
-    "ResourcesStatusCisuWrapper": ("RC-SR",),
-    "RpisWrapper": ("RS-RPIS", "RPIS"),  # v1 has the second name
-    "TechnicalWrapper": ("TECHNICAL",),
-    "TechnicalNoreqWrapper": ("TECHNICAL_NOREQ",),
-}
-"""The use cases of each Java class."""
 
 NEXSIS: Final = Client(
     "fr.health.fire",

@@ -5,7 +5,6 @@ from collections.abc import Collection, Iterable, Sequence
 
 from msgspec.structs import replace
 
-from admin.national.published import CLASSES
 from router.core.clients import Client, Naming, faults_of
 from router.core.routes import served_perimeters
 from router.core.sharing import GROUP, policy_faults
@@ -14,6 +13,7 @@ from router.core.vhosts import PartnerLink, perimeters_by_name
 from router.names import KINDS
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
+from validators.java_classes import CLASSES
 
 
 def directory_faults(
