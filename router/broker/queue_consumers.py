@@ -32,6 +32,8 @@ class Consumers:
         self._changed, self._clock = changed, clock
         self._read_at = clock()
         self._away = False
+        self._without_channel: dict[str, float] = {}
+        """Since when the API has listed each of these consumer tags without a channel."""
 
     async def read(self) -> dict[str, QueueConsumers] | None:
         """Return the hub's workers by queue, or None if the API does not answer.
@@ -40,11 +42,23 @@ class Consumers:
         """
         why, seen = "", None
         try:
-            seen = group_by_queue(await asyncio.to_thread(self._monitor.consumers, self._vhost), self._router_user)
+            listed = await asyncio.to_thread(self._monitor.consumers, self._vhost)
+            seen = group_by_queue(self._living(listed), self._router_user)
         except ManagementError as error:
             why = str(error)
         self._note(why)
         return seen
+
+    def _living(self, listed: list[Consumer]) -> list[Consumer]:
+        """Leave out the consumers that have long had no channel.
+
+        The API goes on listing those of a deleted vhost in a new one of the same name (measured on 4.2.5). Their dead
+        workers would be given queues, which nobody would read.
+        """
+        now, before = self._clock(), self._without_channel
+        tags = (each.consumer_tag for each in listed if not each.channel_details.user)
+        self._without_channel = since = {tag: before.get(tag, now) for tag in tags}
+        return [each for each in listed if each.channel_details.user or now - since[each.consumer_tag] < AWAY_SECONDS]
 
     def _note(self, why: str) -> None:
         now = self._clock()

@@ -639,9 +639,9 @@ class World:
         """Wait until the workers have shared out the dispatch queues: a worker that gets one knows no earlier ids."""
 
         def is_shared_out(vhost: str) -> bool:
-            seen = group_by_queue(
-                Monitor(self.hub.management).consumers(self._name(vhost)), self.hub.bench.config.broker.user
-            )
+            listed = Monitor(self.hub.management).consumers(self._name(vhost))
+            living = (each for each in listed if each.channel_details.user)  # not those of a vhost that was deleted
+            seen = group_by_queue(living, self.hub.bench.config.broker.user)
             workers = {worker for each in seen.values() for worker in each.workers}
             wanted = readers([shard_queue(shard) for shard in range(SHARDS)], workers, self._name(vhost))
             return len(workers) == WORKERS and all(

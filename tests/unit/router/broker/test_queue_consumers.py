@@ -84,6 +84,16 @@ class Api(Management):
         return answer
 
 
+def test_a_consumer_that_stays_without_a_channel_is_forgotten() -> None:
+    now = 100.0
+    gone = [consumer(queue, f"hubex.old-0.{queue}", True) for queue in ("dispatch.00", "dispatch.01")]
+    lives = consumer("dispatch.00", "hubex.new-0.dispatch.00", True, {"user": ROUTER})
+    consumers = Consumers(Monitor(Api([*gone, lives], [*gone, lives])), "v", ROUTER, print, lambda: now)
+    assert (asyncio.run(consumers.read()) or {})["dispatch.01"].workers == {"old-0"}  # it may have just come
+    now += AWAY_SECONDS
+    assert asyncio.run(consumers.read()) == {"dispatch.00": QueueConsumers(frozenset(("new-0",)), "new-0")}
+
+
 def test_a_long_silence_is_told_once_and_its_end_too() -> None:
     told: list[str] = []
     now = 100.0
