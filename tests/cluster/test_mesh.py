@@ -64,9 +64,9 @@ def test_a_refused_error_report_makes_no_other_message(mesh: Mesh) -> None:
     """The one that the far hub refuses, and the far hub's own about somebody whom nobody knows."""
     sdis, as_fire = mesh.fire.party(SDIS), mesh.health.party(FIRE)
     sdis.send(sdis.message("fr.health.nobody", kind="Error"))
-    mesh.health.wait_event("refused", kind="Error")
+    mesh.health.wait_event("parked", kind="Error", reason="report_refused")
     as_fire.send(as_fire.message("fr.health.nobody") | {"senderID": "fr.fire.gone"})
-    mesh.fire.wait_event("refused", kind="Error")
+    mesh.fire.wait_event("parked", kind="Error", reason="report_refused")
 
     def lines() -> list[int]:
         return [len([line for line in hub.events() if line.get("distribution_id")]) for hub in mesh]
