@@ -15,7 +15,6 @@ from client.messages import printable
 from router.broker.management import Management
 from router.broker.monitor import BY_THE_BROKER, Monitor
 from router.core.clients import Client
-from router.core.links import shovels_of
 from router.core.version import Content
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
@@ -52,7 +51,7 @@ class State(Struct, frozen=True):
 
 def read_states(api: Management, content: Content, now: datetime) -> list[State]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
-    links = tuple(link_states(shovels_of(content), Monitor(api)))
+    links = tuple(link_states(content.shovels, Monitor(api)))
     # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
     connections = api.get("connections")
     return [

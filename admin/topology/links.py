@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 from router import names
 from router.broker.objects import Shovel
 from router.core.clients import Client, Ordering
-from router.core.links import LinkShovels, shovels_of
+from router.core.links import LinkShovels
 from router.core.version import Content
 from router.core.vhosts import PartnerLink
 from router.settings.sections import host_and_port
@@ -26,7 +26,7 @@ RECONNECT_SECONDS: Final = 1
 def link_shovels(hub_id: str, content: Content, vhost: str) -> Iterable[Shovel]:
     """Yield the shovels of a vhost's links, except for blocked clients, which could not log in."""
     clients = {client.id: client for client in content.clients if client.is_on(vhost) and not client.blocked}
-    for each in shovels_of(content):
+    for each in content.shovels:
         if each.link.vhost == vhost and each.link.client in clients:
             yield from _shovels(each, clients[each.link.client], Client(hub_id))
 

@@ -27,7 +27,6 @@ from router.broker.directory_reader import DirectoryLink
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.core.clients import Client
-from router.core.links import shovels_of
 from router.core.overdue import Overdue, Reason, Situation, deadline_seconds, has_deadlines, judge
 from router.core.version import Content, Version
 from router.settings.tls import next_context
@@ -275,7 +274,7 @@ def _inbox(message: Owed) -> Inbox:
 def _find_unread(monitor: Monitor, content: Content, readers: dict[Inbox, Client]) -> list[Inbox]:
     """Return the inboxes that have no consumer, or whose link is down. Raises ManagementError."""
     read = {(vhost.name, each.queue.name) for vhost in content.vhosts for each in monitor.consumers(vhost.name)}
-    links = link_states(shovels_of(content), monitor)
+    links = link_states(content.shovels, monitor)
     is_up = {(each.link.vhost, each.link.client): each.is_sending for each in links if each.link.sends}
     return [inbox for inbox, reader in readers.items() if not is_up.get((inbox[0], reader.id), inbox in read)]
 

@@ -14,7 +14,6 @@ from admin.watch.database import Transaction
 from admin.watch.store import Store
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
-from router.core.links import shovels_of
 from router.core.version import Content
 from router.status.links import link_states
 
@@ -36,7 +35,7 @@ def find_connected(monitor: Monitor, content: Content) -> set[tuple[str, str]]:
         for vhost in client.vhosts
         if not client.blocked and any((vhost, login) in logged_in for login in client.users)
     }
-    for state in link_states(shovels_of(content), monitor):
+    for state in link_states(content.shovels, monitor):
         if state.link.sends:
             (connected.add if state.is_sending else connected.discard)((state.link.vhost, state.link.client))
     return connected

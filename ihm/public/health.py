@@ -13,7 +13,6 @@ from msgspec import Struct
 from ihm.causes import ALARM, BROKER, MANAGEMENT, BrokerView, Cause, Passing, find_causes
 from router import names
 from router.core.clients import Client, force_of
-from router.core.links import shovels_of
 from router.core.version import Content
 from router.core.vhosts import FIRE, HEALTH
 from router.status.health import Health, HealthReport, PartKind
@@ -162,7 +161,7 @@ class _Judge:
 
         A partner from which no link fetches publishes by itself, which it can do while it is connected."""
         content, found = self._reading.content, []
-        for each in shovels_of(content):
+        for each in content.shovels:
             if each.link.client == partner.id and each.fetching:
                 vhost = each.link.vhost
                 moving = [self._seen((vhost, name) in self._reading.shovels) for name in each.fetching]

@@ -1,12 +1,12 @@
 """The shovels that each link has (docs/mesh.md): the topology makes them, health expects them. Pure."""
 
+from collections.abc import Iterable
 from typing import Final
 
 from msgspec import Struct
 
 from router import names
 from router.core.clients import Client
-from router.core.version import Content
 from router.core.vhosts import PartnerLink
 
 _TO: Final = f"{names.LINK_PREFIX}to-"
@@ -26,11 +26,10 @@ class LinkShovels(Struct, frozen=True):
     """In the order of the far queues, or else of the kinds."""
 
 
-def shovels_of(content: Content) -> tuple[LinkShovels, ...]:
+def shovels_of(links: Iterable[PartnerLink], clients: Iterable[Client]) -> tuple[LinkShovels, ...]:
     """Return the shovels of all links, in their order."""
-    linked = {link.client for link in content.links}
-    clients = {client.id: client for client in content.clients if client.id in linked}
-    return tuple(_shovels(link, clients.get(link.client) or Client(link.client)) for link in content.links)
+    by_id = {client.id: client for client in clients}
+    return tuple(_shovels(link, by_id.get(link.client) or Client(link.client)) for link in links)
 
 
 def _shovels(link: PartnerLink, client: Client) -> LinkShovels:

@@ -15,6 +15,7 @@ from msgspec.structs import fields, replace
 from router.core.assignment import SHARDS_MAX
 from router.core.clients import Client, force_of
 from router.core.directory import Directory
+from router.core.links import LinkShovels, shovels_of
 from router.core.listing import Listing
 from router.core.overdue import Deadline
 from router.core.routes import Routes, with_routes_kept
@@ -79,6 +80,10 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     def tables(self) -> tuple[Vhost | Perimeter | PartnerLink | Deadline | Listing, ...]:
         """The entries that are neither clients nor the policy."""
         return (*self.vhosts, *self.perimeters, *self.links, *self.deadlines, *self.listings)
+
+    @property
+    def shovels(self) -> tuple[LinkShovels, ...]:
+        return shovels_of(self.links, self.clients)
 
     def entries(self) -> dict[str, Entry]:
         """Return all entries, by `name_of`."""

@@ -27,7 +27,6 @@ from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, read_
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.clients import DirectoryError
 from router.core.decisions import Rules
-from router.core.links import shovels_of
 from router.core.overdue import has_deadlines
 from router.core.version import content_of
 from router.observe.crash_output import hide_values, report_unawaited, traceback_of
@@ -160,7 +159,7 @@ class Worker:
         needs_watch = version is not None and has_deadlines(content.deadlines)
         self._events.heartbeat_seconds = JUDGED_HEARTBEAT_SECONDS if needs_watch else HEARTBEAT_SECONDS
         number = version.number if version else 0
-        layout = Layout(number, content.vhosts, shovels_of(content), content.shards, needs_watch)
+        layout = Layout(number, content.vhosts, content.shovels, content.shards, needs_watch)
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------

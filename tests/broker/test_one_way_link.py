@@ -17,7 +17,6 @@ from ihm.public.health import Reading, national_health
 from ihm.public.serving import ask_broker
 from router.broker.monitor import Monitor
 from router.core.clients import Client, Format, Naming
-from router.core.links import shovels_of
 from router.core.version import Content
 from router.status.health import report
 from router.status.links import link_states
@@ -58,7 +57,7 @@ class Site(NamedTuple):
 
     def wait_for_link(self, *, is_up: bool) -> None:
         def is_so() -> bool:
-            (state,) = link_states(shovels_of(self.content), Monitor(self.hub.management))
+            (state,) = link_states(self.content.shovels, Monitor(self.hub.management))
             return (not state.why) is is_up
 
         wait_until(f"the link is {'up' if is_up else 'down'}", is_so)

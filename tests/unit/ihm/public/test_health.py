@@ -10,7 +10,6 @@ from ihm.causes import BrokerView
 from ihm.public.health import Reading, national_health
 from router.broker.monitor import Node, QueueDepth
 from router.core.clients import Client, Naming
-from router.core.links import shovels_of
 from router.core.version import Content
 from router.core.vhosts import PartnerLink, Vhost
 from router.status.health import Health, Part, PartKind, report
@@ -121,7 +120,7 @@ def test_the_fire_connections_follow_the_partner_and_change_nothing_else() -> No
 
 def test_a_link_that_fetches_is_judged_by_its_shovels_though_the_partner_is_connected() -> None:
     content = replace(CONTENT, links=(LINK,))
-    shovels = [("fire", name) for name in shovels_of(content)[0].fetching]
+    shovels = [("fire", name) for name in content.shovels[0].fetching]
     none, one, both = (health(content=content, shovels=frozenset(shovels[:count])) for count in range(3))
     assert [ways(none), ways(one), ways(both)] == ["DOWN UP", "DEGRADED UP", "UP UP"]
     assert [one["components"][f"fire-{name}"]["status"] for name in ("cases", "acks", "shovels")] == [

@@ -11,7 +11,7 @@ from router.core.clients import Client
 from router.core.version import Content, Version
 
 NOW = datetime(2025, 6, 15, tzinfo=UTC)
-VERSION = Version(number=7, by="me", at=NOW, content=Content((Client("a"),)))
+VERSION = Version(number=7, by="me", at=NOW, content=Content((Client("a"),), shards=4))
 
 
 @pytest.mark.parametrize(
@@ -20,7 +20,7 @@ VERSION = Version(number=7, by="me", at=NOW, content=Content((Client("a"),)))
         b"",
         b"{}",
         msgspec.json.encode(VERSION).replace(b'"id":"a"', b'"id":"a","of_a_later_release":1'),
-        msgspec.json.encode(VERSION).replace(b'"shards":8', b'"shards":"8"'),
+        msgspec.json.encode(VERSION).replace(b'"shards":4', b'"shards":"4"'),
     ),
     ids=("empty", "another thing", "a client with a key that is not known here", "another type"),
 )

@@ -9,7 +9,6 @@ from admin.clients.state import states_of
 from admin.topology.desired import desired_vhost
 from router.broker.management import Management, NotFound, Unreachable
 from router.broker.monitor import Monitor
-from router.core.links import shovels_of
 from router.status.broker_reader import STALE_SECONDS, BrokerReader
 from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
@@ -18,7 +17,7 @@ from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, v
 
 CONFIG = config_in()
 LINKED = version(A, FIRE, links=(LINK,))
-LAYOUT = Layout(1, LINKED.content.vhosts, shovels_of(LINKED.content), 8)
+LAYOUT = Layout(1, LINKED.content.vhosts, LINKED.content.shovels, 8)
 NAMES = [f"hub-link-{way}-fr.fire.hub-{kind}" for way in ("to", "from") for kind in ("message", "ack", "info")]
 
 
@@ -75,7 +74,7 @@ def test_health_expects_exactly_the_shovels_that_the_topology_makes(
     made = [shovel.name for shovel in desired_vhost(CONFIG, VHOST, now).shovels]
     for missing in (None, *made):
         running = {name: "running" for name in (*NAMES, *made) if name != missing}
-        (state,) = link_states(shovels_of(now.content), Monitor(Api(running)))
+        (state,) = link_states(now.content.shovels, Monitor(Api(running)))
         assert bool(state.why) is (missing is not None)
         assert state.is_sending is (way != "fetch" and "-to-" not in (missing or ""))
 
@@ -121,7 +120,7 @@ def test_a_linked_client_has_one_line() -> None:
 
 def test_the_partner_of_a_one_way_link_has_a_line_of_its_own() -> None:
     fetching = version(FIRE, links=(replace(LINK, way="fetch"),))
-    links = [*link_states(shovels_of(fetching.content), Monitor(Api(dict.fromkeys(NAMES, "running"))))]
+    links = [*link_states(fetching.content.shovels, Monitor(Api(dict.fromkeys(NAMES, "running"))))]
     shovel = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}
     for own, address in (([], ""), ([{**OVER_TLS, "user": FIRE.id}], "10.0.0.7:4711")):
         states = states_of(VHOST, [FIRE], [shovel, *own], [], NOW, links)
