@@ -71,7 +71,10 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
     match decision:
         case Refuse():
             facts = [("refused", f"{decision.code:d} {decision.code.name}"), ("cause", decision.cause)]
-            return Answer(False, [*facts, *[("rule", decision.rule)] * bool(decision.rule), *_reports(rules, client)])
+            facts += [("rule", decision.rule)] * bool(decision.rule)
+            if decision.client is None:
+                return Answer(False, [*facts, ("parked", "nobody gets a report about an error report")])
+            return Answer(False, [*facts, *_reports(rules, client)])
         case Forward():
             conversion = f"to {decision.converted_to}" if decision.converted_to else "none"
             facts = [("inbox", f"{decision.queue} in {rules.vhost}"), ("conversion", conversion)]

@@ -396,7 +396,9 @@ def refused_use_case(use_cases: Sequence[str], directory: Directory) -> Refusal 
         if not directory.carries(use_case):
             perimeter = directory.perimeter
             carried = ", ".join((*perimeter.use_cases, *IN_ALL_PERIMETERS))
-            text = cause("not_carried", use_case=use_case, perimeter=perimeter.name, carried=carried)
+            text = cause(
+                "not_carried", use_case=use_case, vhost=directory.vhost, perimeter=perimeter.name, carried=carried
+            )
             return Refusal(Code.UNROUTABLE_MESSAGE, text)
     return None
 

@@ -166,8 +166,8 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "The recipient {recipient} does not receive in the perimeter {perimeter}: send on another vhost.",
     ),
     "not_carried": (
-        "Le périmètre {perimeter} ne transporte pas {use_case}, seulement : {carried}.",
-        "The perimeter {perimeter} does not carry {use_case}, only: {carried}.",
+        "Sur {vhost}, le périmètre {perimeter} ne transporte pas {use_case}, seulement : {carried}.",
+        "On {vhost}, the perimeter {perimeter} does not carry {use_case}, only: {carried}.",
     ),
     "converted_too_large": (
         "Converti au format de son destinataire, le message dépasse la taille permise ({limit} octets).",

@@ -55,6 +55,15 @@ def test_the_rule_that_forbids_is_named(shell: Shell) -> None:
     assert code == 1 and "rule no-cases" in lines
 
 
+def test_a_refused_error_report_is_said_to_be_parked_and_not_reported(shell: Shell) -> None:
+    code = {"statusCode": 409, "statusString": "CONFLICT"}
+    error = {"errorCode": code, "errorCause": "-", "referencedDistributionID": f"{OLD}_1"}
+    (shell.folder / "error.json").write_bytes(orjson.dumps({"error": error}))
+    ended, lines = route(shell, A, "fr.health.nobody", "error.json", "--vhost", "v3")
+    assert ended == 1 and lines[1] == "refused 501 UNROUTABLE_MESSAGE"
+    assert lines[3:] == ["parked nobody gets a report about an error report"]
+
+
 @pytest.mark.parametrize("file", ("whole.json", "bare.json"))
 def test_a_case_from_behind_a_partner_hub_is_converted(shell: Shell, file: str) -> None:
     code, lines = route(shell, "fr.fire.sdis-50", A, file)

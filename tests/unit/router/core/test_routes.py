@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from router import names
+from router.cause import Cause
 from router.core import outputs
 from router.core.clients import Client, Format
 from router.core.decide import decide, park
@@ -104,7 +105,8 @@ def test_a_vhost_with_use_cases_of_its_own_carries_only_those() -> None:
     assert isinstance(sent(rules_in("v3", now), A, B, "RS-EDA"), Forward)
     assert isinstance(sent(rules_in("v2", now), A, A, "RS-RI"), Forward)
     refused = sent(rules_in("v3", now), A, B, "RS-RI")
-    assert isinstance(refused, Refuse) and "does not carry RS-RI" in refused.cause
+    assert isinstance(refused, Refuse) and "On v3, the perimeter 15-15 does not carry RS-RI" in refused.cause
+    assert isinstance(refused.cause, Cause) and refused.cause.logged == refused.cause
 
 
 @pytest.mark.parametrize(("declines", "passes"), (("RC-EDA", False), ("RS-EDA", False), ("RS-RI", True)))
