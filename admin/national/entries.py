@@ -17,10 +17,7 @@ Facts = dict[str, Any]
 """What is said of one client: by the keys of `_READERS`, and its versions by `versions_key`."""
 
 VERSIONS: Final = "versions of "
-_HARMLESS: Final = {
-    "lrm_test": "lrm_test is for the national test interface, and makes no test client here",
-    "isLinkedToNexsis": "isLinkedToNexsis is a label, and gives no route",
-}
+_HARMLESS: Final = {"lrm_test": "lrm_test is for the national test interface, and makes no test client here"}
 _FLAGS: Final = {
     **dict.fromkeys(("true", "1", "yes", "on", "oui"), True),
     **dict.fromkeys(("false", "0", "no", "off", "non"), False),
@@ -119,6 +116,7 @@ _READERS: Final[Mapping[str, Callable[[object], object]]] = {
     "editor": text,
     "useXML": flag,
     "directCISU": flag,
+    "isLinkedToNexsis": flag,
     "inhibitedUseCases": use_cases,
     "additional_permissions": lambda value: tuple(map(full_id, texts(value))),
     "client_name": text,

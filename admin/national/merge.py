@@ -61,6 +61,12 @@ class _Clients:
         sender = entries.pop(NEXSIS.key, None) if has_nexsis else None
         given = [vhost.name for name in given_vhosts if (vhost := self._vhosts.get(name, "--vhost"))]
         for client_id, facts in entries.items():
+            if has_nexsis and self._is_behind_nexsis(client_id, facts):
+                rule = "A fire service with isLinkedToNexsis and no login is no client. NexSIS sends and receives for"
+                self._findings.rules.add(rule, client_id)
+                continue
+            if self._told.says(client_id, "isLinkedToNexsis"):
+                self._findings.unapplied.add("isLinkedToNexsis changes no route of", client_id)
             self._merge_entry(client_id, facts, given)
         if NEXSIS.id in entries or self._told.partner_vhosts or sender is not None:
             self._merge_nexsis(entries.get(NEXSIS.id), sender)
@@ -139,6 +145,12 @@ class _Clients:
         return sorted(client.receives or client.vhosts, key=self._perimeter)
 
     # ---- NexSIS ----------------------------------------------------------------------------------
+
+    def _is_behind_nexsis(self, client_id: str, facts: Facts) -> bool:
+        """Return whether an entry only names a fire service that uses NexSIS. As a client it would get an inbox that
+        nobody reads. An entry with anything that only a client can have is a client."""
+        is_client = client_id in self.by_id or any(map(facts.get, ("common_name", "inhibitedUseCases", _GRANTS)))
+        return facts.get("isLinkedToNexsis", False) and _speaks_for(NEXSIS, client_id) and not is_client
 
     def _merge_nexsis(self, facts: Facts | None, sender: Facts | None) -> None:
         """Make `fr.health.fire` the fire service's hub. `sender` is the entry of its routing key, if there is one."""
@@ -237,7 +249,7 @@ class _Clients:
                 rules.add(f"{rule}, or else on the last one of its list", client.id)
             if client.is_health and (versions_of(facts) or ("directCISU" in facts and client.id in self._before)):
                 self._explain_direct_cisu(client.id, facts, perimeters)
-            if nexsis and f"{client.id}.".startswith(tuple(f"{party}." for party in nexsis.speaks_for)):
+            if nexsis and _speaks_for(nexsis, client.id):
                 warning = "A listed fire service is a client itself. It reads its own inboxes, and NexSIS can neither"
                 to_check.add(f"{warning} receive nor send for it", client.id, in_full=True)
             if client.naming is not Naming.FLAT:
@@ -265,6 +277,10 @@ class _Clients:
         elif is_direct and FIRE not in perimeters:
             warning = "These have directCISU without 15-nexsis, so they get health models"
             findings.to_check.add(warning, client_id, in_full=True)
+
+
+def _speaks_for(partner: Client, party: str) -> bool:
+    return f"{party}.".startswith(tuple(f"{each}." for each in partner.speaks_for))
 
 
 def _with_users(client: Client, users: Iterable[str]) -> Client:

@@ -226,6 +226,21 @@ def test_the_entry_of_nexsis_routing_key_is_a_login_of_nexsis(shell: Shell) -> N
     assert imports(shell, text).endswith("nothing changed")
 
 
+def test_a_fire_service_linked_to_nexsis_is_reached_through_it_unless_it_has_a_login(shell: Shell) -> None:
+    linked = {"cisuPerimeterVersions": ["1.9"], "isLinkedToNexsis": True, "annuaire": {"cisu": True}}
+    behind, own = "fr.fire.sdis75", "fr.fire.sdis76"
+    text = file_of(
+        *({"client_id": each} | linked for each in (A, behind, NEXSIS)), entry(own, RC, common_name="sdis", **linked)
+    )
+    said = imports(shell, text)
+    routes = applied(shell, None).content.routes(HUB)
+    assert [routes.describe(FIRE, each) for each in (A, behind, own)] == [RC, f"{RC} by {NEXSIS}", RC]
+    assert routes.speaks_for(client(shell, NEXSIS), behind)
+    assert behind in [each.id for each in content(shell).listings]
+    assert f"NexSIS sends and receives for: {behind}." in said and f"no route of: {A}, {NEXSIS}, {own}." in said
+    assert imports(shell, text).endswith("nothing changed")
+
+
 def test_direct_cisu_changes_no_route_and_the_import_says_for_whom_that_matters(shell: Shell) -> None:
     entries = entry(A, V3, RC), entry(B, V3, directCisu=True), entry(C, V3, RC, directCISU=True)
     said = imports(shell, file_of(*entries, entry("fr.fire.sdis76", RC), **TO_ACTIVE))
