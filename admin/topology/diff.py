@@ -98,7 +98,7 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     take_away += _users_to_delete(config, actual, version, before)
     if any(_uses_disk(operation) for operation in making):
         faults += budget_faults(config, content, actual)
-    known = {*config.own_users, *(served.keys() - _logins_with_new_clients(version, before))}
+    known = {*config.own_users, *(served.keys() - _logins_that_gain(version, before))}
     making = list(_unique_users(making))
     return Plan(
         lock_out=tuple(lock_out),
@@ -111,9 +111,13 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     )
 
 
-def _logins_with_new_clients(version: Version, before: Version | None) -> set[str]:
-    had = {(login, client.id) for client in content_of(before).clients for login in client.users}
-    return {login for client in version.content.clients for login in client.users if (login, client.id) not in had}
+def _logins_that_gain(version: Version, before: Version | None) -> set[str]:
+    """Return the logins that get a client or a key which the routers may not know yet."""
+    had, has = (
+        {(login, client.id, client.key_name) for client in content.clients for login in client.users}
+        for content in (content_of(before), version.content)
+    )
+    return {login for login, _, _ in has - had}
 
 
 def _lets_in(operation: Operation, known: Set[str]) -> bool:

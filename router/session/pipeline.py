@@ -128,6 +128,9 @@ class Pipeline:
         strict_ids = shared.rules.directory.strict_ids
         if (strict_ids or self.order.sequences) and delivery.role is _SHARD:
             client_id = delivery.publisher
+            # A client has one sequence, whichever key it used. One that was unknown waits under its key.
+            if client_id not in self.order.sequences and (owner := shared.rules.directory.owners.get(client_id)):
+                client_id = owner.client.id
             if client_id in strict_ids or client_id in self.order.sequences:
                 if not self.order.enter(client_id, delivery):
                     self._make_room(delivery)

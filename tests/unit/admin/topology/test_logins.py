@@ -94,6 +94,13 @@ def test_a_login_gains_a_client_only_after_the_routers_know_it() -> None:
         assert given == [login_topic_rights(LOGIN, clients), login_rights(LOGIN, clients)]
 
 
+def test_a_login_gains_a_key_only_after_the_routers_know_it() -> None:
+    """A message with a key that they do not know is parked, and its sender is not told."""
+    result = planned(version(A, B), replace(A, key="fr.health.new"), B)
+    assert not result.lock_out and not result.make
+    assert isinstance(result.let_in[-1], SetTopicRights)
+
+
 def test_the_end_of_a_former_naming_closes_no_connection() -> None:
     renamed = version(replace(A, naming=Naming.FLAT), B, after=version(A, B))
     assert not plan(CONFIG, replace(renamed, former=()), renamed, applied(CONFIG, renamed)).lock_out

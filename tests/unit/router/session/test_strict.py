@@ -53,6 +53,18 @@ def test_a_message_goes_out_when_the_one_before_it_is_settled(stage: Stage) -> N
     assert stage.shared.pending_bytes == 0 and stage.held_up == []
 
 
+def test_a_message_with_a_new_key_waits_behind_one_with_the_former_key(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"))
+    nack(stage)
+    rekeyed = structs.replace(STRICT, key="fr.health.new")
+    stage.replace_rules(strict_rules((rekeyed, SAMU2, SDIS)))
+    stage.deliver(stage.pipelines[0], message("b"), key=rekeyed.publish_keys[0])
+    assert identifiers(stage.published) == ["a"]
+    wait(stage, AGAIN_SECONDS)
+    stage.confirm(2)
+    assert identifiers(stage.published) == ["a", "a", "b"]
+
+
 def test_other_clients_do_not_wait_for_it(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     others(stage, "x", "y")
