@@ -90,6 +90,8 @@ def add(
         facts: dict[str, AuditFact] = {"client": id, **options, "test": test, "logins": wanted.logins}
         done = change(settings, management_of(settings), changed, Options("clients add", facts), say)
         follow(settings, done, [id], tell)
+        if any(each.id == id and each.blocked for each in done.version.content.clients):
+            say(f"{id} is blocked: it cannot connect until `hubex clients unblock {id}`")
         directories = [each for each in done.version.directories(settings.hub.id).values() if id in each.by_id]
         packs = {directory.vhost: pack_of(settings, directory) for directory in directories}
         if kit is not None:
@@ -177,9 +179,11 @@ def list_(config: ConfigFile = None) -> None:
 def import_(files: NationalFiles, vhost: ImportVhosts = None, config: ConfigFile = None) -> None:
     """Write the national hub's vhosts, clients and routes into the directory's file (docs/national.md).
 
-    Each key is applied or named. If one cannot be applied and would change who gets what, nothing is written. A second
-    import shows what changed; it removes no client, and keeps what the files cannot say. `hubex topology apply` then
-    puts it all in force.
+    Each key is applied or named. If one cannot be applied and would change who gets what, nothing is written.
+
+    A second import shows what changed; it removes no client, and keeps what the files cannot say.
+
+    `hubex topology apply` then puts it all in force.
     """
     with _failing():
         import_files(settings_of(config), files, tuple(dict.fromkeys(vhost or ())), say)

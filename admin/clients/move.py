@@ -5,6 +5,7 @@ from msgspec.structs import replace
 from admin.topology.apply import Options, Say, change
 from admin.topology.file import first_content, follow
 from admin.topology.writer import Writer
+from router import names
 from router.broker.management import Management
 from router.core.clients import Client
 from router.core.routes import served_perimeters
@@ -64,8 +65,9 @@ def move(config: Config, api: Management, client_id: str, to: str, away_from: st
 
 
 def _check_consumers(config: Config, client: Client, vhost: str) -> None:
+    inboxes = (client.inbox(kind) for kind in names.KINDS if client.reports or kind != names.INFO)
     with Writer(config, print, alone=False) as broker:
-        depths = {inbox: broker.depth(vhost, inbox) for inbox in client.inboxes}
+        depths = {inbox: broker.depth(vhost, inbox) for inbox in inboxes}
     if unread := [inbox for inbox, depth in depths.items() if depth is None or not depth.consumers]:
         raise NotPossible(
             f"nobody reads {', '.join(unread)} in {vhost}: move the client once its software is subscribed there, "

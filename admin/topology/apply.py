@@ -45,6 +45,10 @@ SETTLE_SECONDS: Final = 2.0
 DEPTH_READINGS: Final = 8
 """Readings are a second apart: the API still counts messages for a few seconds after they are acknowledged."""
 NOTHING_TO_CHANGE: Final = "nothing to change"
+BEGINS_ANEW: Final = (
+    "the directory was lost, and begins anew from the file here: rules, routes and marks that only a newer file has"
+    " are not in force until `hubex topology apply --replace` is run with that one"
+)
 
 Say = Callable[[str], None]
 Edit = Callable[[Version | None], Content]
@@ -104,7 +108,7 @@ class Planned(Struct, frozen=True):
     routes: tuple[str, ...]
     """A line for each route that changes."""
     notes: tuple[str, ...]
-    """A line for each thing in which `wanted` differs from the file, or from the edit."""
+    """A line for each thing in which `wanted` differs from the file or from the edit, and for a lost directory."""
 
     @property
     def is_new(self) -> bool:
@@ -254,7 +258,8 @@ def _planned(
     actual = _read(config, api, (vhost.name for vhost in (*now.vhosts, *wanted.vhosts)))
     taken = changes(completed(options.file.content, before), wanted) if options.file else ()
     wanted, blocks = _with_blocks_kept(before, wanted, actual, options)
-    notes = (*(f"into the file: {change}" for change in listed_clients(taken)), *blocks)
+    is_lost = before is None and has_directory(actual.vhosts[config.hub.vhost])
+    notes = (*(f"into the file: {change}" for change in listed_clients(taken)), *[BEGINS_ANEW] * is_lost, *blocks)
     if faults := tuple(_side_faults(api, writer, actual, changing_sides(before, wanted))):
         raise TopologyRefused(*faults)
     going = [member for member in _removed_memberships(now.clients, wanted) if actual.vhosts[member.vhost].exists]

@@ -71,7 +71,7 @@ def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Set
     if not desired.shovels and any(shovel.name.startswith(names.LINK_PREFIX) for shovel in actual.shovels):
         unknown.append("a link")
     for what in sorted(set(unknown)):
-        allowed = "`hubex topology apply` first, with the file that was applied last"
+        allowed = "`hubex topology apply` first, with the file that was applied last or with it added to this one"
         yield SettingsFault(f"[{actual.name}] {what}", "is on the broker, and not in the directory here", allowed)
 
 

@@ -23,7 +23,10 @@ from router.names import DIRECTORY
 PREFETCH: Final = 16
 """A stream delivers nothing to a consumer without a prefetch limit."""
 MISSING: Final = "the broker has no directory: run `hubex topology apply`"
-UNREADABLE: Final = "a newer release of hubex wrote the directory: use that one"
+UNREADABLE: Final = (
+    "its last version cannot be read: use the newer release of hubex that wrote it; if there is none, see"
+    " docs/operation.md#backup-and-restore"
+)
 ANSWER_SECONDS: Final = 30.0
 """A stream without a majority of its replicas answers nothing; an election takes less than a second."""
 

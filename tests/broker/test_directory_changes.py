@@ -287,7 +287,7 @@ def test_a_version_of_a_newer_release_is_changed_by_that_one_alone(site: Site, c
             ("clients", "remove", A),
             ("clients", "list"),
         ):
-            assert "a newer release of hubex wrote the directory: use that one" in site.refused(*command)
+            assert "use the newer release of hubex that wrote it" in site.refused(*command)
         assert site.api.get("permissions") == before
         amqp.consume(names.DIRECTORY, arguments={"x-stream-offset": "last"})
         last = amqp.next()
@@ -307,7 +307,7 @@ def test_a_directory_that_was_lost_begins_anew_with_the_file(
             "queues", site.own_vhost, names.DIRECTORY, body={"durable": True, "arguments": stream["arguments"]}
         )
         monkeypatch.setattr("router.broker.directory_reader.ANSWER_SECONDS", 1.0)
-    site.done("topology", "apply")
+    assert any(line.startswith("the directory was lost") for line in site.done("topology", "apply"))
     assert {change.name: change.did for change in site.version().changes}[A] is ChangeKind.ADDED
     assert site.version().content.clients[0].blocked and not site.rights("a")
     assert read_directory_file(site.directory).version == site.version().number

@@ -96,6 +96,7 @@ def test_an_older_file_lets_no_blocked_client_in(site: Site, other: Site) -> Non
     site.done("clients", "block", A)
     rights = site.rights("login")
     assert rights
+    assert any(line.startswith(f"{A} is blocked: ") for line in site.done("clients", "add", A, "--vhost", ONE))
     for is_lost, *command in (
         (False, "topology", "apply", "--replace"),
         (True, "topology", "apply"),
@@ -115,6 +116,17 @@ def test_an_older_file_lets_no_blocked_client_in(site: Site, other: Site) -> Non
     site.api.delete("queues", site.own_vhost, names.DIRECTORY)
     site.done("clients", "unblock", A)
     assert not in_force(site, A).blocked and site.rights("login") != rights
+
+
+def test_a_client_that_reads_no_reports_moves_without_a_reader_of_them(site: Site, cluster: LocalCluster) -> None:
+    edit(site, A, reports=False)
+    site.done("topology", "apply")
+    with admin(cluster, TWO) as amqp:
+        amqp.consume(Client(A).inbox(names.MESSAGE))
+        assert f"nobody reads {Client(A).inbox(names.ACK)} in" in site.refused("clients", "move", A, "--to", TWO)
+        amqp.consume(Client(A).inbox(names.ACK))
+        site.done("clients", "move", A, "--to", TWO)
+    assert in_force(site, A).receives_on(TWO)
 
 
 def test_the_mark_test_changes_only_over_empty_inboxes(site: Site, cluster: LocalCluster) -> None:
