@@ -36,9 +36,13 @@ def write_kit(
     # The login that gives its holder the least beside this client.
     served = {login: clients_of_login(login, clients) for login in directories[0].by_id[client_id].users}
     login = min(served, key=lambda each: len(served[each]))
-    identity = _identity(config, login)
-    if identity and (others := [each for each in served[login] if each != client_id]):
-        say(f"The kit has the key of {login}, which also reads and sends for {', '.join(others)}.")
+    others = [each for each in clients if each.id in served[login] and each.id != client_id]
+    named = ", ".join(each.id for each in others)
+    if directories[0].by_id[client_id].test and not all(each.test for each in others):
+        identity = b""
+        say(f"The kit of a test client has no key of {login}, which also reads and sends for {named}.")
+    elif (identity := _identity(config, login)) and others:
+        say(f"The kit has the key of {login}, which also reads and sends for {named}.")
     if any(each.by_id[client_id].test and each.vhost in config.ihm.vhosts for each in directories):
         with closing(Players(config.ihm.file)) as players:
             players.set(client_id, Player.SOFTWARE)

@@ -142,9 +142,11 @@ def test_a_login_stops_reading_for_a_client_that_it_has_lost(hub: Hub, now: tupl
 
 
 def test_the_commands_use_a_clients_login_and_key(hub: Hub, tmp_path: Path) -> None:
+    said = _run(hub, "clients", "add", SECOND.id, "--vhost", VHOST, "--kit", str(tmp_path / "real"))
+    assert f"has the key of {PLATFORM}, which also reads and sends for {FIRST.id}" in said
+    assert common_names(x509.load_pem_x509_certificate((tmp_path / "real/certificat.pem").read_bytes())) == [PLATFORM]
     said = _run(hub, "clients", "add", FIRST.id, "--vhost", VHOST, "--kit", str(tmp_path))
-    assert f"the key of {PLATFORM}, which also reads and sends for {SECOND.id}" in said
-    assert common_names(x509.load_pem_x509_certificate((tmp_path / "certificat.pem").read_bytes())) == [PLATFORM]
+    assert f"has no key of {PLATFORM}" in said and not (tmp_path / "certificat.pem").exists()
     for source in ("client.py", "client.js", "Client.java"):
         assert FIRST.publish_keys[0] in (tmp_path / source).read_text()
     _run(hub, "send", str(tmp_path / "exemples/RS-EDA.json"), "--as", FIRST.id)
