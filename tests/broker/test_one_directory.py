@@ -277,13 +277,13 @@ def test_a_parked_converted_copy_is_reported_when_there_is_room_and_can_be_repla
 
 def test_a_wrong_directory_is_refused_with_all_its_faults_and_changes_nothing(operator: Operator) -> None:
     before, text = operator.version(), operator.file.read_text()
-    operator.edit(PEER, {"vhosts": (V2, V3, "nowhere"), "receives": (V2, V3)})
+    operator.edit(PEER, {"vhosts": (V2, V3, "nowhere"), "receives": (V2, FIRE)})
     operator.file.write_text(
         operator.file.read_text() + f'\n[[vhost]]\nname = "{LATER}"\npack = "v9"\nperimeter = "15-X"\n'
     )
     said = operator.run("topology", "apply", code=2)
     operator.file.write_text(text)
-    for fault in ("unknown vhost 'nowhere'", f"receives 15-15 on {V2} and {V3}", "unknown perimeter '15-X'", "'v9'"):
+    for fault in ("unknown vhost 'nowhere'", f"receives on {FIRE!r}", "unknown perimeter '15-X'", "'v9'"):
         assert fault in said
     assert operator.version() == before and LATER not in {
         each["name"] for each in operator.hub.management.get("vhosts")
@@ -302,6 +302,8 @@ def test_a_command_on_a_machine_with_an_older_file_keeps_the_links(operator: Ope
     wait_until("health has the link", lambda: f"link {PARTNER}" in operator.hub.get("/health")[1])
     operator.file.write_text(older)
     operator.run("clients", "add", OLD_PEER, "--vhost", V2, "--editor", "another")
+    assert "[[link]]" in operator.file.read_text() and "nothing to change" in operator.run("topology", "apply")
+    operator.file.write_text(older)
     assert f"link {PARTNER} ({FIRE}) was added" in operator.run("topology", "apply", code=2)
     assert len(operator.hub.management.get("parameters", "shovel", FIRE)) == 6
     operator.run("topology", "apply", "--replace")
