@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from admin.demo import play as playing
+from admin.demo.files import EDITOR
 from admin.demo.log_tail import LogTail
 from admin.demo.play import SAMU, SDIS, StepMissing, play
 from client.messages import sample_case
@@ -124,7 +125,7 @@ def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
         assert invitation is not None and overview is not None, said
         assert "<html" in page(int(invitation[2]), "/")[1] and "<html" in page(int(overview[2]), "/exploitation")[1]
         invited = json.loads(Guest(invitation[1]).ask("/api/me"))
-        assert {client["id"] for client in invited["clients"] if client["playable"]} == {SDIS, SAMU}
+        assert {client["id"] for client in invited["clients"] if client["playable"]} == {SDIS, SAMU, EDITOR.id}
         assert invited["is_operator"]
         guest = Guest(invitation[1])
         first = json.loads(guest.ask(f"/api/c/{SAMU}/messages"))["messages"][-1]

@@ -111,7 +111,7 @@ def test_every_field_of_the_tables_is_there(tab: Tab, files: Path, pack: str) ->
         assert page.evaluate("document.querySelectorAll('*').length") <= MOST_ELEMENTS
         for field in described[models.entries[root].model]:
             if codes := fields[field.get("path", "")].get("texts", ("", ()))[1]:
-                assert {code for code, _ in lists[field["codes"]]["codes"]} == codes, field
+                assert {code for code, *_ in lists[field["codes"]]["codes"]} == codes, field
 
 
 def times(required: str, repeats: str, low: str, high: str) -> str:
