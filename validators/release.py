@@ -62,7 +62,7 @@ class Release:
     def declared(self, root: str, model: str) -> tuple[str, str] | None:
         """Return the namespace that the XSDs give a root element and the file that says so, or None.
 
-        The XSD of the model's own name has the say: releases keep the XSDs of earlier names beside it.
+        The XSD that is named after the model decides: releases keep the XSDs of its earlier names beside it.
         """
         found = self._declared.get(root, {})
         own = {file: told for file, told in found.items() if file.lower() == f"{model}{XSD_SUFFIX}".lower()}

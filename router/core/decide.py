@@ -79,7 +79,8 @@ def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
 def park(delivery: Delivery, rules: Rules, reason: str, facts: Facts = _NOTHING) -> Park:
     """Decide to park a delivery without decoding its body; its id is scanned from the raw bytes."""
     client, client_id = _reported_to(delivery, rules)
-    return Park(reason, facts.reference or scan_reference(delivery.body), _if_listening(client), client_id, facts)
+    reference = facts.reference or scan_reference(delivery.body)
+    return Park(reason, reference, _if_reading_reports(client), client_id, facts)
 
 
 def park_refused_report(refused: Refuse) -> Park:
@@ -123,10 +124,12 @@ def _reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
     owner = _owner(delivery, rules)
     if owner is None:
         return None, delivery.publisher
-    return None if is_error_report(delivery.body) else owner.client, owner.client.id
+    if is_error_report(delivery.body):
+        return None, owner.client.id
+    return owner.client, owner.client.id
 
 
-def _if_listening(client: Client | None) -> Client | None:
+def _if_reading_reports(client: Client | None) -> Client | None:
     return client if client is not None and client.reports else None
 
 
@@ -428,7 +431,7 @@ def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
 
 
 def refused_by_reader(use_cases: Sequence[str], reader: Client) -> Refusal | None:
-    """Refuse a use case that the client that would read it declines."""
+    """Refuse a use case that its reader declines."""
     for use_case in reader.declines:
         if use_case in use_cases:
             return Refusal(Code.UNROUTABLE_MESSAGE, cause("declined", reader=reader.id, use_case=use_case))
@@ -498,7 +501,8 @@ def _from_dead_parked(delivery: Delivery, rules: Rules, now: float) -> Decision:
     Both are tried for two days only: a sender whose inbox stayed full that long reads nothing.
     """
     client, client_id = _reported_to(delivery, rules)
-    client, properties = _if_listening(client), delivery.properties
+    client = _if_reading_reports(client)
+    properties = delivery.properties
     reference = properties.text(names.HEADER_REFERENCE) if properties is not None else ""
     reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
     facts = Facts(distribution_id=redact(reference))

@@ -178,13 +178,19 @@ class _Side:
         """Return the mask of the rules that match a party. One that is not in the directory is matched by its
         prefixes."""
         known = self._known.get(party)
-        return self._everybody | self._exact.get(party, 0) | self._by_prefixes(party) if known is None else known
+        if known is not None:
+            return known
+        return self._by_name(party) | self._by_prefixes(party)
 
     def _of_client(self, client: Client) -> int:
         """Match a client by its force too. One of another force is not among `fr.health.*`, whatever its id."""
         has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
-        found = self._everybody | self._exact.get(client.id, 0) | self._by_prefixes(f"{client.force}.")
+        found = self._by_name(client.id) | self._by_prefixes(f"{client.force}.")
         return found if has_health_id_only else found | self._by_prefixes(client.id)
+
+    def _by_name(self, party: str) -> int:
+        """Return the rules that name a party, or that hold for everybody."""
+        return self._everybody | self._exact.get(party, 0)
 
     def _by_prefixes(self, party: str) -> int:
         found = 0
