@@ -31,6 +31,10 @@ class Ordering(StrEnum):
     STRICT = "strict"  # its followers wait behind it; one message at a time
 
 
+BUDGET_BYTES: Final = 256 * 1024 * 1024
+"""A client's default budget for a day: 65 000 messages of up to 4 KiB, and a quarter of an inbox."""
+
+
 class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """One client of the hub. `id` is its address and names its inboxes. It is also the default of `logins`, `key` and
     `force` (docs/protocol.md#names)."""
@@ -76,6 +80,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """False: it does not read its `info` inbox. Error reports to it are only recorded, and alert the operator."""
     declines: tuple[str, ...] = ()
     """The use cases that it must not get, as they are sent or as they would arrive."""
+    budget_bytes: Annotated[int, Meta(ge=1)] = BUDGET_BYTES
+    """What the hub may publish because of it in a day, in each vhost (docs/delivery.md#budget)."""
 
     @property
     def users(self) -> tuple[str, ...]:

@@ -76,6 +76,8 @@ class Facts(Struct, frozen=True, gc=False):
     reference: str = ""
     ack_refused: bool = False
     ack_step: str = ""
+    status_code: int = 0
+    """The code in an error report."""
 
 
 class Forward(Struct, frozen=True):
@@ -157,6 +159,8 @@ class Refuse(Struct, frozen=True):
     """False: the message may still arrive."""
     identity: str = ""
     """If set, reports with the same one have the same distributionID."""
+    is_over_budget: bool = False
+    """True: its client has spent its budget (docs/delivery.md#budget)."""
 
 
 class Wait(Struct, frozen=True):

@@ -4,7 +4,7 @@ Hub headers are read here, once, and only where clients cannot have written them
 """
 
 from collections import deque
-from enum import IntEnum, auto
+from enum import IntEnum, StrEnum, auto
 from typing import Final, NamedTuple
 
 from msgspec import Struct
@@ -45,6 +45,27 @@ class Role(IntEnum):
 
 _SHARD, _UNKNOWN = Role.SHARD, Role.UNKNOWN
 """Aliases for the hot path: looking up an Enum member is eight times slower than a global (Python 3.11)."""
+
+
+class Untold(StrEnum):
+    """Why an error report is recorded instead of sent (docs/delivery.md#reports)."""
+
+    INBOX_FULL = "inbox_full"
+    """The client has stopped listening."""
+    READS_NO_REPORTS = "reads_no_reports"
+    """The directory says so."""
+    NO_INBOX = "no_inbox"
+    INBOX_SILENT = "inbox_silent"
+    """The broker did not store a report that is not the last one about its message, and the hub gave it up."""
+    NOBODY = "nobody"
+    """The message is an error report itself, or its key names no client, and parking has no room for it."""
+
+
+class Unreported(NamedTuple):
+    """The client that did not get an error report, and why."""
+
+    client_id: str
+    why: Untold
 
 
 class Delivery(Struct, eq=False):
@@ -96,6 +117,8 @@ class Delivery(Struct, eq=False):
     """Whether to skip its attempt, because an earlier message of its sequence could not be delivered."""
     only_here: bool = False
     """True when neither retry nor parking had room: acknowledge only after the sender's error report is confirmed."""
+    unreported: Unreported | None = None
+    """Set before it is settled, if the error report about it, or the one that it is, reached nobody."""
     decided_at: float = 0.0
     """Epoch seconds: the time of its events."""
     decision: Decision = UNDECIDED
