@@ -286,6 +286,7 @@ def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers:
         reference,
         answers.refused,
         answers.step,
+        sent_at=envelope.sent_at,
     )
 
 

@@ -78,6 +78,8 @@ class Facts(Struct, frozen=True, gc=False):
     ack_step: str = ""
     status_code: int = 0
     """The code in an error report."""
+    sent_at: float = 0.0
+    """Its `dateTimeSent`, in epoch seconds."""
 
 
 class Forward(Struct, frozen=True):

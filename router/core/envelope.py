@@ -53,6 +53,14 @@ class Envelope(Struct, forbid_unknown_fields=True):
         """The recipient's client id."""
         return self.descriptor.explicitAddress.explicitAddressValue
 
+    @property
+    def sent_at(self) -> float:
+        """Its `dateTimeSent` in epoch seconds; 0 if that is no date-time, which an imported pack may allow."""
+        try:
+            return parse_date_time(self.dateTimeSent)
+        except ValueError:
+            return 0.0
+
 
 STATUSES: Final = frozenset(("Actual", "Exercise"))
 

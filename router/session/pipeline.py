@@ -98,6 +98,7 @@ class Pipeline:
         self.order = StrictOrder(self.inputs)
         self.relayer = Relayer(self._shared)
         self.requeued.clear()
+        self.window.note_new_channel()
         self.state = State.OPEN
         self.delivered_at = None
 
@@ -194,9 +195,8 @@ class Pipeline:
         if first:
             shared.observer.received(delivery, wall)
         if isinstance(decision, (Forward, Convert)):
-            client_id, identifier = decision.client_id, decision.facts.distribution_id
             if (
-                (first and self.window.repeated(client_id, identifier, delivery.received_at))
+                (first and self.window.must_mark(decision.client_id, decision.facts, delivery.received_at, wall))
                 or delivery.overtakes
                 or decision.queue in shared.breaker.open
                 or (decision.client.speaks_for and delivery.came_marked)

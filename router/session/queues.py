@@ -31,7 +31,7 @@ class Queues:
     ) -> None:
         self._sources = {source.queue: source for source in sources}
         self.assignment, self._read, self._prefetch = assignment, read, prefetch
-        self.windows = {queue: DuplicateWindow() for queue in self._sources}
+        self.windows = {queue: DuplicateWindow(time.time()) for queue in self._sources}
         self.hand_overs = 0
         """Queues closed, drained, for another worker."""
         self._seen: Mapping[str, QueueConsumers] = {}

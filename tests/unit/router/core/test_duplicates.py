@@ -1,70 +1,91 @@
-"""The window of ids: what came before within ten minutes and ten thousand ids of a client, and bounded memory."""
+"""Which messages get the mark: a repeated id, and a message that comes behind a newer one. Memory is bounded."""
 
 from collections import deque
+from itertools import count
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from router.core import duplicates
-from router.core.duplicates import WINDOW_IDS, WINDOW_SECONDS, DuplicateWindow
+from router.core.decisions import Facts
+from router.core.duplicates import (
+    LATE_SECONDS,
+    NEWEST_SECONDS,
+    SENDERS_MAX,
+    WINDOW_IDS,
+    WINDOW_SECONDS,
+    DuplicateWindow,
+)
+
+NOW = 1_800_000_000.0
+IDS = map(str, count())
+
+
+def repeated(window: DuplicateWindow, client: str, distribution_id: str, now: float) -> bool:
+    return window.must_mark(client, Facts(distribution_id, client, sent_at=NOW + now), now, NOW + now)
+
+
+def late(window: DuplicateWindow, sent: float, came: float, sender: str = "a", client: str = "a") -> bool:
+    """Return whether a message with a new id is marked. Times are seconds after NOW."""
+    return window.must_mark(client, Facts(next(IDS), sender, sent_at=NOW + sent), came, NOW + came)
 
 
 def held_ids(window: DuplicateWindow) -> int:
-    return sum(len(order) for _, order in window._clients.values())
+    return sum(len(order) for _, order in window._ids.values())
 
 
 def test_a_repeat_within_the_window_is_seen_and_a_first_arrival_is_not() -> None:
     window = DuplicateWindow()
-    assert not window.repeated("a", "id-1", 0.0)
-    assert not window.repeated("a", "id-2", 0.0)
-    assert window.repeated("a", "id-1", 1.0)
-    assert window.repeated("a", "id-1", WINDOW_SECONDS)
+    assert not repeated(window, "a", "id-1", 0.0)
+    assert not repeated(window, "a", "id-2", 0.0)
+    assert repeated(window, "a", "id-1", 1.0)
+    assert repeated(window, "a", "id-1", WINDOW_SECONDS)
 
 
 def test_an_id_of_another_client_is_another_id() -> None:
     window = DuplicateWindow()
-    assert not window.repeated("a", "id-1", 0.0)
-    assert not window.repeated("b", "id-1", 0.0)
+    assert not repeated(window, "a", "id-1", 0.0)
+    assert not repeated(window, "b", "id-1", 0.0)
 
 
 def test_ten_minutes_after_its_last_arrival_an_id_is_forgotten() -> None:
     window = DuplicateWindow()
-    window.repeated("a", "id-1", 0.0)
-    assert window.repeated("a", "id-1", WINDOW_SECONDS - 1)  # seen again: remembered from here on
-    assert window.repeated("a", "id-1", 2 * WINDOW_SECONDS - 2)
-    assert not window.repeated("a", "id-1", 4 * WINDOW_SECONDS)
+    repeated(window, "a", "id-1", 0.0)
+    assert repeated(window, "a", "id-1", WINDOW_SECONDS - 1)  # seen again: remembered from here on
+    assert repeated(window, "a", "id-1", 2 * WINDOW_SECONDS - 2)
+    assert not repeated(window, "a", "id-1", 4 * WINDOW_SECONDS)
 
 
 def test_ten_thousand_ids_later_an_id_is_forgotten() -> None:
     """The newcomer is one of the ten thousand."""
     window = DuplicateWindow()
-    window.repeated("a", "first", 0.0)
+    repeated(window, "a", "first", 0.0)
     for number in range(WINDOW_IDS - 2):
-        assert not window.repeated("a", f"id-{number}", 0.0)
-    assert window.repeated("a", "first", 0.0)
+        assert not repeated(window, "a", f"id-{number}", 0.0)
+    assert repeated(window, "a", "first", 0.0)
     for number in range(WINDOW_IDS):
-        window.repeated("a", f"other-{number}", 0.0)
-    assert not window.repeated("a", "first", 0.0)
+        repeated(window, "a", f"other-{number}", 0.0)
+    assert not repeated(window, "a", "first", 0.0)
 
 
 def test_memory_is_bounded_by_ids_a_client() -> None:
     window = DuplicateWindow()
     for number in range(3 * WINDOW_IDS):
-        window.repeated("flood", f"id-{number}", 0.0)
-        window.repeated("echo", "the same", 0.0)
+        repeated(window, "flood", f"id-{number}", 0.0)
+        repeated(window, "echo", "the same", 0.0)
     assert held_ids(window) == 2 * WINDOW_IDS
-    assert [len(seen) for seen, _ in window._clients.values()] == [WINDOW_IDS, 1]
+    assert [len(seen) for seen, _ in window._ids.values()] == [WINDOW_IDS, 1]
 
 
-def test_idle_clients_are_forgotten_and_busy_ones_are_not() -> None:
+def test_idle_ids_are_forgotten_and_busy_ones_are_not() -> None:
     window = DuplicateWindow()
-    window.repeated("idle", "id", 0.0)
-    window.repeated("busy", "id", WINDOW_SECONDS)
+    repeated(window, "idle", "id", 0.0)
+    repeated(window, "busy", "id", WINDOW_SECONDS)
     window.forget_idle(WINDOW_SECONDS + 1)
     assert held_ids(window) == 1
-    assert window.repeated("busy", "id", WINDOW_SECONDS + 1)
-    assert not window.repeated("idle", "id", WINDOW_SECONDS + 1)
+    assert repeated(window, "busy", "id", WINDOW_SECONDS + 1)
+    assert not repeated(window, "idle", "id", WINDOW_SECONDS + 1)
 
 
 arrivals = st.lists(
@@ -85,5 +106,93 @@ def test_it_is_the_naive_window(sent: list[tuple[str, int, float]]) -> None:
             last = list(naive[client])
             # The newcomer takes the place of the oldest.
             inside = {name for name, when in last[-4:] if when >= now - WINDOW_SECONDS}
-            assert window.repeated(client, str(number), now) is (str(number) in inside)
+            assert repeated(window, client, str(number), now) is (str(number) in inside)
             naive[client].append((str(number), now))
+
+
+# ---- late messages -------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("clock_ahead_seconds", [0, 120, -120, 7200, -7200, -400 * 86_400])
+def test_every_message_behind_a_newer_one_is_marked_whatever_the_senders_clock(clock_ahead_seconds: int) -> None:
+    window = DuplicateWindow()
+    sent_and_came = [(0, 0), (40, 40), (40, 40), (1, 41), (2, 41), (39, 41), (40, 41), (42, 42)]
+    marks = [late(window, sent + clock_ahead_seconds, came) for sent, came in sent_and_came]
+    assert marks == [False, False, False, True, True, True, False, False]
+
+
+def test_a_repeated_message_counts_as_the_newest_and_a_late_one_as_seen() -> None:
+    window = DuplicateWindow()
+    assert not repeated(window, "a", "id", 0)
+    assert repeated(window, "a", "id", 40)
+    assert window.must_mark("a", Facts("late", "a", sent_at=NOW + 20), 41, NOW + 41)
+    assert repeated(window, "a", "late", 42)
+
+
+def test_each_sender_behind_a_partner_hub_has_its_own_clock() -> None:
+    window = DuplicateWindow()
+    assert not late(window, 60, 0, "fast", "partner")
+    assert not late(window, -60, 0, "slow", "partner")
+    assert late(window, -61, 0, "slow", "partner")
+
+
+def test_no_client_gets_the_messages_of_another_marked() -> None:
+    window = DuplicateWindow()
+    assert not late(window, 60, 0, "a", "other")
+    assert not late(window, 0, 0, "a", "a")
+
+
+def test_a_date_far_in_the_future_marks_nothing_and_hides_nothing() -> None:
+    window = DuplicateWindow()
+    assert [late(window, sent, 10) for sent in (5, 10**9, 10, 7)] == [False, False, False, True]
+
+
+def test_a_clock_that_is_set_back_marks_its_sender_for_a_day_at_most() -> None:
+    window = DuplicateWindow()
+    late(window, 0, 0)
+    assert late(window, -(10**9), NEWEST_SECONDS)
+    assert not late(window, -(10**9) + 2, NEWEST_SECONDS + 1)
+    assert late(window, -(10**9) + 1, NEWEST_SECONDS + 1)
+
+
+def test_a_partner_hub_with_too_many_senders_loses_the_one_that_was_silent_longest() -> None:
+    window = DuplicateWindow()
+    for sender, sent in (("busy", 0), ("silent", 0), ("busy", 1)):
+        late(window, sent, 1, sender)
+    for number in range(SENDERS_MAX - 1):
+        late(window, 1, 1, f"sender-{number}")
+    assert len(window._newest["a"]) == SENDERS_MAX
+    assert late(window, -1, 1, "busy") and not late(window, -1, 1, "silent")
+
+
+def test_the_newest_date_of_an_idle_client_is_kept_for_a_day() -> None:
+    window = DuplicateWindow()
+    late(window, 0, 0)
+    window.forget_idle(NEWEST_SECONDS)
+    assert late(window, -1, NEWEST_SECONDS)
+    window.forget_idle(NEWEST_SECONDS + 1)
+    assert not window._newest
+
+
+def test_a_worker_that_takes_over_marks_what_was_sent_while_it_stood_by() -> None:
+    window = DuplicateWindow(started_at=NOW)
+    assert [late(window, sent, 50) for sent in (10, 11, 12, 50 - LATE_SECONDS, 50)] == [True, True, True, False, False]
+
+
+def test_a_worker_that_gets_its_queue_back_does_not_trust_what_it_remembers() -> None:
+    window = DuplicateWindow(started_at=NOW)
+    assert not late(window, 1, 1)
+    assert not late(window, 2, 30), "a backlog of which it has seen all"
+    window.note_new_channel()
+    assert late(window, 3, 50)
+
+
+def test_the_backlog_after_a_restart_is_not_marked() -> None:
+    window = DuplicateWindow(started_at=NOW)
+    assert not any(late(window, sent, 2) for sent in range(-300, 3))
+
+
+def test_a_slow_clock_is_marked_after_a_takeover_only_until_it_has_caught_up() -> None:
+    window = DuplicateWindow(started_at=NOW - 86_400)
+    assert [late(window, came - 60, came) for came in (0, 30, 60, 90)] == [True, True, False, False]
+    assert not late(window, 90 - 3600, 90, "an hour behind")

@@ -331,6 +331,12 @@ def test_a_repeat_is_marked_within_its_window_and_per_client(stage: Stage) -> No
     assert [publish.possible_duplicate for publish in stage.published] == [False, True, False]
 
 
+def test_a_message_dated_before_its_senders_newest_is_marked_whatever_its_zone(stage: Stage) -> None:
+    dates = ("12:00:40+02:00", "12:00:01+02:00", "13:00:02+03:00", "10:00:40+00:00", "09:00:41-01:00")
+    stage.deliver(stage.pipelines[0], *(message(date, dateTimeSent=f"2025-01-01T{date}") for date in dates))
+    assert [publish.possible_duplicate for publish in stage.published] == [False, True, True, False, False]
+
+
 def test_a_refused_message_is_not_remembered_as_an_arrival(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("a"))
     assert stage.kinds == ["report", "forward"] and not stage.last.possible_duplicate
