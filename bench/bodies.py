@@ -1,13 +1,14 @@
 """The messages of a load: thousands of different valid bodies, and invalid ones in ten named ways.
 
-The distributionID of a message is `<senderID>_<number>`. The same seed, start, client and number always give the same
+The distributionID of a message is `<senderID>_<number>`. The same seed, times, client and number always give the same
 message.
 """
 
 import json
 import re
 from collections.abc import Iterable, Mapping
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import datetime, timedelta, timezone
+from functools import lru_cache
 from random import Random
 from typing import Any, Final
 from zlib import crc32
@@ -71,11 +72,12 @@ class Message(Struct, frozen=True):
 
 
 class Template(Struct, frozen=True):
-    """A body with placeholders for the id, the sender and the recipient."""
+    """A body with placeholders for the id, the sender and the recipient. Its dates are `offset_hours` ahead of UTC."""
 
     model: str
     kind: str
     body: bytes
+    offset_hours: int
 
     def filled(self, sender: str, recipient: str, number: int) -> bytes:
         body = self.body.replace(_ID.encode(), f"{sender}_{number}".encode())
@@ -83,7 +85,7 @@ class Template(Struct, frozen=True):
 
 
 class Bodies:
-    """The messages of a run. `started` (epoch seconds) is the dateTimeSent of all.
+    """The messages of a run. `started` (epoch seconds) is the dateTimeSent of those that get no other.
 
     Smaller bodies grow to `size_bytes` in a free text, if they have one. With `xml` each message can be had as XML too.
     Raises ValueError for a mix with an unknown sample.
@@ -99,7 +101,7 @@ class Bodies:
         size_bytes: int = 0,
         xml: bool = False,
     ) -> None:
-        self._seed = seed
+        self._seed, self._started = seed, int(started)
         self._invalid_share = invalid_share
         self.templates = make_templates(seed, started, mix, count, size_bytes)
         self._as_xml: list[Template] = []
@@ -108,11 +110,18 @@ class Bodies:
             self._as_xml = [replace(each, body=write(each.body)) for each in self.templates]
 
     def message(
-        self, client: int, sender: str, recipient: str, number: int, like: int | None = None, xml: bool = False
+        self,
+        client: int,
+        sender: str,
+        recipient: str,
+        number: int,
+        like: int | None = None,
+        xml: bool = False,
+        sent_at: float | None = None,
     ) -> Message:
         """Return message `number` of the client with index `client`. For a resend, `like` is the original's number.
 
-        Invalid messages are always JSON.
+        `sent_at` is its dateTimeSent, in epoch seconds. Invalid messages are always JSON.
         """
         original = number if like is None else like
         # A prime step visits all bodies before it repeats one, and clients start far apart.
@@ -122,6 +131,10 @@ class Bodies:
         in_xml = xml and not way
         template = (self._as_xml if in_xml else self.templates)[at]
         body = template.filled(sender, NOBODY if way == "no_inbox" else recipient, number)
+        if sent_at is not None:
+            hours = template.offset_hours
+            # The envelope's dateTimeSent, and the header's sentAt if it has one.
+            body = body.replace(_date(self._started, hours).encode(), _date(int(sent_at), hours).encode(), 2)
         message = Message(body, template.kind, XML_TYPE if in_xml else JSON_TYPE, 2, 0)
         return spoil(message, way) if way else message
 
@@ -148,25 +161,30 @@ def make_templates(
 
 def _distinct(sample: Sample, started: float, chance: Random, seen: set[bytes], size_bytes: int) -> Template:
     while True:
-        document = _document(sample, started, chance)
+        offset_hours = chance.choice((0, 1, 2))
+        document = _document(sample, int(started), offset_hours, chance)
         if size_bytes:
             grow(document, size_bytes - len(orjson.dumps(document)), chance)
         body = _write(document, chance)
         if body not in seen:
             seen.add(body)
-            return Template(sample.model, KIND_OF_DISTRIBUTION[document["distributionKind"]], body)
+            return Template(sample.model, KIND_OF_DISTRIBUTION[document["distributionKind"]], body, offset_hours)
 
 
-def _document(sample: Sample, started: float, chance: Random) -> dict[str, Any]:
-    zone = timezone(timedelta(hours=chance.choice((0, 1, 2))))
-    sent = datetime.fromtimestamp(int(started), UTC).astimezone(zone)
+@lru_cache(maxsize=64)
+def _date(epoch_seconds: int, offset_hours: int) -> str:
+    return datetime.fromtimestamp(epoch_seconds, timezone(timedelta(hours=offset_hours))).isoformat()
+
+
+def _document(sample: Sample, started: int, offset_hours: int, chance: Random) -> dict[str, Any]:
+    sent = _date(started, offset_hours)
     kind = fill(sample.kind, chance)
     header: dict[str, Any] = {}
     if sample.header:
         header = {
             "messageId": _ID,
             "sender": {"name": _FROM, "URI": f"hubex:{_FROM}"},
-            "sentAt": sent.isoformat(),
+            "sentAt": sent,
             "kind": kind,
             "status": "Actual",
             "recipient": [{"name": _TO, "URI": f"hubex:{_TO}"}],
@@ -175,8 +193,8 @@ def _document(sample: Sample, started: float, chance: Random) -> dict[str, Any]:
     return {
         "distributionID": _ID,
         "senderID": _FROM,
-        "dateTimeSent": sent.isoformat(),
-        "dateTimeExpires": (sent + timedelta(hours=chance.choice((10, 20, 72)))).isoformat(),
+        "dateTimeSent": sent,
+        "dateTimeExpires": _date(started + 3600 * chance.choice((10, 20, 72)), offset_hours),
         "distributionStatus": "Actual",
         "distributionKind": kind,
         "descriptor": {

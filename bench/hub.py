@@ -27,6 +27,8 @@ VHOST: Final = "bench"
 OLDER: Final = f"{VHOST}-v2"
 """The vhost of the version before that of the bench, with `all_packs`."""
 MIB: Final = 1024 * 1024
+ENDLESS_BUDGET_BYTES: Final = 1 << 47
+"""A GiB each second, all day long, and more."""
 MARKED_BY: Final = "fr.health.bench.mark"
 MARKER_INBOX: Final = "fr.health.bench.marker"
 NO_DEADLINES: Final = (Deadline("*", 0),)
@@ -35,21 +37,22 @@ RESTING: Final = (PARKED, PROBE)
 """Queues that may hold messages while the hub has nothing to do."""
 
 
+def make_client(client_id: str, form: Format | None = None, vhosts: tuple[str, ...] = ()) -> Client:
+    """Create a client of the bench, with a budget that no run reaches."""
+    return Client(client_id, "bench", format=form, vhosts=vhosts, budget_bytes=ENDLESS_BUDGET_BYTES)
+
+
 def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
     """Create `count` health clients with the naming `in-out`, of which `xml_share` read XML."""
     return [
-        Client(
-            id=f"fr.health.bench.c{index:03d}",
-            editor="bench",
-            format=Format.XML if _is_due(index, xml_share) else None,
-        )
+        make_client(f"fr.health.bench.c{index:03d}", Format.XML if _is_due(index, xml_share) else None)
         for index in range(count)
     ]
 
 
 def with_older_recipients(pairs: Sequence[tuple[Client, Client]], share: float) -> list[tuple[Client, Client]]:
     """Return the pairs with `share` of the recipients replaced by clients on an older version of the models."""
-    older = [Client(id=f"{sender.id}.older", editor="bench", vhosts=(OLDER,)) for sender, _ in pairs]
+    older = [make_client(f"{sender.id}.older", vhosts=(OLDER,)) for sender, _ in pairs]
     return [
         (sender, older[index] if _is_due(index, share) else recipient)
         for index, (sender, recipient) in enumerate(pairs)
@@ -65,7 +68,7 @@ def make_markers(shards: int) -> list[Client]:
     found: dict[int, Client] = {}
     index = 0
     while len(found) < shards:
-        client = Client(id=f"{MARKED_BY}{index:03d}", editor="bench")
+        client = make_client(f"{MARKED_BY}{index:03d}")
         found.setdefault(shard_of(client.id, shards), client)
         index += 1
     return [found[shard] for shard in range(shards)]

@@ -94,7 +94,7 @@ class Markers:
             for start in range(0, len(numbers), BATCH):
                 answered.clear()
                 for number in numbers[start : start + BATCH]:
-                    message = self._bodies.message(0, route.sender, route.recipient, number)
+                    message = self._bodies.message(0, route.sender, route.recipient, number, sent_at=time.time())
                     raw = properties(message.content_type, message.delivery_mode, f"{route.sender}_{number}")
                     publisher.publish(ENTRANCE, route.keys[message.kind], raw, message.body, None)
                 publisher.flush()

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from bench.bodies import Bodies, parse_mix
 from bench.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
-from bench.hub import MARKER_INBOX, MIB, BenchHub, make_clients, make_markers, with_older_recipients
+from bench.hub import MARKER_INBOX, MIB, BenchHub, make_client, make_clients, make_markers, with_older_recipients
 from bench.job import ring, routes_of
 from bench.journal import RecordKind, records
 from bench.latency import measure
@@ -22,7 +22,7 @@ from bench.processes import LoadError
 from bench.procstat import cpu_seconds, describe_machine, load_average, yardstick_us
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.clients import Format
 
 DRAIN_SECONDS: Final = 600.0
 IDLE_WAIT_SECONDS: Final = 60.0
@@ -52,7 +52,7 @@ class Bench:
         clients = make_clients(options.clients, options.xml_share)
         # The run-up must cost as much as what follows: when everybody reads XML, so does its inbox.
         form = Format.XML if options.xml_share == 1 else None
-        markers, inbox = make_markers(options.shards), Client(id=MARKER_INBOX, editor="bench", format=form)
+        markers, inbox = make_markers(options.shards), make_client(MARKER_INBOX, form)
         self._bodies = Bodies(options.seed, time.time(), parse_mix(options.mix), size_bytes=options.size_bytes)
         self._pairs = ring(clients)
         self._converted_pairs = with_older_recipients(self._pairs, options.converted_share)

@@ -1,7 +1,8 @@
 """The senders of a load, in a process of their own: `python -m bench.senders`.
 
-A publish that is not confirmed is sent again, with a number of its own. At a rate, messages are due by the clock: one
-that waits for its connection, or is sent again, keeps the time at which it was due.
+A publish that is not confirmed is sent again, with a number of its own. Each has the time of its publish as its
+dateTimeSent. At a rate, messages are due by the clock: one that waits for its connection, or is sent again, keeps the
+time at which it was due.
 """
 
 import asyncio
@@ -140,7 +141,9 @@ class Sender:
         self._number += 1
         number = self._number
         note = Note(number, like or number, due_nanoseconds)
-        message = run.bodies.message(self._index, route.sender, route.recipient, number, note.like, route.xml)
+        message = run.bodies.message(
+            self._index, route.sender, route.recipient, number, note.like, route.xml, time.time()
+        )
         place = NOWHERE if message.refusal else run.places[route.inboxes[message.kind]]
         raw = properties(message.content_type, message.delivery_mode, f"{route.sender}_{number}")
         digest = 0 if route.converted else crc32(message.body)

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.move import move as move_client
 from admin.clients.sheet import sheet_with_sample
-from admin.clients.state import HEADING, read_states
+from admin.clients.state import HEADING, MIB, read_states
 from admin.national.importing import import_files
 from admin.topology.apply import Options, change
 from admin.topology.blocking import block as block_client
@@ -41,7 +41,9 @@ ImportVhosts = Annotated[
 ]
 Id = Annotated[str, typer.Argument(metavar="ID", help="The client's id.")]
 Ids = Annotated[list[str], typer.Argument(metavar="ID...", help="The ids of the clients.")]
-Vhosts = Annotated[list[str], typer.Option("--vhost", metavar="V", help="The vhosts that it is entitled to.")]
+Vhosts = Annotated[
+    list[str] | None, typer.Option("--vhost", metavar="V", help="Where it may connect; a new client needs one.")
+]
 Force = Annotated[bool, typer.Option("--force", help="Send what its inboxes hold back to the senders.")]
 
 
@@ -52,7 +54,7 @@ def register(app: typer.Typer) -> None:
 
 def add(
     id: Id,
-    vhost: Vhosts,
+    vhost: Vhosts = None,
     editor: Annotated[str, typer.Option(help="Who makes its software.")] = "",
     format: Annotated[
         Format | None, typer.Option(help="What it reads; by default json for fr.health., xml for partner hubs.")
@@ -63,6 +65,12 @@ def add(
         list[str] | None,
         typer.Option(metavar="CN", help="The common name of a certificate that acts for it; by default its id."),
     ] = None,
+    budget_mib: Annotated[
+        int | None,
+        typer.Option(
+            metavar="N", min=1, max=1 << 30, help="What the hub may publish because of it in a day; by default 256."
+        ),
+    ] = None,
     kit: Annotated[Path | None, typer.Option(metavar="DIR", help="Write all that its editor needs there.")] = None,
     config: ConfigFile = None,
 ) -> None:
@@ -72,14 +80,13 @@ def add(
     private authority (`hubex pki`) makes the certificate. With several vhosts, each has a folder.
 
     It may send as soon as the command ends. Repeated, the command changes nothing. A client that exists gets the
-    editor, the format, further vhosts and logins; its naming stays, and so do its routes (`hubex clients move`). Of
-    several vhosts of one perimeter, a new client receives on the first.
+    editor, the format, the budget, further vhosts and logins; its naming stays, and so do its routes (`hubex clients
+    move`). Of several vhosts of one perimeter, a new client receives on the first.
     """
     with _failing():
         settings = settings_of(config)
-        wanted = Wanted(
-            id, tuple(dict.fromkeys(vhost)), editor, format, naming, test, tuple(dict.fromkeys(login or ()))
-        )
+        vhosts, logins = tuple(dict.fromkeys(vhost or ())), tuple(dict.fromkeys(login or ()))
+        wanted = Wanted(id, vhosts, editor, format, naming, test, logins, (budget_mib or 0) * MIB)
 
         def changed(before: Version | None) -> Content:
             content = completed(first_content(settings, before), before)
@@ -88,6 +95,8 @@ def add(
 
         options = {"vhosts": wanted.vhosts, "editor": editor, "format": format or "", "naming": naming or ""}
         facts: dict[str, AuditFact] = {"client": id, **options, "test": test, "logins": wanted.logins}
+        if wanted.budget_bytes:
+            facts["budget_bytes"] = str(wanted.budget_bytes)
         done = change(settings, management_of(settings), changed, Options("clients add", facts), say)
         follow(settings, done, [id], tell)
         if any(each.id == id and each.blocked for each in done.version.content.clients):

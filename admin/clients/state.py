@@ -10,17 +10,19 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from client.messages import printable
 from router.broker.management import Management
 from router.broker.monitor import BY_THE_BROKER, Monitor
-from router.core.clients import Client
+from router.core.clients import BUDGET_BYTES, Client
 from router.core.version import Content
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
 
 UNKNOWN: Final = "-"
-HEADING: Final = ("CLIENT", "VHOST", "SINCE (UTC)", "FROM", "LIBRARY", "TLS", "WAITING", "CERTIFICATE")
+HEADING: Final = ("CLIENT", "VHOST", "SINCE (UTC)", "FROM", "LIBRARY", "TLS", "WAITING", "CERTIFICATE", "BUDGET")
+MIB: Final = 1024 * 1024
 _MOST_CHARACTERS: Final = 40
 """The library's name is truncated, because the client chooses it."""
 
@@ -38,6 +40,7 @@ class State(Struct, frozen=True):
     waiting: int | None = None
     days_left: int | None = None
     blocked: bool = False
+    budget_bytes: int = BUDGET_BYTES
 
     def row(self) -> tuple[str, ...]:
         """Return the cells of a row under `HEADING`."""
@@ -46,7 +49,9 @@ class State(Struct, frozen=True):
         days = UNKNOWN if self.days_left is None else f"{self.days_left} days"
         waiting = UNKNOWN if self.waiting is None else str(self.waiting)
         told = (self.address, self.library, self.tls)
-        return (self.client_id, self.vhost, since, *(each or UNKNOWN for each in told), waiting, days)
+        mebibytes, rest = divmod(self.budget_bytes, MIB)
+        budget = f"{self.budget_bytes} bytes" if rest else f"{mebibytes} MiB"
+        return (self.client_id, self.vhost, since, *(each or UNKNOWN for each in told), waiting, days, budget)
 
 
 def read_states(api: Management, content: Content, now: datetime) -> list[State]:
@@ -90,40 +95,44 @@ def states_of(
             if linked[client.id].link.way == "both":
                 continue
             own = [each for each in own if each.get("type") != BY_THE_BROKER]
-        found += [_state(client.id, vhost, connection, waiting, now) for connection in own]
+        found += [_state(client, vhost, connection, waiting, now) for connection in own]
         if not own:
-            found.append(State(client.id, vhost, waiting=waiting, blocked=client.blocked))
+            found.append(
+                State(client.id, vhost, waiting=waiting, blocked=client.blocked, budget_bytes=client.budget_bytes)
+            )
     return found
 
 
-def _state(client_id: str, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime) -> State:
+def _state(client: Client, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime) -> State:
     since, end = told.get("connected_at"), _end(str(told.get("peer_cert_validity") or ""))
     announced = told.get("client_properties")
     announced = announced if isinstance(announced, Mapping) else {}
     library = " ".join(str(announced[key]) for key in ("product", "version") if announced.get(key))
     return State(
-        client_id,
+        client.id,
         vhost,
         datetime.fromtimestamp(since / 1000, UTC) if isinstance(since, int) else None,
         # The connection's name begins with the address: "10.0.0.7:4711 -> 10.0.0.1:5671".
         str(told.get("name") or UNKNOWN).partition(" -> ")[0]
-        + ("" if told["user"] == client_id else f" as {told['user']}"),
+        + ("" if told["user"] == client.id else f" as {told['user']}"),
         printable(library)[:_MOST_CHARACTERS],
         str(told.get("ssl_protocol") or "") if told.get("ssl") else "",
         waiting,
         None if end is None else (end - now).days,
+        budget_bytes=client.budget_bytes,
     )
 
 
 def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None) -> State:
     """Return the state of a partner hub that this hub links to."""
     link = state.link
+    partner = State(client.id, link.vhost, waiting=waiting, budget_bytes=client.budget_bytes)
     if state.why:
-        return State(client.id, link.vhost, waiting=waiting, blocked=client.blocked, library="broken link")
+        return replace(partner, blocked=client.blocked, library="broken link")
     times = (each.get("connected_at") for each in own if each.get("type") == BY_THE_BROKER)
     since = next((each for each in times if isinstance(each, int)), None)
     at = datetime.fromtimestamp(since / 1000, UTC) if since else None
-    return State(client.id, link.vhost, at, host_and_port(link.host, link.port), "link", "yes", waiting)
+    return replace(partner, connected_at=at, address=host_and_port(link.host, link.port), library="link", tls="yes")
 
 
 def _end(validity: str) -> datetime | None:

@@ -113,9 +113,11 @@ STEPS: Final = (
         (
             (
                 "Après une panne, un message peut arriver deux fois : traitez chaque distributionID une seule "
-                "fois. Une copie du hub porte l'en-tête {duplicate}.",
+                "fois. Une copie du hub porte l'en-tête {duplicate}, comme tout message dont le dateTimeSent précède "
+                "celui d'un message déjà reçu du même expéditeur.",
                 "After a failure a message may arrive twice: process each distributionID once. A copy made by "
-                "the hub has the header {duplicate}.",
+                "the hub has the header {duplicate}, and so has a message whose dateTimeSent is before that of "
+                "its sender's newest.",
             ),
         ),
     ),

@@ -33,6 +33,8 @@ class Ordering(StrEnum):
 
 BUDGET_BYTES: Final = 256 * 1024 * 1024
 """A client's default budget for a day: 65 000 messages of up to 4 KiB, and a quarter of an inbox."""
+PARTNER_BUDGET_BYTES: Final = 64 * BUDGET_BYTES
+"""A budget for a client that speaks for a hundred services, or answers as many: 16 GiB."""
 
 
 class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):

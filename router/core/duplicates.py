@@ -86,7 +86,7 @@ class DuplicateWindow:
         newest = senders.get(key)
         if newest is not None:
             if sent_at <= newest[0] and now - newest[1] <= NEWEST_SECONDS:
-                return sent_at < newest[0]
+                return sent_at <= newest[0] - 1.0  # one sender may write some dates with a fraction and some without
             del senders[key]
         elif len(senders) >= SENDERS_MAX:
             del senders[next(iter(senders))]

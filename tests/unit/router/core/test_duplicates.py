@@ -121,6 +121,11 @@ def test_every_message_behind_a_newer_one_is_marked_whatever_the_senders_clock(c
     assert marks == [False, False, False, True, True, True, False, False]
 
 
+def test_a_message_less_than_a_second_behind_is_not_marked() -> None:
+    window = DuplicateWindow()
+    assert [late(window, sent, 2) for sent in (1.9, 1.0, 0.5)] == [False, False, True]
+
+
 def test_a_repeated_message_counts_as_the_newest_and_a_late_one_as_seen() -> None:
     window = DuplicateWindow()
     assert not repeated(window, "a", "id", 0)
