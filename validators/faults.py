@@ -42,6 +42,7 @@ RULES: Final = (
     "xml_list",  # a list that would not survive a round trip through XML
     "xml_name",  # a name that is no XML name
     "xml_int",  # a whole number beyond 32 bits, which XML readers do not take
+    "xml_size",  # XML that would have more bytes than `expected`
     "left_out",  # a warning: what XML may hold and JSON has no place for
     "xml_text",  # a text with a character that XML 1.0 forbids
     "values",  # more values than a body may hold (`limits`)

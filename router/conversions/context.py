@@ -7,6 +7,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from router.conversions.room import Room
+
 Element = dict[str, Any]
 Way = tuple[str, ...]
 """The path to a field, as its names."""
@@ -33,6 +35,7 @@ class Context(Struct):
     sender: str
     recipient: str
     sent: str
+    room: Room
     lost: dict[str, None] = {}
     """The fields that the target does not have as they were."""
     filled: dict[str, None] = {}
@@ -41,11 +44,16 @@ class Context(Struct):
     """The element whose list the current rule walks."""
     names: dict[str, str] = {}
     """The values of a template's placeholders, made at first use."""
+    hashes: dict[int, blake2b] = {}
+    """The hash of the message's id, by digest length. A long id is hashed once, not for each note."""
 
     def derive_id(self, place: str, length: int) -> str:
         """Return letters and digits that depend only on the message's id and on `place`."""
-        digest = blake2b(f"{self.identifier}|{place}".encode("utf-8", "surrogatepass"), digest_size=length).digest()
-        return digest.translate(_LETTERS).decode("ascii")
+        if length not in self.hashes:
+            self.hashes[length] = blake2b(f"{self.identifier}|".encode("utf-8", "surrogatepass"), digest_size=length)
+        hashed = self.hashes[length].copy()
+        hashed.update(place.encode())
+        return hashed.digest().translate(_LETTERS).decode("ascii")
 
     def expand(self, template: str) -> str:
         """Replace the placeholders `{sender}`, `{recipient}`, `{name}` and `{stamp}` in a rule's text."""
@@ -80,6 +88,7 @@ class Context(Struct):
         patient = element.get("patientId") or element.get("idPat") or ""
         about = {"patientId": patient} if ".patient." in patient else {}
         owner = ".".join(patient.split(".")[:3]) if about else self.root.get("owner") or self.sender
+        self.room.take(len(owner) + len(patient))  # each note repeats them
         identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"
         notes.append({**about, "medicalNoteId": identifier, "freetext": text, "operator": {"role": "AUTRE"}})
         self.filled["medicalNote.medicalNoteId"] = self.filled["medicalNote.operator.role"] = None

@@ -4,7 +4,7 @@ Law: the same input gives the same bytes. A value that a conversion makes up dep
 Versions change one step at a time; the force changes at v3.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
 import orjson
@@ -14,11 +14,13 @@ from router.conversions import ids
 from router.conversions.context import MARK, Context, Element, Rule
 from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, limit_fields
 from router.conversions.refusals import NotConvertible, refusal
+from router.conversions.room import Room
 from router.conversions.rules import Compiler, Rules, SiteMaps, UseCaseRules
 from router.conversions.vehicles import Fleet, Gathered, gather, spread
 from router.conversions.whitelist import keep
 from validators import Pack
 from validators.model import Array, Object, Text
+from validators.xml import MAX_WRITTEN_BYTES
 
 HEALTH_PERIMETER: Final = "15-15"
 FIRE_PERIMETER: Final = "15-18"
@@ -93,7 +95,7 @@ class Conversion:
         fit = source.generation in (target.generation, ids.NARROW)
         self._ids_fit = headed - _UNCHECKED_IDS if fit else set()
 
-    def convert(self, text: bytes, fleet: Fleet | None = None) -> Converted:
+    def convert(self, text: bytes, fleet: Fleet | None = None, max_message_bytes: int = MAX_WRITTEN_BYTES) -> Converted:
         """Convert the JSON of a message that is valid at the source. `fleet` is what the last conversion for the same
         sender, recipient and case returned. Raises NotConvertible."""
         if self._changes_nothing:
@@ -107,23 +109,29 @@ class Conversion:
             raise self._refuse(root)
         body = message.pop(root)
         recipient = envelope["descriptor"]["explicitAddress"]["explicitAddressValue"]
-        context = Context(body, envelope["distributionID"], envelope["senderID"], recipient, envelope["dateTimeSent"])
+        identifier, room = envelope["distributionID"], Room(max_message_bytes)
+        context = Context(body, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], room)
         if root not in self._closed_header or not message.keys() <= HEADER.keys():
             KEEP_HEADER(message, context)
         if has_folded_ids := _JOINT in text:
             ids.unfold_all(body, context, self.source.generation == ids.NARROW, self._source_ids[root])
         use_cases, gathered = self._apply_steps(root, context, fleet, envelope["distributionKind"] == "Cancel")
-        for made, body in use_cases:
-            if made not in self._folding:
-                raise self._refuse(root)
-            if has_folded_ids or root not in self._ids_fit:
-                for rule in self._folding[made]:
-                    rule(body, context)
+        if any(made not in self._folding for made, _ in use_cases):
+            raise self._refuse(root)
+        folded = self._fold_ids(use_cases, context) if has_folded_ids or root not in self._ids_fit else use_cases
+        messages = _write_messages(envelope, message, folded, room)
         filled = tuple(context.filled)
         if self.target.is_fire:  # a medical note that an earlier step wrote has stayed behind
             filled = tuple(name for name in filled if not name.startswith("medicalNote."))
         kept, left_out = (gathered.fleet, gathered.left_out) if gathered else (None, "")
-        return Converted(_write_messages(envelope, message, use_cases), tuple(context.lost), kept, filled, left_out)
+        return Converted(messages, tuple(context.lost), kept, filled, left_out)
+
+    def _fold_ids(self, use_cases: list[tuple[str, Element]], context: Context) -> Iterator[tuple[str, Element]]:
+        """Fold the ids of each use case when its turn comes: a folded id is a copy, and the room may end before."""
+        for made, body in use_cases:
+            for rule in self._folding[made]:
+                rule(body, context)
+            yield made, body
 
     def _apply_steps(
         self, root: str, context: Context, fleet: Fleet | None, cancels: bool
@@ -154,7 +162,9 @@ class Conversion:
         return refusal("no_conversion", use_case=model, source=str(self.source), target=str(self.target))
 
 
-def _write_messages(envelope: Element, header: Element, use_cases: list[tuple[str, Element]]) -> tuple[bytes, ...]:
+def _write_messages(
+    envelope: Element, header: Element, use_cases: Iterable[tuple[str, Element]], room: Room
+) -> tuple[bytes, ...]:
     """Encode a whole message for each use case; all but the first get their own id. Raises NotConvertible."""
     identifier, written = envelope["distributionID"], []
     for number, (root, body) in enumerate(use_cases, 1):
@@ -167,6 +177,7 @@ def _write_messages(envelope: Element, header: Element, use_cases: list[tuple[st
             written.append(orjson.dumps(envelope))
         except orjson.JSONEncodeError:
             raise refusal("too_deep") from None
+        room.take(len(written[-1]))
     return tuple(written)
 
 

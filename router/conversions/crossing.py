@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from router.conversions.context import Context, Element, Rule, find_messages, get
 from router.conversions.refusals import refusal
+from router.conversions.room import Room
 from router.conversions.whitelist import Shape, keep
 
 
@@ -145,7 +146,7 @@ def limit_fields(root: str) -> tuple[Rule, ...]:
 def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
     """Reduce each error report in a valid message, and remove each case's `customMap`; return the message with the lost
     and the filled fields. Raises NotConvertible."""
-    envelope, context = orjson.loads(text), Context({}, "", "", "", "")
+    envelope, context = orjson.loads(text), Context({}, "", "", "", "", Room(0))
     messages = find_messages(envelope)
     for message in messages:
         case = message.get("createCase")

@@ -5,6 +5,7 @@ Law: folding needs no state, and `unfold(fold(id)) == id`. So an answer about a 
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from string import ascii_letters, digits
 from typing import Any, Final
 
 from router.conversions.context import Context, Element, Rule, Way
@@ -28,7 +29,7 @@ KINDS: Final[Mapping[str, str]] = {
     "idObs": "medicalNote.",
 }
 """The fields that hold an id, each with the word that its pattern requires."""
-_UNSAFE: Final = re.compile(r"[^A-Za-z0-9-]")
+_SAFE: Final = frozenset(f"{ascii_letters}{digits}-")
 _ESCAPED: Final = re.compile(r"_([0-9a-f]{1,5}|10[0-9a-f]{4})_")
 
 
@@ -73,7 +74,8 @@ def _limit_words(text: str, most: int) -> str:
 
 
 def _wrap(identifier: str, field: str) -> str:
-    return f"{WRAPPED}{KINDS[field]}x{_UNSAFE.sub(lambda found: f'_{ord(found[0]):x}_', identifier)}"
+    escapes = {ord(char): f"_{ord(char):x}_" for char in set(identifier) - _SAFE}
+    return f"{WRAPPED}{KINDS[field]}x{identifier.translate(escapes)}"
 
 
 def unfold_all(body: Element, context: Context, narrow: bool, ways: Iterable[Way]) -> None:

@@ -30,6 +30,12 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Le destinataire lit une autre version des modèles : un message y a un seul contenu, envoyez-les un par un.",
         "The recipient reads another version of the models: there a message has one content, send them one by one.",
     ),
+    "outputs_too_large": (
+        "Converti pour son destinataire, le message ferait plus de {limit} octets en tout : raccourcissez son en-tête "
+        "et ses identifiants, qui y sont répétés, ou listez moins de véhicules.",
+        "Converted for its recipient, the message would take more than {limit} bytes in all: shorten its header and "
+        "its ids, which are repeated there, or list fewer vehicles.",
+    ),
     "vehicles_too_large": (
         "Cette affaire a trop de véhicules pour être convertie : retirez de la liste ceux qui ont terminé.",
         "This case has too many vehicles to be converted: take those that have finished off the list.",

@@ -12,7 +12,7 @@ from router.conversions.to_xml import write_xml
 from router.core.clients import Client, Format
 from router.core.error_codes import cause, cause_of
 from validators import Pack
-from validators.xml import Unwritable
+from validators.xml import TooLong, Unwritable
 
 JSON_TYPE, XML_TYPE = "application/json", "application/xml"
 CONTENT_TYPE = {Format.JSON: JSON_TYPE, Format.XML: XML_TYPE}
@@ -38,11 +38,13 @@ def convert_format(text: bytes, wanted: Format, pack: Pack, max_bytes: int) -> t
     """Write the JSON of a valid message in the wanted format; return it with the fields that had to change. Raises
     NotConvertible."""
     try:
-        body, lost = (text, ()) if wanted is Format.JSON else write_xml(text, pack)
+        body, lost = (text, ()) if wanted is Format.JSON else write_xml(text, pack, max_bytes=max_bytes)
+        if len(body) > max_bytes:
+            raise TooLong(max_bytes)
+    except TooLong:
+        raise NotConvertible(cause("converted_too_large", limit=max_bytes)) from None
     except Unwritable as error:
         raise NotConvertible(cause_of(error.faults)) from None
-    if len(body) > max_bytes:
-        raise NotConvertible(cause("converted_too_large", limit=max_bytes))
     return body, lost
 
 

@@ -11,6 +11,7 @@ import orjson
 
 from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible, refusal
+from router.conversions.room import Room
 from router.conversions.vehicles import Fleet
 from router.core.decide import ERROR_KIND, refused_by_reader, refused_sharing, refused_size, refused_use_case
 from router.core.decisions import Convert, Refuse, Relay, Rules
@@ -57,12 +58,12 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
     other, facts = convert.other, convert.facts
     refused = None
     wanted = convert.reader.wire_format
-    bodies = []
+    bodies, room = [], Room(rules.max_message_bytes)
     # A conversion to the fire service's models reduces a message itself. Another force may also read the health models.
     is_leaving = must_reduce(convert.reading, convert.client, convert.reader)
     reduces = is_leaving and not (other.conversion.changes_perimeter and other.conversion.target.is_fire)
     try:
-        made = other.conversion.convert(convert.reading.text, fleet)
+        made = other.conversion.convert(convert.reading.text, fleet, rules.max_message_bytes)
         if made.fleet is not None and not fits(made.fleet, rules.max_message_bytes):
             raise refusal("vehicles_too_large")
         lost, filled = list(made.lost), made.filled
@@ -78,8 +79,9 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
                 refused = Code.UNROUTABLE_MESSAGE
                 raise NotConvertible(kept)
             body, changed = convert_format(text, wanted, other.pack, rules.max_message_bytes)
+            room.take(len(body))  # XML is longer than the JSON that the conversion has counted
             bodies.append(body)
-            lost += [field for field in changed if field not in lost]
+            lost += changed
             if (too_large := refused_size(body, convert.reader)) is not None:
                 refused = too_large[0]
                 raise NotConvertible(too_large[1])

@@ -2,6 +2,6 @@
 
 from validators.xml.form import XmlForm, XmlReading
 from validators.xml.paths import in_elements
-from validators.xml.writing import Unwritable
+from validators.xml.writing import MAX_WRITTEN_BYTES, TooLong, Unwritable
 
-__all__ = ["Unwritable", "XmlForm", "XmlReading", "in_elements"]
+__all__ = ["MAX_WRITTEN_BYTES", "TooLong", "Unwritable", "XmlForm", "XmlReading", "in_elements"]

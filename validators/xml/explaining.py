@@ -24,6 +24,8 @@ _LINK_TEXTS = frozenset(f"{{{XLINK}}}{name}" for name in ("role", "title", "labe
 """What EDXL-DE takes beside `xlink:type`."""
 
 _NONE = frozenset[str]()
+_NAMED_LEVELS = 8
+"""A path names so many levels of free content. Whole paths would make megabytes of warnings of a small message."""
 
 Way = str | tuple["Way", str, int | None]
 """The location of an element: a path, or (parent's location, field, index). It is formatted only for a fault."""
@@ -169,7 +171,7 @@ class _Walk:
         repeated, own = _repeated(names), element.tag[: -len(_local(element.tag))]
         for child, tag, name in zip(children, tags, names, strict=True):
             many = name in repeated or name in lists
-            where: Way = (way, name, len(out.get(name, ())) if many else None)
+            where: Way = (way, name, len(out.get(name, ())) if many else None) if level < _NAMED_LEVELS else way
             if tag != own + name:
                 self.warn(where, LEFT_OUT, "", "another namespace")
             if child.keys():

@@ -14,7 +14,7 @@ from validators.xml.explaining import explain
 from validators.xml.parsing import Parsed, parse
 from validators.xml.reading import Irregular, QuickReader
 from validators.xml.tables import Slot, Tables
-from validators.xml.writing import Unwritable, Writer
+from validators.xml.writing import MAX_WRITTEN_BYTES, Unwritable, Writer
 
 
 class XmlReading(msgspec.Struct, frozen=True):
@@ -57,18 +57,18 @@ class XmlForm:
         reading = self._read(parsed, slot, f"$.{slot.name}")
         return msgspec.structs.replace(reading, json=b'{"%s":%s}' % (slot.name.encode(), reading.json))
 
-    def write_message(self, body: bytes) -> bytes:
+    def write_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert a valid JSON message of this pack to XML. Raises Unwritable."""
-        return self._writer.write(self._root.name, parse_json(body)).encode()
+        return self._writer.write(self._root.name, parse_json(body), max_bytes)
 
-    def write_case(self, body: bytes) -> bytes:
+    def write_case(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert a bare use case, `{"<root>": {…}}`, to XML. Raises Unwritable."""
         value = parse_json(body)
         if not isinstance(value, dict) or len(value) != 1 or not value.keys() <= self._cases.keys():
             raise Unwritable("use_case", ", ".join(self._cases), "none")
         ((root, case),) = value.items()
         try:
-            return self._writer.write(root, case).encode()
+            return self._writer.write(root, case, max_bytes)
         except Unwritable as error:
             error.within(root)
             raise

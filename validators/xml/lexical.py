@@ -23,8 +23,6 @@ _MODEL_DATE_TIME_LENGTH: Final = len("2024-01-31T12:00:00+01:00")
 MAX_TOKEN_LENGTH: Final = 1023
 _LANGUAGE: Final = re.compile(r"[a-zA-Z]{1,8}(?:-[a-zA-Z0-9]{1,8})*").fullmatch
 _BOOLEANS: Final = {"true": True, "1": True, "false": False, "0": False}
-_ESCAPES: Final = {"&": "&amp;", "<": "&lt;", ">": "&gt;", "\r": "&#13;"}
-_SPECIAL: Final = re.compile(r"[&<>\r]")
 _UNPLAIN: Final = re.compile("[^\t\n -%'-;=?-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]").search
 _FORBIDDEN: Final = re.compile("[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]").search
 _NAME_START: Final = (
@@ -111,4 +109,4 @@ def escape(text: str) -> str | None:
         return text
     if _FORBIDDEN(text) is not None:
         return None
-    return _SPECIAL.sub(lambda found: _ESCAPES[found[0]], text)
+    return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace("\r", "&#13;")

@@ -18,6 +18,8 @@ from validators.xml.tables import XLINK, Class, Slot
 DECLARATION: Final = '<?xml version="1.0" encoding="UTF-8"?>\n'
 MAX_LEVELS: Final = 200
 """How deep an open object may be: XML readers, ours too, refuse 256 levels."""
+MAX_WRITTEN_BYTES: Final = 16 * 1024 * 1024
+"""The longest message that tools and pages write. A worker gives its own limit."""
 
 Leaf = Callable[[Any], str]
 Content = Callable[[Any, list[str]], None]
@@ -46,6 +48,13 @@ class Unwritable(Exception):
         self._way.append(step)
 
 
+class TooLong(Unwritable):
+    """A message whose XML would be longer than allowed."""
+
+    def __init__(self, max_bytes: int) -> None:
+        super().__init__("xml_size", str(max_bytes), "more")
+
+
 class Writer:
     """Writes documents whose root is one of the given slots."""
 
@@ -53,13 +62,16 @@ class Writer:
         self._made: dict[int, Content] = {}
         self._roots = {slot.name: self._entry(slot, None) for slot in slots}
 
-    def write(self, root: str, value: Any) -> str:
+    def write(self, root: str, value: Any, max_bytes: int) -> bytes:
         """Return the XML document for the root field `root`. Raises Unwritable."""
         _, start, end, _, _, content = self._roots[root]
         out = [DECLARATION, start]
         content(value, out)
         out.append(end)
-        return "".join(out)
+        # Measure first: the items of a list share their tags, so a few pieces may join into gigabytes.
+        if sum(map(len, out)) > max_bytes or len(written := "".join(out).encode()) > max_bytes:
+            raise TooLong(max_bytes)
+        return written
 
     def _entry(self, slot: Slot, around: str | None) -> Entry:
         if is_name(slot.element) is None:

@@ -9,6 +9,7 @@ import pytest
 from router.conversions.context import Context
 from router.conversions.convert import PERIMETERS, Converted, Side
 from router.conversions.refusals import NotConvertible
+from router.conversions.room import Room
 from router.conversions.vehicles import FLEET_MAX_BYTES
 from router.conversions.verbs import Field, Note, map_family
 from tests.unit.router.conversions.making import SAMU_A, SDIS, SENT, after, conversion, message_in, use_case_in, whole
@@ -26,7 +27,7 @@ def state(status: str, minute: int) -> dict[str, Any]:
 def test_a_vehicle_gets_a_type_that_the_recipients_models_know(known: Sequence[str] | None, becomes: str) -> None:
     """Models of one generation differ in it."""
     families = {"SMUR": ("SMUR", "VECTEUR_SANTE"), "": ("VECTEUR_SANTE",)}
-    element, context = {"vehicleType": "SMUR.VLM"}, Context({}, "", "", "", "", {})
+    element, context = {"vehicleType": "SMUR.VLM"}, Context({}, "", "", "", "", Room(0))
     field, note = Field(("vehicleType",), "vehicleType"), Note("Type", "name")
     map_family(field, families, None if known is None else frozenset(known), note)(element, context)
     assert element == {"vehicleType": becomes, "name": "Type : SMUR.VLM"} and list(context.lost) == ["vehicleType"]
