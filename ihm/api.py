@@ -124,7 +124,7 @@ def _cause(hub: Hub, party: Party, status: Status, answers: list[Message]) -> st
     is_refused = status.state not in (State.SENT, State.DELIVERED, State.ACKNOWLEDGED)
     for report in reversed(answers if is_refused else ()):
         # An id may be sent again: an earlier report is about other content. A second allows for two clocks.
-        if report.publisher == author and report.at > status.events[-1].at.timestamp() - 1:
+        if report.publisher == author and report.at > status.last.at.timestamp() - 1:
             body = hub.history.body(report, party.client.id)
             if body and (cause := cause_in(body, hub.parties.packs[party.vhost])):
                 return cause

@@ -9,12 +9,13 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch.api import Inbox
+from admin.watch.api import ClientDay, Inbox
+from admin.watch.daily import BY_BUDGET
 from router.broker.monitor import QueueDepth
 from router.core.clients import Client
 from router.core.overdue import Reason
 from router.core.version import Content
-from router.names import MESSAGE, SHARD_QUEUE_PREFIX
+from router.names import INFO, MESSAGE, SHARD_QUEUE_PREFIX
 from router.status.health import Health, HealthReport, Part, PartKind
 from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
@@ -31,6 +32,11 @@ BROKER, ALARM, MANAGEMENT = "broker", "alarm", "management"
 """The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be asked."""
 IS_BLOCKED, NOT_ACKNOWLEDGING = "blocked", "not_acknowledging"
 """The reasons for a call that are no reason of an overdue notice."""
+OVER_BUDGET, NOT_LISTENING = "over_budget", "not_listening"
+"""The reasons for a call about what a client sends."""
+OVER_BUDGET_SECONDS: Final = 60.0
+NOT_LISTENING_SECONDS: Final = 900.0
+"""Each of them lasts so long after its last event, as its alert does."""
 
 
 class Passing(StrEnum):
@@ -72,6 +78,18 @@ class Call(Struct, frozen=True):
     messages: int
     cases: int | None
     overdue: int | None
+
+
+class SenderCall(Struct, frozen=True):
+    """A client that is beyond its budget, or has stopped listening. `count` is of the last day: its messages that were
+    refused for the budget, or the reports that it did not get. The last one was at `last_at`, in epoch seconds."""
+
+    client: str
+    phone: str
+    is_test: bool
+    reason: str
+    count: int
+    last_at: float
 
 
 def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> tuple[Passing, list[Cause]]:
@@ -168,6 +186,24 @@ def find_calls(content: Content, broker: BrokerView, inboxes: Iterable[Inbox] | 
         if (call := _call(client, places, is_watched=known is not None)) is not None:
             calls.append(call)
     return sorted(calls, key=lambda call: (call.is_test, -(call.cases or 0), -call.messages, -(call.since or 0)))
+
+
+def find_sender_calls(
+    content: Content, broker: BrokerView, days: Mapping[str, ClientDay], now: float
+) -> list[SenderCall]:
+    """Return the clients that are beyond their budget now, or have stopped listening, the one with the most first."""
+    # Reports lie where the client's route leads, so any vhost counts.
+    emptied = {queue.name for queue in broker.queues} - {queue.name for queue in broker.queues if queue.messages}
+    calls = []
+    for client in content.clients:
+        if (day := days.get(client.id)) is None:
+            continue
+        who = client.id, client.phone, client.test
+        if (at := day.over_budget_at) and now - at < OVER_BUDGET_SECONDS:
+            calls.append(SenderCall(*who, OVER_BUDGET, day.refused.get(BY_BUDGET, 0), at))
+        if (at := day.not_listening_at) and now - at < NOT_LISTENING_SECONDS and client.inbox(INFO) not in emptied:
+            calls.append(SenderCall(*who, NOT_LISTENING, day.unreported, at))
+    return sorted(calls, key=lambda call: -call.count)
 
 
 class _Place(Struct, frozen=True):

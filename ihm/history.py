@@ -351,7 +351,7 @@ def _with_id(event: MessageEvent) -> MessageEvent:
 
 def _heard(status: Status) -> tuple[object, ...]:
     """Return the columns that events fill."""
-    subject, last = status.subject, status.events[-1]
+    subject, last = status.subject, status.last
     sender = subject.sender or subject.client  # the hub may not have read the envelope
     return (
         *(sender, subject.recipient, subject.kind, subject.use_case, subject.case_id, subject.references),

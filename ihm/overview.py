@@ -13,7 +13,7 @@ from msgspec import Struct
 from admin.health import fetch_health
 from admin.watch.api import ClientDay, EventsError, Minute, Totals, WatchClient
 from admin.watch.presence import find_connected
-from ihm.causes import BROKER, BrokerView, Call, Cause, Passing, find_calls, find_causes
+from ihm.causes import BROKER, BrokerView, Call, Cause, Passing, SenderCall, find_calls, find_causes, find_sender_calls
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
 from router.core.version import Content
@@ -54,6 +54,8 @@ class Figures(Struct, frozen=True):
     passing: Passing
     causes: list[Cause]
     calls: list[Call] | None
+    sender_calls: list[SenderCall]
+    unreported: int | None
     overdue: int | None
     parked: int | None
     last_forwarded_at: float | None
@@ -104,6 +106,8 @@ class Overview:
             passing,
             causes,
             calls,
+            find_sender_calls(content, broker, days, time.time()),
+            sum(day.unreported for day in days.values()) if summary else None,
             None if inboxes is None else sum(each.overdue for each in inboxes if each.client in acknowledging),
             sum(queue.messages for queue in broker.queues if queue.name == PARKED) if is_known else None,
             summary.last_forwarded_at if summary else None,

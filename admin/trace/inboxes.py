@@ -31,12 +31,10 @@ def with_inboxes(messages: Iterable[Message], api: Management, now: datetime) ->
             return False
 
     def read(message: Message) -> bool:
-        last, vhost = message.stages[-1], message.inbox_vhost or message.vhost
-        return (
-            message.state == IN_INBOX
-            and now - last.at > FIGURES_OLD
-            and is_empty(vhost, last.queue)
-            and is_empty(vhost, DEAD_INBOX)
-        )
+        if message.state != IN_INBOX:
+            return False
+        last = next(stage for stage in reversed(message.stages) if stage.queue)  # a recorded notice has none
+        vhost = message.inbox_vhost or message.vhost
+        return now - last.at > FIGURES_OLD and is_empty(vhost, last.queue) and is_empty(vhost, DEAD_INBOX)
 
     return [msgspec.structs.replace(each, state=DRAINED) if read(each) else each for each in messages]

@@ -11,7 +11,7 @@ from admin.trace.files import LocalLogs
 from admin.trace.inboxes import with_inboxes
 from admin.trace.story import Message, describe_messages, find_related_events
 from admin.watch.api import IDS_MAX, OVERDUE, EventsError, Query, WatchClient
-from admin.watch.state import STATE_AFTER, State
+from admin.watch.state import STATE_AFTER, State, statuses
 from router.broker.management import monitor_api
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
@@ -25,6 +25,7 @@ NOT_IN_WATCH: Final = "`hubex watch` has no event of it in the last 24 hours"
 _BY_STATE: Final[dict[str, dict[str, Any]]] = {
     **{state: {"outcome": action} for action, state in STATE_AFTER.items()},
     State.ACKNOWLEDGED: {"outcome": Action.FORWARDED},
+    Action.UNREPORTED: {"outcome": Action.UNREPORTED},
     **{state: {"state": str(state)} for state in (OVERDUE, State.FAILED)},
 }
 """The filter by which the watch finds the messages that may be in a state."""
@@ -40,14 +41,15 @@ def by_id(settings: Config, identifier: str, tell: Callable[[str], None], log: P
 def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Message], str]:
     """Return the messages that match the query's filters, oldest first, and a warning if there are more.
 
-    `state` is a `State`, `OVERDUE`, or "" for any. Raises EventsError."""
+    `state` is a `State`, `OVERDUE`, "unreported" for those with a recorded report, or "" for any.
+    Raises EventsError."""
     watch = WatchClient(settings.watch)
     events = [each.event for each in watch.events(replace(query, **_BY_STATE.get(state, {}))).events]
     ids = {event.distribution_id for event in events} - {""}
     # Ask again by id, because answers go the other way. A message that the hub could not read may have none.
     found = describe_messages(watch.find(ids))
     nameless = [describe_messages([event])[0] for event in events if not event.distribution_id and event.outcome]
-    wanted = State.DELIVERED if state == OVERDUE else state
+    wanted = {OVERDUE: State.DELIVERED, Action.UNREPORTED: ""}.get(state, state)
     messages = [message for message in found if message.distribution_id in ids] + nameless
     messages = [message for message in messages if wanted in ("", message.outcome)]
     if "state" in _BY_STATE.get(state, {}):
@@ -69,14 +71,19 @@ def find_events(
         return find_related_events(LocalLogs(log.absolute(), tell).find, identifier)
     target = settings.log.target
     try:
-        if events := find_related_events(WatchClient(settings.watch).find, identifier):
-            return events
+        events = find_related_events(WatchClient(settings.watch).find, identifier)
     except EventsError as error:
         if target == STDOUT_TARGET:
             raise EventsError(f"{error}, and the log goes to standard output: use --log FILE") from None
         tell(f"this machine only: {error}")
     else:
-        if target == STDOUT_TARGET or not Path(target).exists():
+        has_log = target != STDOUT_TARGET and Path(target).exists()
+        if has_log and any(status.state is State.SENT for status in statuses(events)):
+            # A killed worker may have written a record to its log, but not to the watch (docs/operation.md#events).
+            return events + find_related_events(LocalLogs(Path(target), tell).find, identifier)
+        if events:
+            return events
+        if not has_log:
             tell(NOT_IN_WATCH)
             return []
         tell(f"this machine only: {NOT_IN_WATCH}")

@@ -10,10 +10,18 @@ from msgspec import Struct
 from admin.watch.state import State, Status, statuses
 from client.messages import printable
 from router import names
+from router.core.delivery import Untold
 from router.core.message_ids import ERROR_STEP, redact
 from router.observe.events import Action, MessageEvent
 
 IN_INBOX: Final = "in inbox, nothing has shown that it was read"
+WHY_UNTOLD: Final[dict[str, str]] = {
+    Untold.INBOX_FULL: "its info inbox was full",
+    Untold.READS_NO_REPORTS: "it reads no reports",
+    Untold.NO_INBOX: "its info inbox was missing",
+    Untold.INBOX_SILENT: "the broker did not store the report",
+    Untold.NOBODY: "nobody can be told, and parking was full",
+}
 
 
 class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -35,7 +43,9 @@ class Message(Struct, frozen=True, kw_only=True, omit_defaults=True):
     state: str
     outcome: State
     cause: str = ""
-    """Why it was refused: French, then English after " / "."""
+    """Why it was refused, or what a recorded report says: French, then English after " / "."""
+    unreported: str = ""
+    """Who did not get the last error report about it, and why."""
     vhost: str = ""
     inbox_vhost: str = ""
     """Its recipient's, if that is another one."""
@@ -76,12 +86,15 @@ def describe_messages(events: Iterable[MessageEvent]) -> list[Message]:
 
 
 def describe(status: Status) -> Message:
-    subject = status.subject
+    subject, last = status.subject, status.last
+    since_last = (*status.events[status.events.index(last) :], status.answer or last)
+    recorded = next((event for event in reversed(since_last) if event.unreported), None)
     return Message(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
         outcome=status.state,
-        cause=status.events[-1].cause if status.state in (State.REFUSED, State.PARKED) else "",
+        cause=(recorded or last).cause if recorded or status.state in (State.REFUSED, State.PARKED) else "",
+        unreported=_untold(recorded) if recorded else "",
         vhost=subject.vhost,
         inbox_vhost=subject.inbox_vhost,
         sender=subject.sender,
@@ -97,7 +110,7 @@ def describe(status: Status) -> Message:
 
 
 def _state_text(status: Status) -> str:
-    last = status.events[-1]
+    last = status.last
     if status.answer is not None:
         return f"delivered and {_answered(status.answer)} ({status.answer.distribution_id})"
     if last.dead_in:
@@ -111,7 +124,13 @@ def _state_text(status: Status) -> str:
         State.PARKED: f"parked ({last.reason})",
         State.DISCARDED: f"discarded ({last.reason})",
         State.EXPIRED: "expired while it was parked",
-    }.get(status.state, last.action)
+    }.get(status.state, "overdue, and nothing else is known" if last.unreported else last.action)
+
+
+def _untold(event: MessageEvent) -> str:
+    what = {Action.UNREPORTED: " that it is overdue", Action.FORWARDED: " what was left out"}.get(event.action, "")
+    code = f" ({event.status_code})" if event.status_code else ""
+    return f"{event.unreported_to} was not told{what}{code}: {WHY_UNTOLD.get(event.unreported, event.unreported)}"
 
 
 def _answered(answer: MessageEvent) -> str:
@@ -135,6 +154,7 @@ _BECAME: Final = {
     "parked": "parked",
     "discarded": "discarded",
     "expired": "expired",
+    "unreported": "overdue, sender not told",
 }
 
 
@@ -179,7 +199,9 @@ def _how(event: MessageEvent) -> str:
     marks = [f"{label} {text}" for label, text in changes if text]
     says = ("says refused" if event.ack_refused else "", f"says {event.ack_step}" if event.ack_step else "")
     marked = ("marked possible duplicate" if event.possible_duplicate else "",)
-    return ", ".join(filter(None, (" ".join(filter(None, said)), *marks, *says, *marked)))
+    recorded = f"report only recorded ({event.unreported})" if event.unreported else ""
+    budget = "beyond its client's budget" if event.over_budget else ""
+    return ", ".join(filter(None, (" ".join(filter(None, said)), budget, *marks, *says, *marked, recorded)))
 
 
 # ---- as text for people --------------------------------------------------------------------------
@@ -202,7 +224,7 @@ def message_text(message: Message) -> str:
         ("about", message.about),
     )
     known = "  ".join(f"{name} {printable(value)}".strip() for name, value in facts if value)
-    cause = _indented(message.cause.partition(" / ")[2])
+    cause = [*_indented(message.cause.partition(" / ")[2]), *_indented(message.unreported)]
     return "\n".join([heading, *cause, f"  {known}", *(f"  {stage_text(each)}" for each in message.stages)])
 
 
@@ -210,7 +232,8 @@ def list_text(message: Message) -> str:
     """Format a message for a list: its time and id, then its parties and state. Only a long id exceeds 80 columns."""
     state = message.state.partition(" (")[0]
     about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
-    return "\n".join([f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}", *_indented(about)])
+    heading = f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}"
+    return "\n".join([heading, *_indented(about), *_indented(message.unreported)])
 
 
 def _indented(text: str) -> list[str]:

@@ -42,7 +42,7 @@ class Query(
     - `after`: the events after this number, oldest first. The answer waits up to `wait` seconds for one.
     - Otherwise the newest first, filtered by `sender` (or publisher), `recipient`, `client` (either side), `use_case`,
       `outcome` (an action), `since` and `until` (seconds ago) and `before` (a number). A party is given by its id, or
-      by its name as the pages show it ("SDIS 50").
+      by its name as the pages show it ("SDIS 50"). The outcome `unreported` finds every recorded report.
     - `state`, with the filters of parties, use case and time: every event of the newest 500 messages in this state.
     """
 
@@ -104,7 +104,9 @@ class ClientDay(Struct, frozen=True):
     """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in which the watch knew.
 
     `sent` and `received` count deliveries, without acknowledgements and error reports. `refused` counts what it sent,
-    by cause. The percentiles are of the times that it took for its `acknowledged` messages."""
+    by cause. The percentiles are of the times that it took for its `acknowledged` messages. `unreported` counts the
+    reports that it did not get. The last two say when it was last refused for its budget, and when a report last found
+    its `info` inbox full, in epoch seconds."""
 
     client: str
     connected_seconds: float
@@ -115,6 +117,9 @@ class ClientDay(Struct, frozen=True):
     acknowledged: int
     median_seconds: float | None
     p95_seconds: float | None
+    unreported: int = 0
+    over_budget_at: float | None = None
+    not_listening_at: float | None = None
 
 
 class Minute(Struct, frozen=True, array_like=True):

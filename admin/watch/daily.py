@@ -13,6 +13,7 @@ from typing import Final
 
 from admin.watch.api import ClientDay, Minute
 from router import names
+from router.core.delivery import Untold
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 
@@ -22,12 +23,14 @@ STEP: Final = 1.1
 """Times to acknowledge are counted in buckets that grow by this factor, so a percentile is within 5 %."""
 SHORTEST_SECONDS: Final = 0.001
 BY_POLICY: Final = "policy"
-"""The cause of a refusal by the sharing policy. Any other cause is the code of the error report."""
+BY_BUDGET: Final = "budget"
+"""The causes of a refusal by the sharing policy and by the budget. Any other is the code of the error report."""
 
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS day (client, name, label, count, PRIMARY KEY (client, name, label)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS minute (at PRIMARY KEY, forwarded, refused, last_forwarded_at) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS latest (client, name, at, PRIMARY KEY (client, name)) WITHOUT ROWID;
 """
 """`day` is the sum of all rows of `slot`. Counts are integers, so that it returns to exactly 0."""
 _ADD: Final = "ON CONFLICT DO UPDATE SET count = count + excluded.count"
@@ -35,9 +38,10 @@ _ADD_MINUTE: Final = """
 INSERT INTO minute VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET forwarded = forwarded + excluded.forwarded,
     refused = refused + excluded.refused, last_forwarded_at = max(last_forwarded_at, excluded.last_forwarded_at)
 """
+_SET_LATEST: Final = "INSERT INTO latest VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET at = max(at, excluded.at)"
 _SUBTRACT: Final = f"INSERT INTO day SELECT client, name, label, -count FROM slot WHERE at < ? {_ADD}"  # noqa: S608
-_SENT, _RECEIVED, _REFUSED, _WAITED, _CONNECTED, _OBSERVED = (
-    "sent", "received", "refused", "waited", "connected_ms", "observed_ms",
+_SENT, _RECEIVED, _REFUSED, _UNREPORTED, _WAITED, _CONNECTED, _OBSERVED = (
+    "sent", "received", "refused", "unreported", "waited", "connected_ms", "observed_ms",
 )  # fmt: skip
 
 _Key = tuple[int, str, str, str]
@@ -50,16 +54,23 @@ class Daily:
         self._database = database
 
     def count_events(self, events: Iterable[MessageEvent]) -> None:
-        """Count deliveries and refusals. The caller gives each event once."""
+        """Count deliveries, refusals and recorded reports. The caller gives each event once."""
         counts, minutes = Counter[_Key](), defaultdict[int, list[float]](lambda: [0, 0, 0.0])
+        latest: dict[tuple[str, str], float] = {}
         for event in events:
+            if event.unreported:
+                at = latest[event.unreported_to, event.unreported] = event.at.timestamp()
+                counts[_slot(at), event.unreported_to, _UNREPORTED, ""] += 1
             if event.action not in (Action.FORWARDED, Action.REFUSED):
                 continue
             at = event.at.timestamp()
             minute = minutes[int(at // 60) * 60]
             if event.action == Action.REFUSED:
                 minute[1] += 1
-                counts[_slot(at), event.client, _REFUSED, BY_POLICY if event.rule else str(event.status_code)] += 1
+                cause = BY_BUDGET if event.over_budget else BY_POLICY if event.rule else str(event.status_code)
+                counts[_slot(at), event.client, _REFUSED, cause] += 1
+                if event.over_budget:
+                    latest[event.client, BY_BUDGET] = at
                 continue
             minute[0] += 1
             minute[2] = max(minute[2], at)
@@ -68,6 +79,7 @@ class Daily:
                 counts[_slot(at), names.reader_of(event.queue), _RECEIVED, ""] += 1
         self._add(counts)
         self._database.executemany(_ADD_MINUTE, [(at, *figures) for at, figures in minutes.items()])
+        self._database.executemany(_SET_LATEST, [(*key, at) for key, at in latest.items()])
 
     def count_acknowledgement(self, client: str, at: float, waited_seconds: float) -> None:
         bucket = round(math.log(max(waited_seconds, SHORTEST_SECONDS), STEP))
@@ -90,12 +102,14 @@ class Daily:
             self._database.execute("DELETE FROM slot WHERE at < ?", (first,))
             self._database.execute("DELETE FROM day WHERE count = 0")
         self._database.execute("DELETE FROM minute WHERE at < ?", (first,))
+        self._database.execute("DELETE FROM latest WHERE at < ?", (first,))
 
     def clients(self, ids: Iterable[str]) -> list[ClientDay]:
         """Return the figures of these clients, in their order."""
         counts = defaultdict[tuple[str, str], dict[str, int]](dict)
         for client, name, label, count in self._database.execute("SELECT * FROM day"):
             counts[client, name][label] = count
+        latest = {(client, name): at for client, name, at in self._database.execute("SELECT * FROM latest")}
         return [
             ClientDay(
                 client,
@@ -107,6 +121,9 @@ class Daily:
                 acknowledged=sum(counts[client, _WAITED].values()),
                 median_seconds=_percentile_seconds(counts[client, _WAITED], 50),
                 p95_seconds=_percentile_seconds(counts[client, _WAITED], 95),
+                unreported=counts[client, _UNREPORTED].get("", 0),
+                over_budget_at=latest.get((client, BY_BUDGET)),
+                not_listening_at=latest.get((client, Untold.INBOX_FULL)),
             )
             for client in ids
         ]

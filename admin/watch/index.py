@@ -42,6 +42,9 @@ for a thousand events. One for each slice of 2^14 events stays small, and costs 
 _IS_RARE: Final = "stage NOT IN ('received', 'forwarded')"
 _RARE_INDEX: Final = f"CREATE INDEX IF NOT EXISTS event_rare ON event (stage, number) WHERE {_IS_RARE};"
 """Finds a day's few refusals without reading all its events."""
+_IS_UNREPORTED: Final = """instr(CAST(line AS TEXT), '"hubex.unreported":')"""
+_UNREPORTED_INDEX: Final = f"CREATE INDEX IF NOT EXISTS event_unreported ON event (number) WHERE {_IS_UNREPORTED};"
+"""The same for recorded reports, which go with any action."""
 _COUNTED: Final = "INSERT INTO total VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count"
 _WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
 _LAST, _SINCE, _EARLY, _LATENCY = "last", "since", "early", "latency"
@@ -58,7 +61,7 @@ class Index:
         """Create the missing tables. Raises sqlite3.Error.
 
         Numbers start at the time in microseconds, so those of a new file exceed any that a reader still holds."""
-        self._database.executescript(_SCHEMA + _RARE_INDEX)
+        self._database.executescript(_SCHEMA + _RARE_INDEX + _UNREPORTED_INDEX)
         with Transaction(self._database) as database:
             database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_SINCE, now))
             database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_LAST, int(now * 1e6)))
@@ -152,6 +155,8 @@ class Index:
         bounds["before"] = min(query.before, self._first_since(now - query.until) if query.until else last + 1)
         is_rare = query.outcome not in ("", Action.RECEIVED, Action.FORWARDED)
         stage = f"stage = :outcome AND {_IS_RARE}" if is_rare else ":outcome IN ('', stage)"
+        if query.outcome == Action.UNREPORTED:
+            stage = _IS_UNREPORTED
         rows = self._database.execute(
             f"""SELECT number, line FROM event WHERE number >= :first AND number < :before AND {stage}
             AND {named_as("sender", "sender", "client")} AND {named_as("recipient", "recipient")}

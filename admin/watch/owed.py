@@ -90,14 +90,16 @@ class OwedMessages:
         sent = [each for each in status.events if (each.at, each.action) == (status.delivered_at, Action.FORWARDED)][0]
         key, at = (sent.distribution_id, sent.client, sent.recipient), status.delivered_at.timestamp()
         # One that has expired or was rejected takes no place in the inbox, which may hold an older one instead.
-        has_died = status.state is not State.DELIVERED and bool(status.events[-1].dead_in)
+        has_died = status.state is not State.DELIVERED and bool(status.last.dead_in)
         places = sent.vhost, sent.inbox_vhost or sent.vhost, "" if has_died else sent.queue
         expires_at = at + sent.life_ms / 1000 if sent.life_ms else None
         self._database.execute(
             "DELETE FROM owed WHERE id = ? AND client = ? AND recipient = ? AND delivered_at != ? AND noticed IS NULL",
             (*key, at),
         )
-        look_at = at + 1.0 if status.state is State.DELIVERED else None
+        # A sender that did not get the recipient's error report knows nothing yet.
+        is_owed = status.state is State.DELIVERED or (status.answer is not None and status.answer.unreported)
+        look_at = at + 1.0 if is_owed else None
         self._database.execute(_WAITS, (*key, sent.sender, sent.use_case, *places, at, expires_at, look_at))
 
     def due(self, now: float, most: int) -> list[Owed]:
@@ -114,9 +116,11 @@ class OwedMessages:
         """Return whether the client that reads the message's inbox has answered, although its state does not say so.
 
         The answer may wait for room in the sender's inbox, or be the report of the partner hub about its own client.
+        A report that was only recorded does not count.
         """
         return any(
             is_accepted_answer(event)
+            and not event.unreported
             and event.client == reader
             and event.sender in (message.recipient, reader)
             and event.recipient in (message.sender, message.client)

@@ -30,7 +30,7 @@ class State(StrEnum):
     RETRIED = "retried"
     PARKED = "parked"
     REFUSED = "refused"
-    """Its sender got an error report, unless it reads none."""
+    """Its sender got an error report, unless that was recorded."""
     EXPIRED = "expired"
     DISCARDED = "discarded"
     UNKNOWN = "unknown"
@@ -55,6 +55,8 @@ class Status(Struct, frozen=True):
     state: State
     events: tuple[MessageEvent, ...]
     """Its own events, oldest first, each once."""
+    last: MessageEvent
+    """Its last step. A recorded overdue notice is none."""
     subject: MessageEvent
     """The event that describes it best. Those of parked and dead messages may lack fields."""
     answer: MessageEvent | None
@@ -81,8 +83,8 @@ def statuses(events: Iterable[MessageEvent]) -> list[Status]:
 
 
 def is_answer(event: MessageEvent) -> bool:
-    """Return whether an event says that an acknowledgement or an error report reached an inbox, or was recorded for
-    a client that reads no reports."""
+    """Return whether an event says that an acknowledgement or an error report reached an inbox, or was only recorded.
+    In that case the recipient has answered, but the sender does not know it."""
     return bool(event.references) and (event.action == Action.FORWARDED or event.reason == REASON_READS_NO_REPORTS)
 
 
@@ -94,7 +96,7 @@ def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], 
 
 
 def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
-    last = own[-1]
+    last = next((event for event in reversed(own) if event.action != Action.UNREPORTED), own[-1])
     subject = max(own, key=lambda event: (bool(event.recipient), bool(event.inbox_vhost), bool(event.use_case)))
     answers = [answer for answer in answers if _is_from_recipient(answer, subject)]
     delivered_at = _delivered_at(own, answers)
@@ -106,8 +108,8 @@ def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
     if answers and (last.action in (Action.RECEIVED, Action.FORWARDED) or last.dead_in):
         answer = next(filter(_is_refusal, answers), answers[0])
         state = State.FAILED if _is_refusal(answer) else State.ACKNOWLEDGED
-        return Status(state, tuple(own), subject, answer, delivered_at)
-    return Status(STATE_AFTER.get(last.action, State.UNKNOWN), tuple(own), subject, None, delivered_at)
+        return Status(state, tuple(own), last, subject, answer, delivered_at)
+    return Status(STATE_AFTER.get(last.action, State.UNKNOWN), tuple(own), last, subject, None, delivered_at)
 
 
 def _delivered_at(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> datetime | None:

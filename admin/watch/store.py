@@ -122,7 +122,7 @@ class Store:
         reader = self.unanswered.note(status)
         subject, sent_at = status.subject, status.delivered_at.timestamp()
         key, vhost = (subject.distribution_id, subject.client, subject.recipient), subject.inbox_vhost or subject.vhost
-        ended_at = (status.answer or status.events[-1]).at.timestamp()
+        ended_at = (status.answer or status.last).at.timestamp()
         query = "SELECT state FROM delivery WHERE id = ? AND client = ? AND recipient = ?"
         before = self._database.execute(query, key).fetchone()
         self._database.execute(

@@ -50,12 +50,16 @@ const percent = (share) => new Intl.NumberFormat(locale(), { style: "percent", m
 export function clientDays(clients, search) {
   const cell = (name, content, kind = "") => html`<td class=${kind} data-name=${text(name)}><div>${content}</div></td>`;
   const refusal = ([cause, count]) => html`<p><b class="bad">${number(count)}</b> × ${text(`refusal ${cause}`).replace(/^refusal /, "")}</p>`;
+  const refusals = ({ refused, unreported }) => {
+    const all = [...Object.entries(refused).sort((one, other) => other[1] - one[1]), ...(unreported ? [["unreported", unreported]] : [])];
+    return all.length ? all.map(refusal) : "–";
+  };
   const row = ({ id, phone, is_connected: isConnected, day }) => html`<tr>
     <th scope="row"><button class="plain" title=${id} @click=${() => search({ id, since: 86400 })}>${short(id)}</button> <span class="quiet">${phone}</span></th>
     ${cell("now", isConnected === null ? "?" : html`<span class=${isConnected ? "good" : "quiet"}>${text(isConnected ? "isConnected" : "isAbsent")}</span>`)}
     ${cell("connectedTime", day?.observed_seconds ? `${span(day.connected_seconds)} / ${span(day.observed_seconds)} (${percent(day.connected_seconds / day.observed_seconds)})` : "?")}
     ${cell("sentOnes", day ? number(day.sent) : "?", "number")}${cell("received", day ? number(day.received) : "?", "number")}
-    ${cell("refusals", !day ? "?" : Object.keys(day.refused).length ? Object.entries(day.refused).sort((one, other) => other[1] - one[1]).map(refusal) : "–")}
+    ${cell("refusals", day ? refusals(day) : "?")}
     ${cell("timeToAcknowledge", !day ? "?" : day.acknowledged ? `${waited(day.median_seconds)} / ${waited(day.p95_seconds)}` : "–")}</tr>`;
   const sorted = clients.toSorted((one, other) => short(one.id).localeCompare(short(other.id), locale(), { numeric: true }));
   const heads = ["client", "now", "connectedTime", "#sentOnes", "#received", "refusals", "timeToAcknowledge"];

@@ -7,7 +7,7 @@ import { exact, short, sign } from "./names.js";
 import { text } from "./texts.js";
 
 const ROWS = 10, MOST_EVENTS = 1000;
-const STATES = ["overdue", "refused", "parked", "failed", "retried", "expired", "discarded", "delivered", "acknowledged"];
+const STATES = ["overdue", "refused", "parked", "unreported", "failed", "retried", "expired", "discarded", "delivered", "acknowledged"];
 const PERIODS = [["600", "minutes"], ["3600", "hour"], ["21600", "sixHours"], ["86400", "day"]];
 
 /** Draws the search into an element, and runs that of the address. Returns a function that runs another one. */
@@ -35,9 +35,10 @@ export function searching(section) {
   const row = (message) => html`<tr>
       <td>${exact(message.stages[0]?.at)}</td>
       <td><button class="plain" aria-expanded=${open === message} @click=${() => { open = open === message ? null : message; draw(); }}>${short(message.sender ?? message.client ?? "?")} → ${short(message.recipient ?? "?")}</button></td>
-      <td>${message.use_case}</td><td class=${message.outcome}>${sign(message.outcome)} ${text(message.outcome)}</td></tr>
+      <td>${message.use_case}</td><td class=${message.outcome}>${sign(message.outcome)} ${text(message.outcome)}${message.unreported ? html`<br><b class="bad">${text("unreported")}</b>` : ""}</td></tr>
     ${open === message ? html`<tr><td colspan="4"><p class="code">${message.distribution_id}</p><p class="quiet">${said(message.state)}</p>
         ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
+        ${message.unreported ? html`<p class="bad">${said(message.unreported)}</p>` : ""}
         ${message.stages.map((stage) => html`<p>${exact(stage.at)} ${said(stage.what)} ${said(stage.detail)} <span class="quiet code">${stage.queue ?? ""} ${stage.replica ?? ""}</span></p>`)}
         ${message.command ? html`<p>${text("command")} <code>${message.command}</code> <button class="plain" @click=${() => navigator.clipboard.writeText(message.command)}>${text("copy")}</button></p>` : ""}
       </td></tr>` : ""}`;

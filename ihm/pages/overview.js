@@ -51,7 +51,7 @@ function firstScreen(figures, isFresh, search) {
       ${causes.length ? html`<ul id="causes">${causes.map(cause)}</ul>` : ""}
       <p class="quiet">${lastOne}${text("updated")}${new Intl.DateTimeFormat(locale(), { timeStyle: "medium" }).format(1000 * at)}</p>
     </section>
-    <section id="calls"><h2>${text("toCall")}</h2>${calls(figures)}</section>
+    <section id="calls"><h2>${text("toCall")}</h2>${calls(figures)}${senderCalls(figures, search)}</section>
     ${wrong(figures, search)}
     ${figures.minutes ? charts(figures.minutes, at) : ""}`;
 }
@@ -69,34 +69,49 @@ function cause({ kind, health, names, details }) {
 function calls({ calls: all, causes, at }) {
   if (!all) return html`<p>${text(causes.some((each) => each.kind === "broker") ? "allCutOff" : "callsUnknown")}</p>`;
   const rows = all.filter((call) => !isIdle(call)).map((call) => callRow(call, at)), idle = all.filter(isIdle);
-  return html`${rows.length ? html`<ul>${rows.slice(0, CALLS_SHOWN)}</ul>` : html`<p class="good">${text("nobodyToCall")}</p>`}
-    ${rows.length > CALLS_SHOWN ? html`<details><summary>${counted(rows.length - CALLS_SHOWN, "moreCalls")}</summary><ul>${rows.slice(CALLS_SHOWN)}</ul></details>` : ""}
+  return html`${rows.length ? list(rows) : html`<p class="good">${text("nobodyToCall")}</p>`}
     ${idle.length ? html`<p class="quiet">${text("idleTests")}${some(idle.map((call) => short(call.client)), NAMES_SHOWN).join(", ")}</p>` : ""}`;
 }
 
 /** Returns "2 dossiers". The text has its singular, "|", and its plural. */
 const counted = (count, name) => `${number(count)}\u00a0${text(name).split("|")[new Intl.PluralRules(locale()).select(count) === "one" ? 0 : 1]}`;
 
+/** Returns the rows of the clients that are beyond their budget or have stopped listening. */
+function senderCalls({ sender_calls: all, at }, search) {
+  const row = (call) => html`<li class="late">
+    <p>${who(call, "warn")}<br>${text("lastTime")} ${hour(call.last_at)} (${text("ago").replace("{}", span(Math.max(0, at - call.last_at)))})</p>
+    <div><button class="plain" @click=${() => search({ id: call.client, state: call.reason === "over_budget" ? "refused" : "unreported", since: 86400 })}>
+      <b>${counted(call.count, `sent ${call.reason}`)}</b></button><p class="quiet">${text(`advice ${call.reason}`)}</p></div>
+    ${phoneOf(call)}</li>`;
+  return all.length ? html`<div id="senders">${list(all.map(row))}</div>` : "";
+}
+
+const list = (rows) => html`<ul>${rows.slice(0, CALLS_SHOWN)}</ul>
+  ${rows.length > CALLS_SHOWN ? html`<details><summary>${counted(rows.length - CALLS_SHOWN, "moreCalls")}</summary><ul>${rows.slice(CALLS_SHOWN)}</ul></details>` : ""}`;
+const who = (call, colour) => html`<b title=${call.client}>${short(call.client)}</b> <b class=${colour}>${text(`call ${call.reason}`)}</b>
+  ${call.is_test ? html`<span class="quiet">(${text("testClient")})</span>` : ""}`;
+const phoneOf = (call) => html`<p class="phone">${call.phone ? telephone(call.phone) : html`<span class="quiet">${text("noPhone")}</span>`}</p>`;
+
 function callRow(call, now) {
   const cases = isCutOff(call) && call.cases ? counted(call.cases, "casesWait") : "";
   const [lead = text("nothingWaiting"), ...more] = [cases, !cases && call.overdue && counted(call.overdue, "overdueMessages"),
     call.messages && counted(call.messages, "inInbox")].filter(Boolean);
   return html`<li class=${isCutOff(call) ? "cut" : "late"}>
-    <p><b title=${call.client}>${short(call.client)}</b> <b class=${isCutOff(call) ? "bad" : "warn"}>${text(`call ${call.reason}`)}</b>
-      ${call.is_test ? html`<span class="quiet">(${text("testClient")})</span>` : ""}<br>
+    <p>${who(call, isCutOff(call) ? "bad" : "warn")}<br>
       ${call.since ? `${text("atLeastSince")} ${hour(call.since)} (${span(now - call.since)})` : ""}
       <span class="quiet">${call.vhosts.join(", ")}</span></p>
     <div><b>${lead}</b><p class="quiet">${more}</p></div>
-    <p class="phone">${call.phone ? telephone(call.phone) : html`<span class="quiet">${text("noPhone")}</span>`}</p></li>`;
+    ${phoneOf(call)}</li>`;
 }
 
 /** Returns a link to dial, unless the directory has more than one plain number there. */
 const telephone = (phone) => (/^\+?[\d .-]+$/.test(phone) ? html`<a href="tel:${phone.replace(/[ .-]/g, "")}">${phone}</a>` : html`<b>${phone}</b>`);
 
-function wrong({ overdue, parked, minutes, at }, search) {
+function wrong({ overdue, parked, unreported, minutes, at }, search) {
   const refused = minutes && minutes.reduce((all, [minute, , count]) => all + (minute > at - 3600 ? count : 0), 0);
   const figure = (state, count, since, colour) => html`<button id="count-${state}" @click=${() => search({ state, since })}>
     <b class=${count ? colour : ""}>${count === null ? "?" : number(count)}</b> ${text(`count ${state}`)}</button>`;
   return html`<section class="numbers" aria-label=${text("wrong")}>
-    ${figure("overdue", overdue, 86400, "bad")}${figure("refused", refused, 3600, "bad")}${figure("parked", parked, 86400, "warn")}</section>`;
+    ${figure("overdue", overdue, 86400, "bad")}${figure("refused", refused, 3600, "bad")}${figure("parked", parked, 86400, "warn")}
+    ${figure("unreported", unreported, 86400, "bad")}</section>`;
 }

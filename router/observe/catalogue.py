@@ -57,7 +57,7 @@ METRICS: Final = (
     # Inputs: each delivery that a worker decides is received once and ends in one of the following.
     Metric("hubex_messages_received_total", _C, ("vhost",), "Deliveries taken, a retried one each time anew"),
     Metric("hubex_messages_forwarded_total", _C, ("vhost",), "Messages confirmed into an inbox"),
-    Metric("hubex_messages_refused_total", _C, ("vhost", "code"), "Messages answered with an error report"),
+    Metric("hubex_messages_refused_total", _C, ("vhost", "code"), "Messages refused, by their error code"),
     Metric(
         "hubex_sharing_refusals_total", _C, ("vhost", "rule"),
         "Messages refused 501 by a rule of the sharing policy, or as exercise traffic (exercise)",
@@ -78,12 +78,13 @@ METRICS: Final = (
     # By whom, of what, where to: labels of the directory, the pack and the broker's queues.
     Metric(
         "hubex_unreported_total", _C, ("vhost", "sender"),
-        "Failed messages of which no error report told their sender", most_series=OF_CLIENTS,
+        "Error reports and overdue notices that were recorded, because their client could not get them",
+        most_series=OF_CLIENTS,
     ),
     Metric(
         "hubex_sender_messages_total", _C, ("vhost", "sender", "editor", "outcome"),
         "Inputs settled, by the client whose key they came with and what became of them (forwarded, refused,"
-        " dead_letter, retried, parked, discarded, expired)", most_series=OF_CLIENTS,
+        " over_budget, dead_letter, retried, parked, discarded, expired)", most_series=OF_CLIENTS,
     ),
     Metric(
         "hubex_use_case_messages_total", _C, ("vhost", "use_case", "outcome"),
@@ -100,7 +101,7 @@ METRICS: Final = (
     # Outputs.
     Metric(
         "hubex_publishes_total", _C, ("vhost", "kind", "outcome"),
-        "Publishes by what they were (forward, trial, report, parked_report, relay, record, retry, park) and what"
+        "Publishes by what they were (forward, report, notice, relay, record, retry, park) and what"
         " became of them (confirmed, returned, nacked, silent, lost)",
     ),
     Metric("hubex_delivery_seconds", _H, ("vhost",), "From the delivery to the last confirm of its outputs"),
@@ -180,7 +181,7 @@ METRICS: Final = (
     ),
     Metric(
         "hubex_guard_closed_seconds", _G, ("node", "client"),
-        "When the guard last disconnected a client that held too much memory, seconds since 1970; kept for 5 minutes",
+        "When the guard last disconnected a client that held too much memory or disk, seconds since 1970; for 5 minutes",
         _SUPERVISOR,
     ),
     Metric(
@@ -219,7 +220,8 @@ METRICS: Final = (
     ),
     Metric(
         "hubex_watch_day_refusals", _G, ("client", "cause"),
-        "Its messages refused in the last day, by error code, or `policy` for the sharing policy", _WATCH,
+        "Its messages refused in the last day, by error code, `policy` for the sharing policy, or `budget`",
+        _WATCH,
     ),
     Metric(
         "hubex_watch_day_acknowledgement_seconds", _G, ("client", "percentile"),

@@ -92,6 +92,8 @@ class Action:
     PARKED: Final = "parked"
     DISCARDED: Final = "discarded"
     EXPIRED: Final = "expired"
+    UNREPORTED: Final = "unreported"
+    """No outcome of a delivery: an overdue notice was recorded instead of sent. Its message keeps its state."""
 
 
 ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
@@ -102,6 +104,7 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
     Action.PARKED: ("error", "message parked", "failure"),
     Action.DISCARDED: ("info", "input settled without an output", ""),
     Action.EXPIRED: ("warning", "parked message expired", "failure"),
+    Action.UNREPORTED: ("warning", "message overdue, its sender not told", "failure"),
 }
 """The level, text and ECS outcome of each action."""
 LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
@@ -172,6 +175,12 @@ class MessageEvent(Event):
     """The rule of the sharing policy that refused it."""
     dead_in: str = ""
     """The inbox in which it expired or was rejected."""
+    over_budget: bool = False
+    """It was refused because its client has spent its budget."""
+    unreported: str = ""
+    """Why the error report about it, or the one that it is, was recorded instead of sent: a value of `Untold`."""
+    unreported_to: str = ""
+    """The client that did not get this report."""
     host: str = ""
     """Set only in events that were read back: the log appends it to each line."""
 

@@ -1,8 +1,8 @@
 """The event log: a thread of its own writes the events as JSON lines.
 
-Logging never raises, never blocks the event loop, and uses a limited number of bytes. Lines that do not fit (a slow
-reader) or cannot be written (a full disk) are dropped and counted in `lost_lines`. Standard error says so, and the log
-itself once it works again.
+Logging never raises, uses a limited number of bytes, and blocks the event loop only in `write_now`. Lines that do not
+fit (a slow reader) or cannot be written (a full disk) are dropped and counted in `lost_lines`. Standard error says so,
+and the log itself once it works again.
 """
 
 import os
@@ -21,6 +21,7 @@ from router.observe.sink import Sink
 BACKLOG_BYTES = 8 * 1024 * 1024
 CHUNK_BYTES = 2 * 1024 * 1024  # of one write
 GATHER_SECONDS = 0.02  # lines wait so long, so that many batches need one write and one thread switch
+WRITE_NOW_SECONDS = 1.0  # a write takes less than a millisecond: a target that needs so long is stuck
 FIRST_BACKOFF_SECONDS = 0.1
 LONGEST_BACKOFF_SECONDS = 5.0
 COMPLAIN_EVERY_SECONDS = 60.0
@@ -47,7 +48,7 @@ class EventLog:
     """The log lines of one process, to standard output ("-") or appended to a file.
 
     Any thread may call `event(struct)`; the struct may not change afterwards. One thread, that of the event loop, calls
-    `flush`. `tee` gets the lines about messages at each flush, and may neither block nor raise. Memory:
+    `flush` and `write_now`. `tee` gets the lines about messages at each flush, and may neither block nor raise. Memory:
     `backlog_bytes`, and the events since the last flush.
     """
 
@@ -76,8 +77,10 @@ class EventLog:
         self._failed_lines = 0
         self.written_at = 0.0
         """When the last line was written, seconds since 1970; 0 before the first."""
-        self._closed = False
+        self._closed = self._is_stuck = self._is_failing = False
         self._wake = threading.Event()
+        self._hurry = threading.Event()
+        self._wrote = threading.Condition()
         self._stop = threading.Event()
         self._sink = Sink(target)
         self._losses = _Losses(f"log {target}", complain)
@@ -115,12 +118,25 @@ class EventLog:
         if not self._wake.is_set():
             self._wake.set()
 
+    def write_now(self) -> None:
+        """Flush, and wait until the target has all lines, for `WRITE_NOW_SECONDS` at most.
+
+        A broken log must not stop the messages. So this does not wait for a target that fails, nor for one that once
+        took too long, until it has caught up."""
+        self._is_stuck = self._is_stuck and self.backlog_size_bytes > 0
+        self.flush()
+        if not (self._is_stuck or self._is_failing):
+            self._hurry.set()
+            with self._wrote:
+                self._is_stuck = not self._wrote.wait_for(lambda: not self.backlog_size_bytes, WRITE_NOW_SECONDS)
+
     def close(self, deadline_seconds: float = 2.0) -> bool:
         """Write what is left. Blocks for `deadline_seconds` at most; false when the target was still blocking then, and
         the rest counts as lost. Later events are lost too."""
         self.flush()
         self._closed = True
         self._stop.set()
+        self._hurry.set()
         self._wake.set()
         self._thread.join(deadline_seconds)
         if not self._thread.is_alive():
@@ -159,6 +175,8 @@ class EventLog:
         while not (self._stop.is_set() and not self._chunks):
             self._wait_for_lines()
             failure = self._write_some()
+            with self._wrote:
+                self._wrote.notify()
             self._losses.report(self.lost_lines, failure)
             if failure is None:
                 backoff_seconds = FIRST_BACKOFF_SECONDS
@@ -173,7 +191,8 @@ class EventLog:
         if self._chunks:  # more than one write could take
             return
         self._wake.wait(LOSS_OVER_SECONDS if self._losses.losing else None)
-        self._stop.wait(self._gather_seconds)
+        self._hurry.wait(self._gather_seconds)
+        self._hurry.clear()
         self._wake.clear()
 
     def _write_some(self) -> OSError | None:
@@ -192,6 +211,7 @@ class EventLog:
             self._rotation_check_at = now + ROTATION_CHECK_SECONDS
         lost, failure = self._sink.write(b"".join(chunks))
         self._failed_lines += lost
+        self._is_failing = failure is not None
         if lost < lines:
             self.written_at = time.time()
         self._done_lines += lines

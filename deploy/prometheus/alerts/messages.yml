@@ -42,11 +42,26 @@ groups:
           summary: '{{ $value | humanize }} messages expired or were rejected in {{ $labels.queue }} of {{ $labels.vhost }}'
           runbook_url: '{{ $externalLabels.runbooks }}#hubdeadletters'
       - alert: HubReportsUndeliverable
-        expr: sum by (vhost, sender) (increase(hubex_unreported_total[15m])) > 0
+        # A message can fail in a vhost that it was converted for. There its sender's series begins above 0.
+        expr: |
+          sum by (vhost, sender) (
+            increase(hubex_unreported_total[15m]) > 0
+            or (hubex_unreported_total > 0 unless last_over_time(hubex_unreported_total[1h] offset 15m)))
         labels: {severity: critical, team: hub}
         annotations:
           summary: 'Messages of {{ $labels.sender }} failed on {{ $labels.vhost }}, and it was not told'
           runbook_url: '{{ $externalLabels.runbooks }}#hubreportsundeliverable'
+      - alert: HubClientOverBudget
+        # The counter is new, or has changed. `increase` would miss a new one, and needs more samples than 45 s have.
+        expr: |
+          sum by (vhost, sender) (
+            hubex_sender_messages_total{outcome="over_budget"} > 0
+            unless hubex_sender_messages_total{outcome="over_budget"}
+              == last_over_time(hubex_sender_messages_total{outcome="over_budget"}[1h] offset 45s))
+        labels: {severity: critical, team: hub}
+        annotations:
+          summary: '{{ $labels.sender }} is beyond its budget on {{ $labels.vhost }}: its messages are refused'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubclientoverbudget'
       - alert: HubRefusals
         expr: |
           vhost:hubex_refused:ratio15m > 0.2
@@ -58,9 +73,10 @@ groups:
           runbook_url: '{{ $externalLabels.runbooks }}#hubrefusals'
       - alert: HubSenderRefused
         expr: |
-          sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m]))
+          sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome=~"refused|over_budget"}[15m]))
             / sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome!="dead_letter"}[15m])) > 0.5
-          and sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m])) >= 5
+          and sum by (vhost, sender, editor)
+            (increase(hubex_sender_messages_total{outcome=~"refused|over_budget"}[15m])) >= 5
         for: 5m
         labels: {severity: warning, team: partners}
         annotations:

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from admin.watch.api import Inbox
-from admin.watch.daily import BY_POLICY
+from admin.watch.api import ClientDay, Inbox
+from admin.watch.daily import BY_BUDGET, BY_POLICY
 from ihm import causes
-from ihm.causes import BrokerView, Call, find_calls, find_causes
+from ihm.causes import BrokerView, Call, find_calls, find_causes, find_sender_calls
 from router.broker.monitor import Node, QueueDepth
 from router.core.clients import Client
 from router.core.error_codes import Code
@@ -98,7 +98,13 @@ def test_each_kind_has_a_french_and_an_english_sentence(kind: str) -> None:
 
 def test_each_reason_for_a_call_and_each_refusal_has_its_words() -> None:
     reasons = Reason.NOT_CONNECTED, Reason.NOT_READING, Reason.LINK_DOWN, causes.IS_BLOCKED, causes.NOT_ACKNOWLEDGING
-    names = [*(f"call {reason}" for reason in reasons), *(f"refusal {cause}" for cause in (*Code, BY_POLICY))]
+    names = [
+        *(f"call {reason}" for reason in reasons),
+        *(f"refusal {cause}" for cause in (*Code, BY_POLICY, BY_BUDGET)),
+    ]
+    names += [
+        f"{text} {why}" for text in ("call", "sent", "advice") for why in (causes.OVER_BUDGET, causes.NOT_LISTENING)
+    ]
     assert [name for name in names if f'"{name}": [' not in (PAGES / "texts.js").read_text()] == []
 
 
@@ -146,3 +152,21 @@ def test_a_client_has_one_call_that_names_the_vhosts_only_if_others_work() -> No
     assert [(call.vhosts, call.messages) for call in calls(nothing, both, connected=False)] == [((), 10)]
     assert [call.vhosts for call in calls(nothing, both)] == [("w",)]
     assert calls(nothing, replace(both, receives=("v",)), messages=0) == []
+
+
+@pytest.mark.parametrize(
+    ("seconds", "reports", "found"),
+    [
+        (59, 9, [("over_budget", 7), ("not_listening", 3)]),
+        (59, 0, [("over_budget", 7)]),
+        (60, 9, [("not_listening", 3)]),
+        (900, 9, []),
+    ],
+)
+def test_a_sender_is_called_until_its_flood_has_ended_and_it_has_read_its_reports(
+    seconds: int, reports: int, found: list[tuple[str, int]]
+) -> None:
+    day = ClientDay(A.id, 0, 0, 0, 0, {BY_BUDGET: 7, "300": 1}, 0, None, None, 3, 100.0, 100.0)
+    broker = BrokerView(queues=(QueueDepth(A.inbox("info"), "v", reports), QueueDepth(A.inbox("info"), "w", 0)))
+    made = find_sender_calls(Content((A,)), broker, {A.id: day}, 100.0 + seconds)
+    assert [(call.reason, call.count) for call in made] == found

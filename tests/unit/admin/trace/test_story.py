@@ -1,12 +1,14 @@
 """What lines tell: the stages of a message, and how far it is."""
 
+from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
 
 from admin.trace.live import Following
-from admin.trace.story import Message, describe_messages, find_related_events, message_text
+from admin.trace.story import WHY_UNTOLD, Message, describe_messages, find_related_events, list_text, message_text
+from router.core.delivery import Untold
 from router.core.message_ids import redact as as_told
 from router.observe.events import MessageEvent, message_event
 from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
@@ -175,3 +177,62 @@ def test_the_cause_of_a_refusal_is_shown_in_english() -> None:
     )
     assert message_text(only(refused)).splitlines()[2] == "  $.a: missing."
     assert only(refused, *passed("a_1", 2.0)).cause == "", "it was corrected and sent again"
+
+
+def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any) -> MessageEvent:
+    untold = {"unreported": Untold.INBOX_FULL, "unreported_to": SDIS, "status_code": 500, "cause": "Non. / No."}
+    return message_event(action, at=at(seconds), **common(identifier) | untold | fields)
+
+
+@pytest.mark.parametrize(
+    ("event", "state", "what"),
+    [
+        (recorded("refused", 9, status_code=300, reason="INVALID_MESSAGE"), "refused 300 INVALID_MESSAGE", "(300)"),
+        (
+            recorded("refused", 9, reason="expired", dead_in=INBOX),
+            f"not delivered: expired in {INBOX}, its sender was not told",
+            "(500)",
+        ),
+        (recorded("parked", 9, reason="poison", queue="hub.parked"), "parked (poison)", "(500)"),
+        (recorded("expired", 9), "expired while it was parked", "(500)"),
+        (recorded("unreported", 9), "in inbox, nothing has shown that it was read", "that it is overdue (500)"),
+        (
+            recorded("forwarded", 9, status_code=600, queue=INBOX),
+            "in inbox, nothing has shown that it was read",
+            "what was left out (600)",
+        ),
+    ],
+)
+def test_a_recorded_report_shows_its_code_its_cause_and_who_was_not_told_why(
+    event: MessageEvent, state: str, what: str
+) -> None:
+    message = only(*passed("a_1"), event)
+    sentence = f"{SDIS} was not told {what}: its info inbox was full"
+    assert (message.state, message.cause, message.unreported) == (state, "Non. / No.", sentence)
+    assert message.stages[-1].detail.endswith("report only recorded (inbox_full)")
+    for text in (message_text(message), list_text(message)):
+        assert sentence in " ".join(text.split()) and "was told" not in text and "report confirmed" not in text
+
+
+def test_a_recorded_error_report_of_the_recipient_shows_in_both_messages() -> None:
+    way = {"sender": SAMU, "client": SAMU, "recipient": SDIS, "kind": "Error", "references": "a_1"}
+    report = recorded("discarded", 1, "e_1", reason="reads_no_reports", status_code=300, cause="", **way)
+    case, own = story("a_1", *passed("a_1"), report)
+    assert case.state == "delivered and answered with an error (e_1)"
+    assert case.unreported == own.unreported == f"{SDIS} was not told (300): its info inbox was full"
+
+
+def test_a_recorded_report_is_history_once_the_message_was_sent_again() -> None:
+    message = only(recorded("refused", 1), *passed("a_1", 2))
+    assert (message.unreported, message.cause) == ("", "")
+
+
+def test_a_recorded_notice_hides_no_acknowledgement_and_may_be_all_that_is_known() -> None:
+    notice = recorded("unreported", 60)
+    assert story("a_1", *passed("a_1"), notice, *acknowledged("a_1", 70))[0].outcome == "acknowledged"
+    assert only(notice).state == "overdue, and nothing else is known"
+
+
+def test_each_reason_for_not_telling_has_its_words_in_both_languages() -> None:
+    french = (Path(__file__).parents[4] / "ihm" / "pages" / "hub.js").read_text()
+    assert [why for why in Untold if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []

@@ -130,3 +130,21 @@ def test_a_client_is_connected_while_one_of_its_logins_is() -> None:
     )
     monitor = Mock(connections=lambda: [Mock(vhost="v", user="p")])
     assert find_connected(monitor, Content(clients)) == {("v", "a"), ("v", "b")}
+
+
+def test_the_day_has_recorded_reports_by_who_missed_them_and_refusals_for_the_budget(store: Store) -> None:
+    full = {"unreported": "inbox_full", "unreported_to": HUB.id}
+    store.daily.count_events(
+        [
+            event("1", NOW - 9, "refused", status_code=501, over_budget=True, **full),
+            event("2", NOW - 5, "discarded", client=SAMU.id, **full),
+            event("3", NOW - 2, "parked", unreported="reads_no_reports", unreported_to=SAMU.id),
+        ]
+    )
+    store.daily.count_events([event("4", NOW - 20, "unreported", **full)])  # of a worker that was heard later
+    found = [(day.refused, day.unreported, day.over_budget_at, day.not_listening_at) for day in store.client_days()]
+    assert found == [({}, 1, None, None), ({"budget": 1}, 3, NOW - 9, NOW - 5)]
+    store.trim(NOW + DAY_SECONDS + SLOT_SECONDS)
+    assert {(day.unreported, day.over_budget_at, day.not_listening_at) for day in store.client_days()} == {
+        (0, None, None)
+    }

@@ -190,3 +190,9 @@ def test_a_question_that_is_none_is_refused(tmp_path: Path) -> None:
     with served(pages_of(tmp_path).routes()) as port:
         for text in ("most=many", "most=0", "after=x", "form=a"):
             assert page(port, f"/events?{text}")[0] == 400, text
+
+
+def test_recorded_reports_are_found_with_any_action_and_no_id_passes_for_one(index: Index) -> None:
+    recorded = [event(1, stage, unreported="inbox_full") for stage in ("refused", "forwarded", "unreported")]
+    index.add(batch(*recorded, event(2, "refused"), event(3, case_id='"hubex.unreported":')), T0)
+    assert [each.event for each in index.newest(Query(outcome="unreported"), T0).events] == recorded[::-1]

@@ -126,3 +126,19 @@ def test_a_message_that_expired_behind_one_that_hangs_is_not_taken_for_it(store:
     store.take([forwarded(100, "hangs"), forwarded(101, "expires")])
     store.take([replace(forwarded(109, "expires"), action=Action.REFUSED, dead_in=INBOX)])
     assert store.owed.oldest_held_at("v", INBOX, 1, counted_at=154) == 100
+
+
+@pytest.mark.parametrize(("reader", "recipient"), [(B, B), ("fr.fire.hub", "fr.fire.behind")])
+def test_a_recorded_error_report_does_not_take_the_place_of_the_notice(
+    store: Store, reader: str, recipient: str
+) -> None:
+    report = forwarded(101, "report", reader, A, kind="Error", references="1", reason="reads_no_reports")
+    store.take([forwarded(100, "1", recipient=recipient)])
+    store.take([replace(report, action=Action.DISCARDED, unreported="inbox_full", unreported_to=A)])
+    (owed,) = store.owed.due(200, 10)
+    assert not store.owed.is_answered_by(owed, reader)
+
+
+def test_a_message_still_waits_for_its_acknowledgement_after_its_notice_was_recorded(store: Store) -> None:
+    store.take([forwarded(100, "1"), replace(forwarded(160, "1"), action=Action.UNREPORTED, unreported="inbox_full")])
+    assert store.waiting("v", 200).messages == 1

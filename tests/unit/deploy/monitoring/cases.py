@@ -89,6 +89,22 @@ MESSAGES: Final = (
          10, 20, 35),
     once("HubDeadLetters", f"hubex_dead_letters_total{{{VHOST},{INBOX_ONLY}}}"),
     once("HubReportsUndeliverable", f'hubex_unreported_total{{{VHOST},sender="fr.health.fire"}}'),
+    # A series that begins with its first event.
+    Case("HubReportsUndeliverable", {f'hubex_unreported_total{{{VHOST},sender="a"}}': "_x10 1x40"}, 9, 10, 25),
+    # One refusal; a flood of three minutes; one after a restart of the router. Each ends within the next minute.
+    # Beside it a client that is refused for other reasons, and one whose old count is back after a gap in the scrapes.
+    *(
+        Case(
+            "HubClientOverBudget",
+            {
+                f'{SENT}{{{VHOST},sender="a",editor="x",outcome="over_budget"}}': values,
+                f'{SENT}{{{VHOST},sender="b",editor="x",outcome="refused"}}': "0+100x20",
+                f'{SENT}{{{VHOST},sender="c",editor="x",outcome="over_budget"}}': "7x4 stale _x3 7x10",
+            },
+            9, last, last + 1,
+        )
+        for values, last in (("_x10 1x10", 10), ("0x9 9000+9000x2 27000x10", 12), ("500x9 3x10", 10))
+    ),
     Case(
         "HubRefusals",
         {

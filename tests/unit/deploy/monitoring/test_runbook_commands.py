@@ -25,7 +25,8 @@ LINES: dict[str, events.Event] = {
     "HubDeadLetters": events.message_event(
         "refused", **COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE
     ),
-    "HubReportsUndeliverable": events.Notice(at=COMMON["at"], action="report_undeliverable"),
+    "HubReportsUndeliverable": events.message_event("parked", **COMMON, unreported="no_inbox", unreported_to=SENDER),
+    "HubClientOverBudget": events.message_event("refused", **COMMON, over_budget=True),
     "HubRefusals": events.message_event(
         "refused", **COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name
     ),

@@ -235,3 +235,39 @@ def test_a_busy_event_loop_does_not_starve_the_writer(target: str) -> None:
     lines, lost_before, lost = map(int, run.stderr.split())
     assert lost_before == lost == 0
     assert target != "-" or run.stdout.count(b"\n") == lines
+
+
+def test_write_now_returns_when_the_file_has_the_lines_so_no_flood_overflows_the_backlog(tmp_path: Path) -> None:
+    log = EventLog(str(tmp_path / "log"), backlog_bytes=1000, gather_seconds=60.0)
+    for number in range(200):
+        log.event(received(number))
+        log.write_now()
+        assert (tmp_path / "log").read_bytes().count(b"\n") == number + 1
+    assert log.close() and log.lost_lines == 0
+
+
+def test_write_now_waits_once_for_a_reader_that_stands_still_and_again_when_it_has_caught_up(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    os.mkfifo(fifo := tmp_path / "fifo")
+    log = EventLog(str(fifo), gather_seconds=60.0)  # opening it blocks until somebody reads
+    for number, seconds in enumerate((0.01, 3600.0)):
+        monkeypatch.setattr(logs, "WRITE_NOW_SECONDS", seconds)
+        log.event(received(number))
+        log.write_now()
+    with open(fifo, "rb", buffering=0) as reader:
+        wait_until("it has caught up", lambda: log.backlog_size_bytes == 0)
+        log.event(received(2))
+        log.write_now()
+        assert reader.read(65536).count(b"\n") == 3
+        assert log.close() and log.lost_lines == 0
+
+
+def test_write_now_does_not_wait_for_the_next_try_on_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("WRITE_NOW_SECONDS", "FIRST_BACKOFF_SECONDS"):
+        monkeypatch.setattr(logs, name, 3600.0)
+    log = EventLog("/dev/full", complain=Complaints())
+    for number in range(3):
+        log.event(received(number))
+        log.write_now()
+    assert log.close() and log.lost_lines == 3
