@@ -5,15 +5,20 @@ import secrets
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from deploy.local import LocalCluster
+from router.core.assignment import shard_of
+from router.core.crash_marks import POISON_CRASHES
 from tests.support.hub import MIB, Hub
 from tests.support.model.ledger import Violation
-from tests.support.model.machine import explore
-from tests.support.model.world import INBOX_MAX_BYTES, WORKERS, World
+from tests.support.model.machine import NOBODY, Step, explore
+from tests.support.model.oracle import HOSTILE, INBOX_MAX_BYTES, KIB, A, B, C, E, Inbox, Message
+from tests.support.model.site import SHARDS, WORKERS
+from tests.support.model.world import NOTHING_WAITS, SERVED, World
 from tests.support.shell import Shell
 
 FIXED_SEED = 4
@@ -24,12 +29,12 @@ MakeWorld = Callable[..., World]
 
 @pytest.fixture
 def make_world(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[MakeWorld]:
-    """Return `make_world(sabotage="")`, to be called once."""
+    """Return `make_world(sabotage)`, to be called once. By default the router's only fault is that poison kills it."""
     limits = {"inbox_max_bytes": INBOX_MAX_BYTES, "disk_budget_bytes": 8192 * MIB}
     hub = Hub(cluster, tmp_path, (), vhost="model", topology=limits, workers={"count": WORKERS})
     made: list[World] = []
 
-    def make(sabotage: str = "") -> World:
+    def make(sabotage: str = "poisoned") -> World:
         faulthandler.cancel_dump_traceback_later()  # a run may be long, and each of its waits has a deadline
         made.append(World(hub, Shell(tmp_path, capsys), sabotage))
         return made[-1]
@@ -84,3 +89,58 @@ def test_the_model_finds_a_fault_that_the_hub_once_had(
     with capsys.disabled():
         print(f"\n{found.value}")
     assert found.value.invariant in invariants
+
+
+# ---- the hostile client's attacks, one by one ----------------------------------------------------
+
+NEIGHBOURS = (
+    *(Message(client, vhost, E, "RS-DR") for client, vhost in ((B, "v3"), (C, "v3"), (A, "v2"))),
+    Message(B, "v3", HOSTILE, "RS-DR", rejected=True),
+    Message(C, "v3", HOSTILE, "RS-ERROR", "Error"),
+)
+VALID = Message(HOSTILE, "v3", E, "RS-DR")
+REFUSED = replace(VALID, to=NOBODY), replace(VALID, flaw="invalid"), Message(HOSTILE, "v3", NOBODY, "RS-ERROR", "Error")
+ATTACKS = {
+    "few refused": Step("flood", (E, REFUSED, 2, NEIGHBOURS)),
+    "many refused": Step("flood", (E, REFUSED, 200, NEIGHBOURS)),  # more than a worker has in hand
+    "large": Step("flood", (E, (VALID, replace(VALID, padding_bytes=64 * KIB)), 30, NEIGHBOURS)),
+    "poison": Step("poison", (replace(VALID, poison=True), NEIGHBOURS)),
+}
+
+
+def play(world: World, attack: str) -> None:
+    """Play a story in which the hostile client's `info` inbox is full, and it attacks once."""
+    world.begin()
+    world.fill_inbox(Inbox(HOSTILE, "v3", "info"))
+    ATTACKS[attack].play(world)
+    world.end()
+
+
+@pytest.mark.covers("router", "tests/support/model")
+def test_the_neighbours_on_its_dispatch_queue_are_served_under_each_attack(make_world: MakeWorld) -> None:
+    assert len({shard_of(client, SHARDS) for client in (HOSTILE, B, C, E)}) == 1
+    world = make_world()
+    for attack in ATTACKS:
+        play(world, attack)
+    recorded = "300", "501", "501 budget", "500 poison", "notice", "client's report"
+    assert all(world.outcomes[f"{each} recorded"] for each in recorded), world.outcomes
+    assert world.outcomes["worker died"] >= POISON_CRASHES
+
+
+@pytest.mark.covers("tests/support/model")
+@pytest.mark.parametrize(
+    ("sabotage", "attack", "invariant"),
+    [
+        ("waits_for_room", "few refused", NOTHING_WAITS),
+        ("waits_for_room", "many refused", SERVED),
+        ("no_budget", "large", SERVED),
+        ("one_budget", "large", "only a client that has spent its budget is refused for it"),
+        ("forgetful", "poison", "nobody is delayed by a third"),
+    ],
+)
+def test_the_model_finds_a_fault_by_which_one_client_hurts_another(
+    make_world: MakeWorld, sabotage: str, attack: str, invariant: str
+) -> None:
+    with pytest.raises(Violation) as found:
+        play(make_world(sabotage), attack)
+    assert found.value.invariant == invariant, found.value

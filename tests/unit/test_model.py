@@ -7,7 +7,22 @@ from dataclasses import replace
 import pytest
 
 from tests.support.model.ledger import CANARY, Ledger, Sent, Violation
-from tests.support.model.oracle import FIRST, LOG, NEXSIS, SDIS, A, B, C, E, Inbox, Message
+from tests.support.model.oracle import (
+    FIRST,
+    HOSTILE,
+    INBOX_FULL,
+    KIB,
+    LOG,
+    NEXSIS,
+    READS_NO_REPORTS,
+    SDIS,
+    A,
+    B,
+    C,
+    E,
+    Inbox,
+    Message,
+)
 from tests.support.selection import ROOT
 
 INBOX_OF_B, INBOX_OF_SDIS = Inbox(B, "v3", "message"), Inbox(SDIS, "fire", "message")
@@ -80,10 +95,77 @@ def test_a_client_that_reads_no_reports_is_owed_a_line_in_the_log() -> None:
     with pytest.raises(Violation, match="where its sender reads"):
         ledger.reported(refused, Inbox(NEXSIS, "fire", "info"), 102, "")
     with pytest.raises(Violation, match="a report is true"):
-        ledger.logged_refusal(refused, 300)
-    ledger.logged_refusal(refused, 102)
-    ledger.logged_refusal(other, 501)
+        ledger.recorded(refused, READS_NO_REPORTS, 300, "")
+    ledger.recorded(refused, READS_NO_REPORTS, 102, "")
     assert ledger.open() == [other]
+
+
+def test_a_killed_worker_excuses_no_missing_record() -> None:
+    ledger = Ledger(FIRST)
+    ledger.confirmed(Message(NEXSIS, "fire", A, "RC-EDA", flaw="cut_json"), "0", ())
+    ledger.worker_killed()
+    assert len(ledger.due([LOG])) == 1
+
+
+def test_a_record_stands_for_a_report_only_if_the_senders_own_inbox_was_full() -> None:
+    ledger = Ledger(FIRST)
+    ledger.filled(Inbox(B, "v3", "info"))
+    refused, case = send(ledger, A, "fr.health.nobody"), send(ledger)
+    with pytest.raises(Violation, match="listens"):
+        ledger.recorded(refused, INBOX_FULL, 501, "")
+    with pytest.raises(Violation, match="listens"):
+        ledger.recorded_notice(case, INBOX_FULL)
+    ledger.filled(INFO_OF_A)
+    assert ledger.unsettled() == [refused, case]  # neither may wait for room
+    with pytest.raises(Violation, match="listens"):
+        ledger.recorded(refused, READS_NO_REPORTS, 501, "")
+    ledger.recorded(refused, INBOX_FULL, 501, "")
+    ledger.recorded_notice(case, INBOX_FULL)
+    assert (ledger.open(), ledger.unnoticed()) == ([case], [])
+
+
+def test_a_clients_report_is_recorded_only_if_its_recipients_inbox_was_full() -> None:
+    ledger = Ledger(FIRST)
+    ledger.filled(INFO_OF_A)
+    for client, to in ((A, B), (C, A)):
+        ledger.confirmed(Message(client, "v2", to, "RS-ERROR", "Error"), to, ())
+    to_b, to_a = ledger.open()
+    with pytest.raises(Violation, match="listens"):
+        ledger.recorded_itself(to_b, INBOX_FULL)
+    ledger.recorded_itself(to_a, INBOX_FULL)
+    assert ledger.open() == [to_b]
+
+
+def test_the_hostile_client_goes_untold_only_after_enough_messages_to_fill_its_inbox() -> None:
+    ledger, mistyped = Ledger(FIRST), Message(HOSTILE, "v3", "fr.health.nobody", "RS-DR")
+    ledger.confirmed(mistyped, "first", ())
+    with pytest.raises(Violation, match="listens"):
+        ledger.recorded(ledger.sent["first"], INBOX_FULL, 501, "")
+    for number in range(200):
+        ledger.confirmed(mistyped, str(number), ())
+    ledger.recorded(ledger.sent["199"], INBOX_FULL, 501, "")
+
+
+def test_a_budget_refusal_needs_enough_earlier_bytes_of_the_same_client() -> None:
+    ledger = Ledger(FIRST)
+    for number, client in enumerate((HOSTILE, HOSTILE, C)):
+        ledger.confirmed(Message(client, "v3", "fr.health.nobody", "RS-DR"), str(number), (), 64 * KIB)
+    first, second, neighbours = ledger.open()
+    for sent in (first, neighbours):
+        with pytest.raises(Violation, match="spent its budget"):
+            ledger.reported(sent, Inbox(sent.message.client, "v3", "info"), 501, "over its budget")
+    ledger.reported(second, Inbox(HOSTILE, "v3", "info"), 501, "over its budget")
+    assert ledger.open() == [first, neighbours]
+
+
+def test_poison_and_nothing_else_is_parked_as_poison() -> None:
+    ledger = Ledger(FIRST)
+    ledger.confirmed(Message(HOSTILE, "v3", B, "RS-DR", poison=True), "poison", ())
+    neighbours, cause = send(ledger), "it is parked (poison); it may still be delivered"
+    with pytest.raises(Violation, match="delayed by a third"):
+        ledger.reported(neighbours, INFO_OF_A, 500, cause)
+    ledger.reported(ledger.sent["poison"], Inbox(HOSTILE, "v3", "info"), 500, cause)
+    assert ledger.open() == [neighbours]
 
 
 def test_a_refused_error_report_is_open_until_it_is_found_parked() -> None:

@@ -14,6 +14,7 @@ from tests.support.conversions import HEADER
 from tests.support.messages import Body
 from tests.support.model.ledger import CANARY, Violation
 from tests.support.model.oracle import VHOSTS, Inbox, Message, is_health
+from tests.support.sabotage import POISON
 from validators import Pack, load_pack
 from validators.manifest import UseCase
 
@@ -65,6 +66,10 @@ def write(message: Message, identifier: str, story: str, number: int) -> tuple[b
         body["caseId"] = f"fr.health.model.{story}C{message.case}"
     if is_health(message.sender):
         _add_canary(message.use_case, body)
+    if message.padding_bytes:
+        body["request"]["freetext"] = "x" * message.padding_bytes
+    if message.poison:
+        whole["descriptor"]["explicitAddress"]["explicitAddressScheme"] = POISON.decode()
     times = _add_vehicles(message, body, number)
     inner.clear()
     inner.update((header if case.header else {}) | {case.root: body})

@@ -9,11 +9,33 @@ from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from tests.support.model.oracle import ABOUT_VEHICLES, LOG, PARKING, WITH_DEADLINE, Directory, Inbox, Message, is_health
+from tests.support.model.oracle import (
+    ABOUT_VEHICLES,
+    BUDGET_BYTES,
+    HOSTILE,
+    INBOX_FULL,
+    INBOX_MAX_BYTES,
+    KIB,
+    LOG,
+    NO_INBOX,
+    PARKING,
+    READS_NO_REPORTS,
+    WITH_DEADLINE,
+    Directory,
+    Inbox,
+    Message,
+    is_health,
+)
 
 CANARY = "Canari-du-patient"
 """Health clients write it where the models have a patient's data."""
-UNDELIVERED = 500
+UNDELIVERED, UNROUTABLE = 500, 501
+CHARGE_MIN_BYTES = 4 * KIB
+CHARGES_MAX, CHARGES_MAX_IF_HELD_UP = 4, 32
+"""How often a budget may be charged with a message's size: for a conversion, a delivery, another one after a crash, and
+a report; at a full inbox also for each retry and each parked copy."""
+REPORTS_MAX_BYTES = 6 * KIB
+"""The size of all reports about one message: a notice, that it is parked, and its end."""
 
 
 class Violation(AssertionError):
@@ -34,14 +56,19 @@ class Sent:
     number: int
     facts: tuple[str, ...]
     """Texts that its recipient must find in it."""
+    size_bytes: int
     inboxes: dict[Inbox, tuple[str, ...]] = field(default_factory=dict)
     codes: set[int] = field(default_factory=set)
     report_inboxes: set[Inbox] = field(default_factory=set)
+    untold: set[str] = field(default_factory=set)
+    """The reasons for which the hub may record a report about it, or the report that it is."""
     is_excused: bool = False
-    """It may end without a word: its client was removed, it is a report that died in an inbox, or the broker or the
-    log's last lines were lost."""
+    """It may end without a word: its client was removed, it is a report that died in an inbox, or the broker was
+    lost."""
     is_held_up: bool = False
-    """It met a full inbox, or waits behind a message that did."""
+    """It met a full inbox other than `info`, or waits behind a message that did."""
+    is_settled: bool = False
+    """The log says that the hub is done with it. Only what clients read, or a record, makes it `is_done`."""
     is_resent: bool = False
     is_done: bool = False
     parts: dict[tuple[Inbox, int], str] = field(default_factory=dict)
@@ -51,16 +78,23 @@ class Sent:
     may_lack_notice: bool = False
     """Its sender has declined notices or was removed, or a killed worker may have lost its events."""
     notice_id: str = ""
+    is_notice_recorded: bool = False
 
     @property
     def places(self) -> set[Inbox]:
         """The inboxes where it may end."""
-        return {*self.inboxes, *(self.report_inboxes if self.codes else ())}
+        return {*self.inboxes, *(self.report_inboxes if self.may_fail else ())}
+
+    @property
+    def may_fail(self) -> bool:
+        """Whether it may be refused. The hostile client may always have spent its budget."""
+        return bool(self.codes) or self.message.client == HOSTILE
 
     @property
     def needs_notice(self) -> bool:
         """Whether it can only have reached its inbox, and nothing excuses the watch."""
-        return self.may_be_noticed and not (self.may_lack_notice or self.codes or self.is_excused or self.is_held_up)
+        is_excused = self.may_lack_notice or self.may_fail or self.is_excused or self.is_held_up
+        return self.may_be_noticed and not is_excused
 
     @property
     def fleet(self) -> tuple[object, ...] | None:
@@ -80,14 +114,17 @@ class Ledger:
         self.directory = directory
         self.full: set[Inbox] = set()
         self.sent: dict[str, Sent] = {}
+        self._unread_report_bytes = 0
+        """The most that the hostile client's `info` inbox may hold."""
         self._newest_read: dict[tuple[str, str, Inbox], int] = {}
         self._lists_known: list[Sent] = []
         """The RS-RI that reached a fire service since the broker was last restored."""
 
     # ---- what happens to the hub -----------------------------------------------------------------
 
-    def confirmed(self, message: Message, identifier: str, facts: tuple[str, ...]) -> None:
-        self.sent[identifier] = sent = Sent(message, identifier, len(self.sent), facts)
+    def confirmed(self, message: Message, identifier: str, facts: tuple[str, ...], size_bytes: int = 0) -> None:
+        self.sent[identifier] = sent = Sent(message, identifier, len(self.sent), facts, size_bytes)
+        self._unread_report_bytes += REPORTS_MAX_BYTES * (HOSTILE in (message.client, message.to))
         # A list of vehicles changes what becomes of an earlier status that is retried.
         for each in self.sent.values():
             if each is sent or (message.use_case == "RS-RI" and each.fleet == sent.fleet):
@@ -106,6 +143,7 @@ class Ledger:
         for sent in self.sent.values():
             if any(inbox.client in removed for inbox in sent.inboxes):
                 sent.codes.add(UNDELIVERED)
+                sent.untold |= {NO_INBOX} if sent.message.kind == "Error" else set()
             self._judge(sent)
 
     def filled(self, inbox: Inbox) -> None:
@@ -118,11 +156,11 @@ class Ledger:
         self._lists_known.clear()
         for sent in self.sent.values():
             sent.is_excused = True
+            sent.untold.add(NO_INBOX)
 
     def worker_killed(self) -> None:
         for sent in self.sent.values():
             sent.may_lack_notice = True
-            sent.is_excused |= LOG in sent.places
 
     def _judge(self, sent: Sent) -> None:
         """Add what the directory in force and the full inboxes may do to a message."""
@@ -137,6 +175,10 @@ class Ledger:
         report_inbox = self.directory.report_inbox(message)
         if report_inbox is not None:
             sent.report_inboxes.add(report_inbox)
+        else:
+            sent.untold.add(NO_INBOX)
+        info = verdict.inbox if message.kind == "Error" else report_inbox
+        sent.untold |= {READS_NO_REPORTS} if info == LOG else {INBOX_FULL} if info in self.full else set()
         sent.is_excused |= (
             bool(sent.codes) if report_inbox is None else report_inbox == PARKING and UNDELIVERED in sent.codes
         )
@@ -145,16 +187,36 @@ class Ledger:
         is_timed = message.use_case in WITH_DEADLINE and message.kind not in ("Ack", "Error")
         sent.may_be_noticed |= wants_notices and is_timed and bool(sent.inboxes)
         sent.may_lack_notice |= not wants_notices
-        sent.is_held_up |= bool(sent.places & self.full) or any(self._waits_for(sent, x) for x in self.sent.values())
+        sent.is_held_up |= self._finds_no_room(sent) or self._waits(sent)
 
-    def _waits_for(self, sent: Sent, other: Sent) -> bool:
-        """Return whether `other` may hold `sent` up: in strict order, or about the vehicles of the same case."""
-        if not other.is_held_up or (other.is_done and not other.places & self.full):
-            return False
+    def _finds_no_room(self, sent: Sent) -> bool:
+        """Return whether a message must wait for room in its inbox. No report does."""
+        return any(inbox in self.full and inbox.kind != "info" for inbox in sent.inboxes)
+
+    def _waits(self, sent: Sent) -> bool:
+        """Return whether another message may hold it up: in strict order, or about the vehicles of the same case."""
         message, member = sent.message, self.directory.members.get(sent.message.client)
-        if (other.message.client, other.message.vhost) != (message.client, message.vhost):
-            return False
-        return member is None or member.strict or (sent.fleet is not None and sent.fleet == other.fleet)
+        is_strict = member is None or member.strict
+        return (is_strict or sent.fleet is not None) and any(
+            other.is_held_up
+            and (not other.is_done or self._finds_no_room(other))
+            and (other.message.client, other.message.vhost) == (message.client, message.vhost)
+            and (is_strict or other.fleet == sent.fleet)
+            for other in self.sent.values()
+        )
+
+    def _may_be_over_budget(self, sent: Sent) -> bool:
+        """Return whether its client's messages, up to this one, may have cost more than its budget."""
+        client, vhost = sent.message.client, sent.message.vhost
+        own = [each for each in self.sent.values() if (each.message.client, each.message.vhost) == (client, vhost)]
+        if not sent.is_held_up:  # else it comes back from a retry queue behind later ones
+            own = own[: own.index(sent) + 1]
+        most_bytes = sum(
+            max(each.size_bytes, CHARGE_MIN_BYTES) * (CHARGES_MAX_IF_HELD_UP if each.is_held_up else CHARGES_MAX)
+            for each in own
+        )
+        member = self.directory.members.get(client)
+        return most_bytes > (BUDGET_BYTES if member is None else member.budget_bytes)
 
     def _is_announced(self, status: Sent) -> bool | None:
         """Return whether the hub knows the vehicle that an RS-SR tells of; None if that depends on timing."""
@@ -214,7 +276,16 @@ class Ledger:
             raise Violation("no report is about a report", detail, sent)
         if inbox not in sent.report_inboxes:
             raise Violation("a report goes where its sender reads", detail, sent)
-        if code == UNDELIVERED and "parked" in cause and not sent.message.short_lived:
+        self._judge_report(sent, code, cause, detail)
+
+    def _judge_report(self, sent: Sent, code: int, cause: str, detail: str) -> None:
+        if code == UNROUTABLE and "budget" in cause:
+            if not self._may_be_over_budget(sent):
+                raise Violation("only a client that has spent its budget is refused for it", detail, sent)
+            sent.is_done = True
+        elif code == UNDELIVERED and "poison" in cause and sent.message.poison:
+            sent.is_done = True
+        elif code == UNDELIVERED and "parked" in cause and not sent.message.short_lived:
             if not sent.is_held_up:
                 raise Violation("nobody is delayed by a third", detail, sent)
         elif code in sent.codes:
@@ -237,16 +308,28 @@ class Ledger:
 
     # ---- what the operator finds -----------------------------------------------------------------
 
-    def logged_refusal(self, sent: Sent, code: int) -> None:
-        """Judge a refusal in the log. It stands for the report to a client that reads none. Raises Violation."""
-        if LOG in sent.report_inboxes:
-            self.reported(sent, LOG, code, "")
+    def recorded(self, sent: Sent, why: str, code: int, cause: str) -> None:
+        """Judge the record of a report about a message, which stands for that report. Raises Violation."""
+        if not (sent.message.kind == "Error" and "budget" in cause):  # nobody gets a report about a report
+            self._check_untold(sent, sent.message.client, why)
+        self._judge_report(sent, code, cause, f"{code} was recorded: {cause}")
 
-    def logged_report(self, sent: Sent) -> None:
+    def recorded_itself(self, sent: Sent, why: str) -> None:
         """Judge a client's error report that the hub has recorded in place of queueing it. Raises Violation."""
-        if LOG not in sent.inboxes:
+        if sent.message.kind != "Error" or not sent.inboxes:
             raise Violation("a message goes where its recipient reads", "it was only recorded", sent)
+        self._check_untold(sent, sent.message.to, why)
         sent.is_done = True
+
+    def recorded_notice(self, sent: Sent, why: str) -> None:
+        """Judge the record of an overdue notice. Raises Violation."""
+        self._check_untold(sent, sent.message.client, why)
+        sent.is_notice_recorded = True
+
+    def _check_untold(self, sent: Sent, client: str, why: str) -> None:
+        has_filled_it = (client, why) == (HOSTILE, INBOX_FULL) and self._unread_report_bytes > INBOX_MAX_BYTES
+        if not (why in sent.untold or has_filled_it):
+            raise Violation("a client that listens is told", f"a report to {client} was only recorded: {why}", sent)
 
     def parked_as_refused(self, sent: Sent) -> None:
         """Judge a message that is parked as a refused error report. Raises Violation."""
@@ -262,7 +345,12 @@ class Ledger:
 
     def unnoticed(self) -> list[Sent]:
         """Return the messages whose senders still lack their overdue notice."""
-        return [sent for sent in self.sent.values() if sent.needs_notice and not sent.notice_id]
+        owed = (sent for sent in self.sent.values() if sent.needs_notice)
+        return [sent for sent in owed if not (sent.notice_id or sent.is_notice_recorded)]
+
+    def unsettled(self) -> list[Sent]:
+        """Return the open messages that the hub still has in hand, although nothing may delay them."""
+        return [sent for sent in self.open() if not (sent.is_settled or sent.is_held_up)]
 
     def due(self, read: Collection[Inbox]) -> list[Sent]:
         """Return the open messages that nothing may delay, while these inboxes are read."""

@@ -8,7 +8,7 @@ import itertools
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import MISSING, fields
+from dataclasses import MISSING, fields, replace
 from typing import Any, NamedTuple, TypeVar
 from unittest import mock
 
@@ -24,6 +24,8 @@ from tests.support.model.oracle import (
     CODE_OF_FLAW,
     FIRE,
     HEALTH,
+    HOSTILE,
+    KIB,
     NEXSIS,
     PARTIES,
     PLATFORM,
@@ -34,12 +36,13 @@ from tests.support.model.oracle import (
     Message,
     is_health,
 )
-from tests.support.model.world import WORKERS, World
+from tests.support.model.site import WORKERS
+from tests.support.model.world import World
 from tests.support.party import KINDS
 
 STORIES, STORY_RULES = 3, 20
 SHRINK_SECONDS = 180.0
-SLOW = ("restore_broker", "add_vhost", "stop_router", "kill_worker")
+SLOW = ("restore_broker", "add_vhost", "stop_router", "kill_worker", "flood", "poison")
 """Shrinking tries early whether a story fails without these steps."""
 USUAL = {
     HEALTH: ("RS-EDA", "RS-RI", "RS-SR", "RC-REF", "RS-DR", "RS-ERROR"),
@@ -51,6 +54,7 @@ USUAL = {
 
 NOBODY = "fr.health.model.nobody"
 """Who writes to it gets a report."""
+HOSTILE_VHOST = "v3"
 
 _T = TypeVar("_T")
 
@@ -119,8 +123,8 @@ class Story(RuleBasedStateMachine):
 
     @rule(data=st.data())
     def a_client_pauses_or_resumes(self, data: Any) -> None:
-        client = self._pick(data, sorted(self.world.paused) or self._clients)
-        self._do("resume_reading" if client in self.world.paused else "stop_reading", client)
+        client = self._pick(data, sorted(self.world.clients.paused) or self._clients)
+        self._do("resume_reading" if client in self.world.clients.paused else "stop_reading", client)
         self._talk(data, client)
 
     @rule(data=st.data())
@@ -149,6 +153,30 @@ class Story(RuleBasedStateMachine):
         self._talk(data, client)
         if self._pick(data, (True, False)):
             self._do("let_minutes_pass")
+
+    # ---- the hostile client ----------------------------------------------------------------------
+
+    @_at_most(2, "flood")
+    @rule(data=st.data())
+    def hostile_client_floods(self, data: Any) -> None:
+        """Two budgets fill no inbox, even if a replay brings them together."""
+        victim = self._pick(data, self._clients)
+        if self._pick(data, (True, False)):
+            self._do("fill_inbox", Inbox(HOSTILE, HOSTILE_VHOST, "info"))
+        sizes = self._pick(data, ((0,), (64 * KIB,), (0, 0, 64 * KIB), (0, 512 * KIB)))
+        burst = [self._message(data, HOSTILE, HOSTILE_VHOST, to) for to in (victim, NOBODY) if 0 in sizes]
+        for size, flaw in zip(sizes, ("", "invalid", ""), strict=False):
+            burst.append(Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", flaw=flaw, padding_bytes=size))
+        burst.append(Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", padding_bytes=min(sizes[-1], 64 * KIB)))
+        times = {0: 100, 64 * KIB: 30}.get(sizes[-1], 6)
+        self._do("flood", victim, tuple(burst), times, self._neighbours(data, victim))
+
+    @_at_most(2, "poison")
+    @rule(data=st.data())
+    def hostile_client_sends_poison(self, data: Any) -> None:
+        victim = self._pick(data, self._clients)
+        poison = Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", xml=self._pick(data, (False, True)), poison=True)
+        self._do("poison", poison, self._neighbours(data, victim))
 
     # ---- the operator ----------------------------------------------------------------------------
 
@@ -270,7 +298,8 @@ class Story(RuleBasedStateMachine):
 
     @property
     def _clients(self) -> list[str]:
-        return list(self.world.directory.members)
+        """All but the hostile client."""
+        return [client for client in self.world.directory.members if client != HOSTILE]
 
     @property
     def _sharing(self) -> list[str]:
@@ -280,8 +309,14 @@ class Story(RuleBasedStateMachine):
     @property
     def _ways(self) -> list[tuple[str, str]]:
         """Who may publish where."""
-        members = self.world.directory.members.items()
+        members = ((client, self.world.directory.members[client]) for client in self._clients)
         return [(client, vhost) for client, member in members if not member.blocked for vhost in member.vhosts]
+
+    def _neighbours(self, data: Any, victim: str) -> tuple[Message, ...]:
+        """Let everybody write to the hostile client's victim, and some to the hostile client, which rejects all."""
+        to_victim = [Message(client, vhost, victim, "RS-DR") for client, vhost in self._ways if client != victim]
+        ways = [self._pick(data, self._ways) for _ in range(3 if self._ways else 0)]
+        return (*to_victim, *(replace(self._message(data, *way, HOSTILE), rejected=True) for way in ways))
 
     def _talk(self, data: Any, party: str) -> None:
         """Let others write to a party, and the party to others."""
@@ -450,6 +485,8 @@ def _invariant(error: Exception) -> str:
 
 def _shown(argument: object) -> str:
     """Return an argument as Python, a message without its defaults."""
+    if type(argument) is tuple:
+        return f"({''.join(f'{_shown(each)}, ' for each in argument)})"
     if not isinstance(argument, Message):
         return repr(argument)
     values = ((each.name, getattr(argument, each.name), each.default) for each in fields(argument))

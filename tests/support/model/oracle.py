@@ -57,6 +57,12 @@ SPOKEN_FOR = {PARTNER: BEHIND, NEXSIS: BEHIND_NEXSIS}
 """The party behind each partner hub, which is never a client."""
 PLATFORM = "platform.model.example.org"
 """The login that A and E share."""
+HOSTILE = "fr.health.model.loop"
+"""It floods, sends poison, rejects what it gets and reads no report. The operator never touches it."""
+KIB = 1024
+INBOX_MAX_BYTES = 1024 * KIB
+BUDGET_BYTES, HOSTILE_BUDGET_BYTES = 256 * 1024 * KIB, 384 * KIB
+"""As with the default limits, a whole budget fills no inbox."""
 
 GROUP = "north"
 POLICIES: dict[str, dict[str, Any]] = {
@@ -82,6 +88,8 @@ class Inbox(NamedTuple):
 
 LOG, PARKING = Inbox("the hub's", "", "log"), Inbox("the hub's", "", "parking")
 """The hub records a report for a client that reads none, and parks an error report that it refuses."""
+INBOX_FULL, READS_NO_REPORTS, NO_INBOX = "inbox_full", "reads_no_reports", "no_inbox"
+"""Why the hub may record a report instead of sending it."""
 
 
 @dataclass(frozen=True)
@@ -105,6 +113,10 @@ class Message:
     case: int = 1
     vehicles: int = 1
     """A list has the vehicles from 1 to this number, and a status tells of this one."""
+    padding_bytes: int = 0
+    """The length of the free text of an RS-DR."""
+    poison: bool = False
+    """Whether it kills the worker that decodes it."""
 
     @property
     def sender(self) -> str:
@@ -129,6 +141,7 @@ class Member:
     force: str = ""
     reports: bool = True
     declines: tuple[str, ...] = ()
+    budget_bytes: int = BUDGET_BYTES
 
     def receives_in(self, perimeter: str) -> tuple[str, ...]:
         return tuple(vhost for vhost in self.receives if VHOSTS[vhost].perimeter == perimeter)
@@ -215,6 +228,8 @@ class Directory:
 
         A message with several faults may be refused for any of them.
         """
+        if message.poison:  # it is parked
+            return Verdict(None)
         routed = self._routed(message, is_announced)
         flaw = message.flaw
         if flaw == "content_type" and not is_health(message.client):  # from another force, all but JSON is XML
@@ -297,6 +312,7 @@ FIRST = Directory(
             force="fr.fire",
             reports=False,
         ),
+        HOSTILE: Member(("v3",), ("v3",), budget_bytes=HOSTILE_BUDGET_BYTES),
     },
 )
 """Every story begins with it."""

@@ -2,3 +2,6 @@
 
 `python -m tests.support.sabotage NAME CONFIG` is `hubex run` with such workers.
 """
+
+POISON = b"the message that kills"
+"""A body that holds it kills a worker of `poisoned`."""

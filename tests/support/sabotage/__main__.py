@@ -15,7 +15,9 @@ def main() -> None:
     module = f"tests.support.sabotage.{name}"
 
     def sabotaged(config: Config) -> Supervision:
-        return msgspec.structs.replace(supervision_of(config), worker_module=module)
+        usual = supervision_of(config)
+        # With the usual pauses, twenty crashes in a row would take seven minutes.
+        return msgspec.structs.replace(usual, worker_module=module, longest_backoff_seconds=usual.first_backoff_seconds)
 
     run.supervision_of = sabotaged
     path = Path(config_file)

@@ -5,7 +5,7 @@ from typing import Any
 
 from router.core import decide
 from router.core.decisions import Rules
-from router.process.worker import main
+from tests.support.sabotage.poisoned import main
 
 
 def credulous(message: Any, rules: Rules) -> decide.Refusal | None:

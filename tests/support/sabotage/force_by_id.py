@@ -3,7 +3,7 @@
 import sys
 
 from router.core.clients import Client
-from router.process.worker import main
+from tests.support.sabotage.poisoned import main
 
 Client.is_health = property(lambda client: client.id.startswith("fr.health."))  # type: ignore[assignment, method-assign]
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from router.core.clients import Client
 from router.core.routes import Routes
 from router.core.vhosts import Vhost
-from router.process.worker import main
+from tests.support.sabotage.poisoned import main
 
 _init = Routes.__init__
 

@@ -4,7 +4,7 @@ import sys
 
 from router.core.directory import Directory
 from router.core.routes import Route
-from router.process.worker import main
+from tests.support.sabotage.poisoned import main
 
 Directory.report_route = lambda self, client: Route.to(client, self.vhost)  # type: ignore[method-assign]
 

@@ -3,7 +3,7 @@
 import sys
 
 from router.core.routes import Route, Routes
-from router.process.worker import main
+from tests.support.sabotage.poisoned import main
 
 
 def find_last(routes: Routes, vhost: str, party: str) -> Route | None:

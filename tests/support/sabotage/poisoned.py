@@ -1,4 +1,7 @@
-"""A router with a bug that kills the process: on any body that holds the poison."""
+"""A router with a bug that kills the process: on any body that holds the poison.
+
+The faults of the model test take their `main` from here, because its stories have poison.
+"""
 
 import os
 import signal
@@ -6,16 +9,17 @@ import sys
 
 from router.core.decide import decide
 from router.core.decisions import Decision, Rules
-from router.core.delivery import Delivery
-from router.process.worker import main
+from router.core.delivery import Delivery, Role
+from router.process.worker import main as main
 from router.session import pipeline
+from tests.support.sabotage import POISON
 
-POISON = b"the message that kills"
+NEVER_DECODED = Role.DEAD_SHARD, Role.DEAD_PARKED
 
 
 def fragile(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    # What is parked as poison is never decoded, so the bug does not meet it.
-    if POISON in delivery.body and not delivery.is_poison:
+    # The bug is the decoder's, so it does not meet what the hub leaves undecoded.
+    if POISON in delivery.body and not delivery.is_poison and delivery.role not in NEVER_DECODED:
         os.kill(os.getpid(), signal.SIGKILL)
     return decide(delivery, rules, now)
 

@@ -1,0 +1,219 @@
+"""The software of the model test's clients: it publishes, reads, and tells the ledger of both. Nothing here waits."""
+
+import contextlib
+from collections import Counter
+from collections.abc import Iterator
+
+from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
+from tests.support.model import bodies
+from tests.support.model.ledger import Ledger, Sent, Violation
+from tests.support.model.oracle import (
+    HOSTILE,
+    INBOX_MAX_BYTES,
+    INBOX_OF_KIND,
+    VHOSTS,
+    Directory,
+    Inbox,
+    Member,
+    Message,
+)
+from tests.support.model.site import Site
+from tests.support.party import KINDS, is_marked
+
+BALLAST = bytes(INBOX_MAX_BYTES * 2 // 3)
+HUB_ID = "fr.health.hub"
+
+
+class Link:
+    """A client's connection to one vhost."""
+
+    def __init__(self, amqp: Amqp) -> None:
+        self.amqp = amqp
+        self.inboxes: dict[str, Inbox] = {}
+        """What it reads, by consumer tag."""
+
+
+class Clients:
+    """The clients of the ledger's directory. `outcomes` counts what they read."""
+
+    def __init__(self, site: Site, ledger: Ledger, outcomes: Counter[str]) -> None:
+        self._site, self._outcomes = site, outcomes
+        self._links: dict[tuple[str, str], Link] = {}
+        self.begin("", ledger)
+
+    def begin(self, story: str, ledger: Ledger) -> None:
+        """Forget the story before. The connections stay."""
+        self._story, self._ledger = story, ledger
+        self._payloads: dict[str, bytes] = {}
+        self.paused: set[str] = set()
+        """The clients that have stopped reading."""
+        self.ignored = {Inbox(HOSTILE, vhost, "info") for vhost in ledger.directory.members[HOSTILE].vhosts}
+        """The inboxes that their client never reads."""
+        self.ballast: Counter[Inbox] = Counter()
+        self.removed: set[str] = set()
+        """The clients that some directory of this story lacked."""
+
+    @property
+    def _directory(self) -> Directory:
+        return self._ledger.directory
+
+    @property
+    def reading(self) -> set[Inbox]:
+        """The inboxes that are being read."""
+        return {inbox for link in self._links.values() for inbox in link.inboxes.values()}
+
+    def queue(self, inbox: Inbox) -> str:
+        return _queue_name(inbox.client, self._directory.members[inbox.client], inbox.kind)
+
+    # ---- connections -----------------------------------------------------------------------------
+
+    def connect(self) -> None:
+        """Connect each client to all its vhosts. Unless it has paused, it reads its inboxes there."""
+        for client, vhost in _rights(self._directory):
+            if (client, vhost) not in self._links:
+                self._links[client, vhost] = Link(self._site.log_in(self._directory.login_of(client), vhost))
+            link = self._links[client, vhost]
+            wanted = {Inbox(client, vhost, kind) for kind in KINDS if client not in self.paused} - self.ignored
+            if wanted != {*link.inboxes.values()}:
+                self._unsubscribe(link)
+                for inbox in sorted(wanted):
+                    link.inboxes[link.amqp.consume(self.queue(inbox), prefetch=100)] = inbox
+
+    def hang_up_before(self, after: Directory) -> None:
+        """Close the connections of each login that will lose a right: the hub closes those of its other clients too."""
+        losing = {self._directory.login_of(client) for client, _ in self._links.keys() - _rights(after)}
+        for client, vhost in [way for way in self._links if self._directory.login_of(way[0]) in losing]:
+            link = self._links.pop((client, vhost))
+            with link.amqp:
+                self._unsubscribe(link)
+                link.amqp.depth(self.queue(Inbox(client, vhost, "info")))  # the broker answers after the settlements
+
+    def disconnect(self) -> None:
+        for link in self._links.values():
+            link.amqp.close()
+        self._links.clear()
+
+    def expect_shut_out(self, client: str, member: Member) -> None:
+        """Try a login that has lost this client. It may come in for another one, but not read or publish for this."""
+        login, invariant = member.login or client, "a login that has lost a client cannot act for it"
+        served = {vhost for other, vhost in _rights(self._directory) if self._directory.login_of(other) == login}
+        for vhost in member.vhosts:
+            with contextlib.suppress(Closed, Lost), self._site.log_in(login, vhost) as amqp:
+                if vhost not in served:
+                    raise Violation(invariant, f"{login} has logged in to {vhost}")
+                with contextlib.suppress(Closed):
+                    amqp.consume(_queue_name(client, member, "message"))
+                    raise Violation(invariant, f"{login} reads the inbox of {client} in {vhost}")
+                amqp.publish("hubsante", _key(client, member, "message"), b"", Properties())
+                amqp.confirm()
+                raise Violation(invariant, f"{login} has published for {client} in {vhost}")
+
+    def _unsubscribe(self, link: Link) -> None:
+        for consumer in link.inboxes:
+            link.amqp.cancel(consumer)
+        self._read(link)
+        link.inboxes.clear()
+
+    # ---- publishing ------------------------------------------------------------------------------
+
+    def can_send(self, message: Message) -> bool:
+        return (message.client, message.vhost) in self._links
+
+    def send(self, *messages: Message) -> list[Sent]:
+        """Publish the messages of those who are connected, each client's in one burst, and wait for the confirms."""
+        first = len(self._ledger.sent)
+        written = []
+        for number, message in enumerate(filter(self.can_send, messages), first):
+            identifier = f"{message.sender}_{self._story}-{number}"
+            self._payloads[identifier], facts = bodies.write(message, identifier, self._story, number)
+            written.append((self._publish(message, identifier), message, identifier, facts))
+        for amqp, message, identifier, facts in written:
+            _expect_confirm(amqp, identifier)
+            self._ledger.confirmed(message, identifier, facts, len(self._payloads[identifier]))
+        return list(self._ledger.sent.values())[first:]
+
+    def send_again(self, sent: Sent, *, must_be_marked: bool) -> None:
+        _expect_confirm(self._publish(sent.message, sent.id), sent.id)
+        self._ledger.confirmed_again(sent, must_be_marked=must_be_marked)
+
+    def _publish(self, message: Message, identifier: str) -> Amqp:
+        key = _key(message.client, self._directory.members[message.client], INBOX_OF_KIND[message.kind])
+        content_type = (
+            "text/plain" if message.flaw == "content_type" else f"application/{'xml' if message.xml else 'json'}"
+        )
+        properties = Properties(content_type=content_type, delivery_mode=1 if message.flaw == "transient" else 2)
+        amqp = self._links[message.client, message.vhost].amqp
+        amqp.publish("hubsante", key, self._payloads[identifier], properties)
+        return amqp
+
+    # ---- reading ---------------------------------------------------------------------------------
+
+    def read(self) -> None:
+        """Take all that has arrived. Raises Violation."""
+        for link in self._links.values():
+            self._read(link)
+
+    def _read(self, link: Link) -> None:
+        while (arrived := link.amqp.next(0.0)) is not None:
+            if self._receive(arrived, link.inboxes[arrived.consumer]):
+                link.amqp.ack(arrived)
+            else:
+                link.amqp.reject(arrived)
+
+    def _receive(self, arrived: Arrived, inbox: Inbox) -> bool:
+        """Tell the ledger what has arrived, and return whether the client accepts it."""
+        if arrived.body == BALLAST:
+            self.ballast[inbox] -= 1
+            return True
+        # A client that comes back may find what was written in the format that it had before.
+        was_removed = inbox.client in self.removed or arrived.redelivered
+        xml = None if was_removed else self._directory.members[inbox.client].xml
+        read = bodies.read(arrived.body, inbox)
+        is_report = read.sender == HUB_ID
+        identifier, _, part = (read.body["referencedDistributionID"] if is_report else read.id).partition(":hub-")
+        sent = self._ledger.sent.get(identifier)
+        if sent is None:
+            if f"_{self._story}-" in identifier or "_S" not in identifier:
+                raise Violation("the hub invents nothing", f"{' '.join(inbox)} got {read.text}")
+            return True  # a late copy from an earlier story
+        if xml is not None and xml is not read.is_xml:
+            raise Violation("a client can read what it gets", f"{' '.join(inbox)} got the other format", sent)
+        if is_report and "may still arrive" in read.body["errorCause"]:
+            self._outcomes[f"notice in {VHOSTS[inbox.vhost].pack} {'XML' if read.is_xml else 'JSON'}"] += 1
+            is_final = arrived.headers.get("x-hub-not-final") is not True
+            self._ledger.noticed(sent, inbox, read.id, read.body["errorCause"], is_final=is_final)
+            return True
+        if is_report:
+            code, cause = read.body["errorCode"]["statusCode"], read.body["errorCause"]
+            self._outcomes[outcome_of(code, cause)] += 1
+            self._ledger.reported(sent, inbox, code, cause)
+            return True
+        self._outcomes["marked" if is_marked(arrived) else "delivered"] += 1
+        text, may_be_copy = f"{read.text} {arrived.headers}", is_marked(arrived) or arrived.redelivered
+        self._ledger.read(sent, inbox, int(part or 1) - 1, read.use_case, text, is_marked=may_be_copy)
+        return not sent.message.rejected
+
+
+def outcome_of(code: int, cause: str) -> str:
+    """Return the name under which a report is counted."""
+    return next((f"{code} {word}" for word in ("poison", "parked", "budget") if word in cause), str(code))
+
+
+def _expect_confirm(amqp: Amqp, identifier: str) -> None:
+    if not amqp.confirm():
+        raise Violation("messages pass", f"the broker did not take {identifier}, or one of its burst")
+
+
+def _queue_name(client: str, member: Member, kind: str) -> str:
+    return f"{client}.{kind}" if member.flat else f"{client}.in.{kind}"
+
+
+def _key(client: str, member: Member, kind: str) -> str:
+    name = member.key or client
+    return name if member.flat else f"{name}.out.{kind}"
+
+
+def _rights(directory: Directory) -> Iterator[tuple[str, str]]:
+    """Yield who may connect where."""
+    for client, member in directory.members.items():
+        yield from ((client, vhost) for vhost in member.vhosts if not member.blocked)

@@ -1,0 +1,51 @@
+"""What the model test learns from the hub's log: records of reports, and what the workers are doing."""
+
+from collections import Counter, defaultdict
+from pathlib import Path
+from typing import Any
+
+from tests.support import log_lines
+from tests.support.model.clients import outcome_of
+from tests.support.model.ledger import UNDELIVERED, Ledger, Sent
+
+
+class HubLog:
+    """Reads a log as it grows. `outcomes` counts the records in it, and the deaths of workers."""
+
+    def __init__(self, file: Path, outcomes: Counter[str]) -> None:
+        file.touch()
+        self._file, self._outcomes, self._offset = file, outcomes, 0
+        self.workers_by_version: dict[str, set[int]] = defaultdict(set)
+        """The workers that have used each version of the directory."""
+
+    def read(self, ledger: Ledger) -> None:
+        """Tell the ledger of the new lines. Raises Violation."""
+        with self._file.open("rb") as log:
+            log.seek(self._offset)
+            text = log.read()
+        self._offset += text.rfind(b"\n") + 1
+        for event in log_lines.read(text):
+            if event.get("name") == "directory_used":
+                self.workers_by_version[event["text"].split()[1]].add(event["worker"])
+            elif event.get("name") == "worker_ended" and event["level"] == "error":
+                self._outcomes["worker died"] += 1
+            elif (sent := ledger.sent.get(event.get("distribution_id", "").partition(":hub-")[0])) is not None:
+                self._tell(ledger, sent, event)
+
+    def _tell(self, ledger: Ledger, sent: Sent, event: dict[str, Any]) -> None:
+        sent.is_settled |= event["event"] in ("forwarded", "refused", "parked", "discarded")
+        why, action = event.get("unreported"), event["event"]
+        if not why:
+            return
+        if action == "unreported":
+            self._outcomes["notice recorded"] += 1
+            ledger.recorded_notice(sent, why)
+        elif action == "discarded":
+            self._outcomes["client's report recorded"] += 1
+            ledger.recorded_itself(sent, why)
+        else:
+            code, cause = event.get("status_code") or UNDELIVERED, event.get("cause", "")
+            if action == "parked":
+                cause = f"parked ({event['reason']}); it may still be delivered"
+            self._outcomes[f"{outcome_of(code, cause)} recorded"] += 1
+            ledger.recorded(sent, why, code, cause)

@@ -1,0 +1,144 @@
+"""The broker and the router of the model test, as an administrator sees them. Nothing here waits or judges."""
+
+import itertools
+import json
+from typing import Any
+
+from router.broker.monitor import Monitor
+from router.broker.queue_consumers import group_by_queue
+from router.core.assignment import NOBODY, readers
+from router.names import shard_queue
+from tests.support.amqp import Amqp
+from tests.support.hub import Hub
+from tests.support.model.oracle import FIRST, GROUP, PARTIES, VHOSTS, WITH_DEADLINE
+from tests.support.sabotage import POISON
+
+WORKERS = 2
+SHARDS = 2
+"""Few, so that clients share them."""
+RETRY_QUEUES = ("hub.retry.1s", "hub.retry.10s", "hub.retry.60s")
+
+
+class Site:
+    """Where a hub runs. Its methods take the model's names of vhosts."""
+
+    def __init__(self, hub: Hub) -> None:
+        self._hub = hub
+        self._admins: dict[str, Amqp] = {}
+
+    # ---- clients.toml ----------------------------------------------------------------------------
+
+    def first_file(self) -> dict[str, Any]:
+        clients = [
+            {
+                "id": client,
+                "vhosts": [*map(self.name, member.vhosts)],
+                "receives": [*map(self.name, member.receives)],
+                "format": "xml" if member.xml else "json",
+                "naming": "flat" if member.flat else "in-out",
+                "ordering": "strict" if member.strict else "relaxed",
+                "groups": [GROUP] if member.in_group else [],
+                "speaks_for": [member.speaks_for] if member.speaks_for else [],
+                "notices": member.notices,
+                "logins": [member.login] if member.login else [],
+                "key": member.key,
+                "force": member.force,
+                "reports": member.reports,
+                "declines": [*member.declines],
+                "budget_bytes": member.budget_bytes,
+            }
+            for client, member in FIRST.members.items()
+        ]
+        deadlines = [{"use_case": "*", "seconds": 0}, *({"use_case": each, "seconds": 1} for each in WITH_DEADLINE)]
+        vhosts = [*map(self.vhost_table, FIRST.vhosts)]
+        return {"shards": SHARDS, "vhost": vhosts, "deadline": deadlines, "client": clients}
+
+    def vhost_table(self, vhost: str) -> dict[str, str]:
+        return {"name": self.name(vhost), **VHOSTS[vhost]._asdict()}
+
+    def name(self, vhost: str) -> str:
+        """Return a vhost's name on the broker."""
+        return f"{self._hub.vhost}-{vhost}"
+
+    # ---- the broker ------------------------------------------------------------------------------
+
+    def log_in(self, login: str, vhost: str) -> Amqp:
+        cluster = self._hub.cluster
+        return Amqp(cluster.address, cluster.amqp_port, self.name(vhost), login, cluster.clients_password)
+
+    def admin(self, vhost: str) -> Amqp:
+        if vhost not in self._admins:
+            cluster = self._hub.cluster
+            login = self.name(vhost), cluster.admin_user, cluster.admin_password
+            self._admins[vhost] = Amqp(cluster.address, cluster.amqp_port, *login)
+        return self._admins[vhost]
+
+    def disconnect(self) -> None:
+        for amqp in self._admins.values():
+            amqp.close()
+        self._admins.clear()
+
+    def is_empty(self, vhost: str, queue: str) -> bool:
+        """Ask as the commands do: the management API counts what was read for some seconds more."""
+        counted = self._hub.management.get("queues", self.name(vhost), queue).get("messages")
+        return counted == 0 and not self.admin(vhost).depth(queue)
+
+    def hasten_retries(self, vhosts: tuple[str, ...]) -> bool:
+        """Reject what waits in the retry queues, and return whether there was anything.
+
+        The broker dead-letters a rejected message as it does an expired one, so no story waits a minute for a retry.
+        """
+        found = False
+        for admin, queue in itertools.product(map(self.admin, vhosts), RETRY_QUEUES):
+            for _ in range(admin.depth(queue)):
+                if (waiting := admin.get(queue)) is not None:
+                    admin.reject(waiting)
+                    found = True
+        return found
+
+    def sort_out_parking(self, vhost: str) -> tuple[list[bytes], int]:
+        """Take out of parking what nobody would replay: poison, and refused error reports.
+
+        Return the bodies of these reports, and how many messages stay.
+        """
+        admin = self.admin(vhost)
+        parked = [each for _ in range(admin.depth("hub.parked")) if (each := admin.get("hub.parked")) is not None]
+        reports = [each for each in parked if each.headers.get("x-hub-reason") == "report_refused"]
+        others = [each for each in parked if each not in reports and POISON not in each.body]
+        for each in parked:
+            if each in others:
+                admin.reject(each, requeue=True)
+            else:
+                admin.ack(each)
+        admin.depth("hub.parked")  # the broker answers after the settlements
+        return [each.body for each in reports], len(others)
+
+    def wipe(self) -> None:
+        """Delete the hub's vhosts and clients."""
+        self.disconnect()
+        api = self._hub.management
+        ours = {self._hub.bench.config.hub.vhost, *map(self.name, VHOSTS)}
+        for kind, names in (("vhosts", ours), ("users", {*PARTIES, *map(FIRST.login_of, FIRST.members)})):
+            for name in names & {each["name"] for each in api.get(kind)}:
+                api.delete(kind, name)
+
+    # ---- the router ------------------------------------------------------------------------------
+
+    def is_shared_out(self, vhost: str) -> bool:
+        """Return whether each dispatch queue is delivered to the worker that owns it."""
+        listed = Monitor(self._hub.management).consumers(self.name(vhost))
+        living = (each for each in listed if each.channel_details.user)  # not those of a vhost that was deleted
+        seen = group_by_queue(living, self._hub.bench.config.broker.user)
+        workers = {worker for each in seen.values() for worker in each.workers}
+        wanted = readers([shard_queue(shard) for shard in range(SHARDS)], workers, self.name(vhost))
+        return len(workers) == WORKERS and all(
+            seen.get(queue, NOBODY).active == each.owner for queue, each in wanted.items()
+        )
+
+    def health(self) -> str:
+        """Return UP, or what health says against the router. The broker may be DEGRADED by another test."""
+        status, text = self._hub.get("/health")
+        if not status:
+            return text
+        parts = [part for part in json.loads(text)["parts"] if part["kind"] in ("hub", "replica", "directory")]
+        return "; ".join(f"{part['health']}: {part['why']}" for part in parts if part["health"] != "UP") or "UP"

@@ -1,0 +1,214 @@
+"""The hub of the model test with its watch and its clients, and the means of which steps are made: a wait during which
+clients read, a command, a change of the directory."""
+
+import itertools
+import re
+import time
+import tomllib
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import tomlkit
+from pamqp import commands
+
+from tests.support.hub import Hub
+from tests.support.model.clients import Clients
+from tests.support.model.hub_log import HubLog
+from tests.support.model.ledger import Ledger, Sent, Violation
+from tests.support.model.oracle import FIRST, HOSTILE, LOG, Directory
+from tests.support.model.site import WORKERS, Site
+from tests.support.shell import Shell
+from tests.support.watch import Watch
+
+REFUSED = 2
+"""The exit code of a command that refuses."""
+DUE_SECONDS = 45.0
+"""For a message that nothing may delay. After 60 s the hub parks what holds it up, and the delay would go unseen."""
+PATIENCE_SECONDS = 180.0
+"""For all else. After a restore the router's pauses between its attempts have grown to 30 s."""
+_IDENTIFIER = re.compile(rb"[\w.]+_S\d+-\d+")
+_POLL_SECONDS, _POLL_MAX_SECONDS = 0.01, 0.25
+
+
+class Stage:
+    """One hub, on which one story after the other is played. `sabotage` names the router's workers."""
+
+    def __init__(self, hub: Hub, shell: Shell, sabotage: str) -> None:
+        self.hub, self._shell, self._sabotage = hub, shell, sabotage
+        self.ledger = Ledger(FIRST)
+        self.outcomes: Counter[str] = Counter()
+        """What clients have read and the hub has recorded in all stories: it shows what a run has tried."""
+        self.site = Site(hub)
+        self.clients = Clients(self.site, self.ledger, self.outcomes)
+        self._log = HubLog(hub.log, self.outcomes)
+        self._file = hub.folder / "clients.toml"
+        self._watch = Watch(hub)
+        self._stories = itertools.count(1)
+        self._old_files: list[tuple[Directory, str]] = []
+        self._remembered: set[str] = set()
+        """The ids that were sent since the workers last shared out the queues."""
+        self._is_calm = False
+        self._is_broken = True
+        """Whether the hub is in an unknown state: a command has failed, or something never happened."""
+
+    @property
+    def directory(self) -> Directory:
+        return self.ledger.directory
+
+    def begin(self) -> None:
+        """Bring the hub to the first directory, with every client reading and every budget whole."""
+        is_new = self._is_broken or self.directory.vhosts != FIRST.vhosts
+        is_changed = self.directory != FIRST or bool(self.ledger.open())
+        for inbox in () if is_new else self.ledger.full | self.clients.ignored:  # of a story that failed
+            self.site.admin(inbox.vhost).call(commands.Queue.Purge(queue=self.clients.queue(inbox)))
+        if not is_new and any(sent.message.client == HOSTILE for sent in self.ledger.sent.values()):
+            self.stop_router()
+        self._is_broken = True
+        self.ledger = Ledger(FIRST)
+        self.clients.begin(f"S{next(self._stories)}", self.ledger)
+        self._old_files.clear()
+        if is_new:
+            self.close()
+        if is_new or is_changed:
+            self.clients.disconnect()
+            self.site.disconnect()
+            self._file.write_text(tomlkit.dumps(self.site.first_file()))
+            self._command("topology", "apply", "--replace", "--force")
+        if is_new:
+            self._watch.spawn()
+        self.start_router()
+        self._follow(FIRST)
+        self._is_broken = False
+
+    def close(self) -> None:
+        """End the router, and delete all that the hub has on the broker."""
+        self.hub.kill()
+        self._wipe_broker()
+
+    def stop_router(self) -> None:
+        if self.hub.process is not None:
+            self._lose_calm()
+            if code := self.hub.stop():
+                raise Violation("the router stops when it is asked", f"exit code {code}")
+
+    def start_router(self) -> None:
+        if self.hub.process is None:
+            self._lose_calm()
+            self.hub.start(ready=False, sabotage=self._sabotage)
+            self._wait_until_up()
+
+    def _wipe_broker(self) -> None:
+        """Delete the hub's vhosts and clients. The watch goes with them, and so does its file."""
+        self._watch.kill()
+        file = self.hub.bench.config.watch.file
+        for part in file.parent.glob(f"{file.name}*"):
+            part.unlink()
+        self.clients.disconnect()
+        self.site.wipe()
+
+    # ---- commands and clients.toml ---------------------------------------------------------------
+
+    def _command(self, *arguments: str, expected: int = 0) -> None:
+        code, out, err = self._shell(*arguments, "--config", str(self.hub.config))
+        if code != expected:
+            self._is_broken = True
+            said = "\n".join((*out[-10:], err))
+            raise Violation(
+                "a command does as documented", f"{' '.join(arguments)}: exit {code}, not {expected}\n{said}"
+            )
+
+    def _change(self, after: Directory, *command: str, text: str = "") -> None:
+        """Run a command that makes this directory, after writing `text` into the file. A wrong one must be refused."""
+        before = self._file.read_text()
+        self._file.write_text(text or before)
+        if not after.is_valid:
+            self._command(*command, expected=REFUSED)
+            self._file.write_text(before)
+            return
+        self.clients.hang_up_before(after)
+        self.clients.removed |= after.members.keys() ^ self.directory.members.keys()
+        self._old_files.append((self.directory, before))
+        self._command(*command)
+        self._follow(after)
+
+    def _apply(self, after: Directory, client: str = "", **keys: Any) -> None:
+        """Set keys in clients.toml, those of a client or at its top, and apply it."""
+        file = tomllib.loads(self._file.read_text())
+        next((table for table in file["client"] if table["id"] == client), file).update(keys)
+        self._change(after, "topology", "apply", text=tomlkit.dumps(file))
+
+    def _follow(self, directory: Directory) -> None:
+        """Tell the ledger of a directory, wait until every worker has it, and connect its clients."""
+        self.ledger.changed(directory)
+        if self.hub.process is not None:
+            version = str(tomllib.loads(self._file.read_text())["version"])
+            self._wait("workers follow the directory", lambda: len(self._log.workers_by_version[version]) == WORKERS)
+        self._connect()
+
+    def _connect(self) -> None:
+        """Connect the clients, and wait until those that read have made room in their full inboxes."""
+        self.clients.connect()
+        filled = self.clients.reading & self.ledger.full
+        self._wait("an inbox can be read", lambda: all(self.clients.ballast[inbox] <= 0 for inbox in filled))
+        self.ledger.full -= filled
+
+    def _sort_out_parking(self) -> int:
+        """Take poison and refused error reports out of parking, and return how many other messages stay there."""
+        staying = 0
+        for reports, others in map(self.site.sort_out_parking, self.directory.vhosts):
+            staying += others
+            for body in reports:
+                if (sent := self.ledger.sent.get(_IDENTIFIER.findall(body)[0].decode())) is not None:
+                    self.outcomes["refused report parked"] += 1
+                    self.ledger.parked_as_refused(sent)
+        return staying
+
+    # ---- waiting ---------------------------------------------------------------------------------
+
+    def expect_due(self, invariant: str = "messages pass") -> None:
+        """Read until all has come that no full or unread inbox holds up."""
+        if self.hub.process is not None:
+            self._expect_none(invariant, partial(self.ledger.due, {*self.clients.reading, LOG}))
+
+    def _expect_none(self, invariant: str, missing: Callable[[], list[Sent]]) -> None:
+        self._wait(invariant, lambda: not missing(), missing, DUE_SECONDS)
+
+    def _lose_calm(self) -> None:
+        self._is_calm = False
+        self._remembered.clear()
+
+    def _wait_until_calm(self) -> None:
+        """Wait until the workers have shared out the dispatch queues: a worker that gets one knows no earlier ids."""
+        if not self._is_calm and self.hub.process is not None:
+            self._wait_until_up()
+            self._wait("workers share the queues", lambda: all(map(self.site.is_shared_out, self.directory.vhosts)))
+            self._is_calm = True
+
+    def _wait_until_up(self) -> None:
+        """Wait until health says UP of the router. From then on messages must pass."""
+        if self.hub.process is not None:
+            self._wait("the router comes UP", lambda: self.site.health() == "UP")
+
+    def _wait(
+        self,
+        invariant: str,
+        holds: Callable[[], bool],
+        missing: Callable[[], list[Sent]] = list,
+        patience_seconds: float = PATIENCE_SECONDS,
+    ) -> None:
+        """Let the clients read until a condition holds. Raises Violation when the patience is over."""
+        began = time.monotonic()
+        while not holds():
+            waited_seconds = time.monotonic() - began
+            if waited_seconds > patience_seconds:
+                self._is_broken = True
+                why = f"not within {patience_seconds:.0f} s; health says {self.site.health()}"
+                raise Violation(invariant, why, *missing())
+            time.sleep(min(_POLL_SECONDS + waited_seconds / 10, _POLL_MAX_SECONDS))
+            self._read_all()
+
+    def _read_all(self) -> None:
+        self.clients.read()
+        self._log.read(self.ledger)

@@ -1,0 +1,11 @@
+"""A router that does not remember which message its workers died on."""
+
+import sys
+
+from router.core.crash_marks import CrashMarks
+from tests.support.sabotage.poisoned import main
+
+CrashMarks.mark = lambda self, seed, body: 0  # type: ignore[method-assign]
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,23 @@
+"""A router that keeps a refused message until its sender's `info` inbox has room for the report."""
+
+import sys
+
+from router import names
+from router.core.decisions import Refuse
+from router.core.delivery import Delivery, Untold
+from router.session.pipeline import Pipeline
+from tests.support.sabotage.poisoned import main
+
+
+def record(self: Pipeline, delivery: Delivery, why: Untold, reader_id: str = "") -> None:
+    if why is Untold.INBOX_FULL and isinstance(delivery.decision, Refuse):
+        self._hold(delivery, names.REASON_REPORT_FAILED)
+    else:
+        real_record(self, delivery, why, reader_id)
+
+
+real_record = Pipeline._record
+Pipeline._record = record  # type: ignore[method-assign]
+
+if __name__ == "__main__":
+    sys.exit(main())
