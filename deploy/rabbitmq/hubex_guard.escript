@@ -1,14 +1,18 @@
 %% /etc/rabbitmq/hubex_guard.escript: runs inside each node; rabbitmq-env.conf starts it. See README.md, "The guard".
 %%
-%% RabbitMQ keeps two things in memory without a limit: what a transaction has published until the commit, and deliveries
-%% that a client has not read from its socket yet. One client could raise the memory alarm by either, which stops all
-%% publishers. The guard closes its connections first. What was confirmed and not acknowledged stays in its queue.
+%% RabbitMQ keeps three things without a limit: in memory, what a transaction has published until the commit, and
+%% deliveries that a client has not read from its socket yet; on disk, a queue's log behind its oldest message. One client
+%% could raise an alarm by each, which stops all publishers. The guard closes its connections first. What was confirmed and
+%% not acknowledged stays in its queue.
 
 ClientMaxBytes = 16 * 1024 * 1024. % in the open transactions of one user, on this node
 NodeMaxBytes = 64 * 1024 * 1024.   % in those of all users together; above it, the user that holds most is closed
 UnsentMinBytes = 32 * 1024 * 1024. % so much may always wait for the sockets of all users together
 SmallBytes = 64 * 1024.            % a smaller process does not count
 StepBytes = 2 * 1024 * 1024.       % channels are measured each time the node's input or its binaries change by so much
+PinnedBytes = 64 * 1024 * 1024.    % more than a segment file, of which the oldest message may need only the end
+PinnedMaxBytes = 512 * 1024 * 1024. % above it, the readers of a pinned inbox are closed
+PinnedCloseMs = 30000.             % they get so long to acknowledge before they are closed again
 RoundMs = 100.
 Guard = self().
 
@@ -74,7 +78,8 @@ end.
 Close = fun(Kind, Connection, Pid) ->
     {Why, KillMs} = case Kind of
         uncommitted -> {"transaction trop volumineuse : validez plus souvent / transaction too large: commit more often", 1000};
-        unsent -> {"lecture trop lente : baissez le prefetch / reading too slowly: lower the prefetch", 0}
+        unsent -> {"lecture trop lente : baissez le prefetch / reading too slowly: lower the prefetch", 0};
+        pinned -> {"acquittez votre plus ancien message / acknowledge your oldest message", 1000}
     end,
     spawn(fun() -> catch rabbit_networking:close_connection(Connection, Why) end),
     timer:kill_after(KillMs, Pid)
@@ -92,6 +97,117 @@ Enforce = fun Collect(Kind, Held) ->
         Users
     end
 end.
+
+%% Run a look for ever, in a process of its own. It gets what it returned the last time, and `First` after a failure.
+Repeat = fun(What, Look, First) ->
+    spawn(fun() ->
+        (fun Again(Before) ->
+            Again(try Look(Before) catch _:Error ->
+                logger:error("hubex guard failed to read ~s: ~tp", [What, Error]),
+                timer:sleep(10000),
+                First
+            end)
+        end)(First)
+    end)
+end.
+
+%% ---- pinned logs ---------------------------------------------------------------------------------
+
+%% Return a queue's class, by the policy that `hubex topology apply` gave it; `none` for that of another application.
+Class = fun(Name) ->
+    case [rabbit_policy:name(Queue) || {ok, Queue} <- [rabbit_amqqueue:lookup(Name)]] of
+        [<<"hub-inbox">>] -> inbox;
+        [<<"hub-partner">>] -> partner;
+        [<<"hub-", _/binary>>] -> hub;
+        _ -> none
+    end
+end.
+
+%% Return whether all entries of a segment file are older than an index. One that is gone has none.
+EndsBefore = fun(Path, Index) ->
+    case ra_log_segment:open(Path, #{mode => read}) of
+        {ok, Segment} ->
+            Range = ra_log_segment:range(Segment),
+            ra_log_segment:close(Segment),
+            Range =:= undefined orelse element(2, Range) < Index;
+        _ ->
+            true
+    end
+end.
+
+%% Return a queue as a list, if this node leads it and its log is pinned. A quorum queue keeps its log from its oldest
+%% message on. For a reader that goes in order, however slowly, that is what the queue holds; the rest is `excess`.
+Pinned = fun(Name) ->
+    Bytes = fun(Paths) -> lists:sum(lists:map(fun filelib:file_size/1, Paths)) end,
+    [#{name => Name, server => Server, class => Kind, bytes => Kept, excess => Excess,
+       is_dead_letter => maps:get(dlx, maps:get(smallest_raft_index_overview, Queue, #{}), none) =:= Oldest}
+     || Kind <- [Class(Name)], Kind =/= none,
+        {ok, Record} <- [rabbit_amqqueue:lookup(Name)], amqqueue:get_type(Record) =:= rabbit_quorum_queue,
+        {Id, Leader} = Server <- [amqqueue:get_pid(Record)], Leader =:= node(),
+        Uid <- [ra_directory:uid_of(quorum_queues, Id)], is_binary(Uid),
+        Folder <- [ra_env:server_data_dir(quorum_queues, Uid)], {ok, Files} <- [file:list_dir(Folder)],
+        Paths <- [[filename:join(Folder, File) || File <- lists:sort(Files), lists:suffix(".segment", File)]],
+        Bytes(Paths) > PinnedBytes,
+        {ok, {{Newest, _}, Queue}, _} <- [catch ra:local_query(Server, fun rabbit_fifo:overview/1, 1000)],
+        #{smallest_raft_index := Oldest, num_messages := Messages} <- [Queue], is_integer(Oldest),
+        Kept <- [Bytes(lists:dropwhile(fun(Path) -> EndsBefore(Path, Oldest) end, Paths))],
+        Held <- [lists:sum(maps:values(maps:with([enqueue_message_bytes, checkout_message_bytes, discard_message_bytes,
+                                                  discard_checkout_message_bytes], Queue)))],
+        % A message takes more room in the log than in the queue's count.
+        Excess <- [Kept - 2 * Held - 1024 * Messages],
+        % The entries of acknowledgements and requeues are small, and honest readers make millions: one that drains a
+        % backlog, and a shovel whose partner has no room. The hub itself holds messages while others pass.
+        Excess > PinnedMaxBytes orelse Kind =/= hub andalso Excess - 512 * (Newest - Oldest) > PinnedBytes]
+end.
+
+%% Close the connection of a channel on any node, and tell the guard whose it was. A channel that only publishes stays.
+CloseReader = fun(Channel) ->
+    Items = [user, connection, consumer_count, messages_unacknowledged, acks_uncommitted],
+    spawn(fun() ->
+        case catch [Value || {_, Value} <- rabbit_channel:info(Channel, Items)] of
+            [User, Connection | Reading] when Reading =/= [0, 0, 0] ->
+                Close(pinned, Connection, Channel),
+                Guard ! {closed, User};
+            _ ->
+                ok
+        end
+    end)
+end.
+
+ClosedReaders = fun Collect() -> receive {closed, User} -> [User | Collect()] after 0 -> [] end end.
+
+%% Close the readers of an inbox that is pinned beyond the limit, and return when that was last done. Each time the
+%% oldest message goes back, until it is acknowledged or the delivery limit returns it to its sender. A partner's inbox
+%% has no such limit, so nothing would be gained.
+Unpin = fun
+    (#{class := inbox, is_dead_letter := false, excess := Excess, server := Server}, Now, ClosedAt)
+      when Excess > PinnedMaxBytes, Now - ClosedAt >= PinnedCloseMs ->
+        [CloseReader(Channel)
+         || {ok, {_, Channels}, _} <- [catch ra:local_query(Server, fun rabbit_fifo:query_processes/1, 1000)],
+            Channel <- Channels],
+        Now;
+    (_, _, ClosedAt) ->
+        ClosedAt
+end.
+
+Repeat("the queues' logs", fun(ClosedAt) ->
+    Now = erlang:monotonic_time(millisecond),
+    % Of a row: the queue, and its messages at its last tick.
+    WithMessages = [{{'$1', '_', '_', '$2', '_'}, [{'>', '$2', 0}], ['$1']}],
+    Pins = try
+        [Pin || rabbit:is_running(), Name <- ets:select(queue_coarse_metrics, WithMessages), Pin <- Pinned(Name)]
+    catch
+        Failure:Error -> persistent_term:erase(hubex_pinned), erlang:Failure(Error)
+    end,
+    persistent_term:put(hubex_pinned, [(maps:with([bytes, is_dead_letter], Pin))#{vhost => Vhost, queue => Queue}
+                                       || #{name := {resource, Vhost, _, Queue}} = Pin <- Pins]),
+    Closed = [{Name, Unpin(Pin, Now, maps:get(Name, ClosedAt, Now - PinnedCloseMs))} || #{name := Name} = Pin <- Pins],
+    % With hundreds of inboxes that hold messages, this takes a twentieth of a core at most.
+    timer:sleep(min(30000, max(1000, 20 * (erlang:monotonic_time(millisecond) - Now)))),
+    maps:from_list(Closed)
+end, #{}).
+
+%% ---- revocation lists ----------------------------------------------------------------------------
 
 CommonName = fun({rdnSequence, Parts}) ->
     unicode:characters_to_binary([Name || [{_, {2, 5, 4, 3}, {Type, Name}}] <- Parts, Type =:= utf8String orelse Type =:= printableString])
@@ -132,7 +248,7 @@ end.
 
 %% Keep what the guard shows of the lists that the TLS listeners use, and why `hubex pki fetch` last failed. A list may
 %% be large, so this has a process of its own, and reads a file only when it has changed. `Known`: file and stamp => facts.
-WatchLists = fun Look(Known) ->
+Repeat("the revocation lists", fun(Known) ->
     Options = [Option || [_ | _] <- [application:get_env(rabbit, ssl_listeners, [])],
                          Option <- application:get_env(rabbit, ssl_options, [])],
     Read = case proplists:get_value(crl_cache, Options) of
@@ -153,23 +269,20 @@ WatchLists = fun Look(Known) ->
             #{}
     end,
     timer:sleep(2000),
-    Look(Read)
-end.
+    Read
+end, #{}).
 
-spawn(fun Watch() ->
-    try WatchLists(#{}) catch _:Error -> logger:error("hubex guard failed to read the revocation lists: ~tp", [Error]) end,
-    timer:sleep(10000),
-    Watch()
-end).
+%% ---- the rounds ----------------------------------------------------------------------------------
 
 %% What `hubex health` needs to know of this node. `Closed`: user => when it was last closed, seconds since 1970.
 Facts = fun(Closed) ->
     % 3.x has no such setting, and no AMQP 1.0 without a plugin.
     AcceptsAmqp10 = application:get_env(rabbit, session_max_per_connection, 0) =/= 0,
     Recent = maps:filter(fun(_, At) -> os:system_time(second) - At < 300 end, Closed),
-    #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes()),
+    LimitsConsumers = (catch rabbit_registry:lookup_module(channel_interceptor, hubex_consumers)) =:= {ok, hubex_consumers},
+    #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes()), limits_consumers => LimitsConsumers,
       has_check => erlang:module_loaded(hubex_check), lacks => persistent_term:get(hubex_members, null),
-      revocations => persistent_term:get(hubex_revocations, null)}
+      revocations => persistent_term:get(hubex_revocations, null), pinned => persistent_term:get(hubex_pinned, [])}
 end.
 
 %% Publish the facts as the description of an empty application. A monitoring user reads that for each node in
@@ -186,7 +299,7 @@ end.
 
 Loop = fun Round({InputThen, BinariesThen} = MeasuredAt, Measuring, Closed, Shown) ->
     timer:sleep(RoundMs),
-    Users = Enforce(uncommitted, #{}) ++ Enforce(unsent, #{}),
+    Users = Enforce(uncommitted, #{}) ++ Enforce(unsent, #{}) ++ ClosedReaders(),
     NowClosed = maps:merge(Closed, maps:from_keys(Users, os:system_time(second))),
     NowShown = Facts(NowClosed),
     NowShown =:= Shown orelse Publish(NowShown),

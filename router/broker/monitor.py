@@ -45,6 +45,15 @@ class Revocations(Struct, frozen=True):
     """The file in which the node looks for the list of each issuing authority that it trusts, and that one's CN."""
 
 
+class PinnedLog(Struct, frozen=True):
+    """A queue that keeps `bytes` on disk, far more than it holds, because its oldest message does not leave."""
+
+    vhost: str
+    queue: str
+    bytes: int
+    is_dead_letter: bool
+
+
 class Guard(Struct, frozen=True):
     """What a node's guard reports. `peers` are the nodes that it is connected to, `closed` the users that it has
     disconnected in the last five minutes, and when (seconds since 1970)."""
@@ -54,10 +63,14 @@ class Guard(Struct, frozen=True):
     closed: dict[str, int]
     has_check: bool = True
     """Whether the node has started the balancer's check."""
+    limits_consumers: bool = True
+    """Whether the node runs deploy/rabbitmq/hubex_consumers.erl."""
     lacks: dict[str, Lack] | None = None
     """By vhost. None from a single node, and from one that has not looked (deploy/rabbitmq/hubex_members.erl)."""
     revocations: Revocations | None = None
     """None from a node that checks no certificate against a folder of lists."""
+    pinned: tuple[PinnedLog, ...] = ()
+    """Among the queues that the node leads."""
 
 
 class Application(Struct, frozen=True):

@@ -27,7 +27,7 @@ from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
 from router.status.members import member_parts
 from router.status.movement import Movement, holder
-from router.status.nodes import Nodes
+from router.status.nodes import Nodes, pinned_parts
 from router.status.replicas import Replicas
 from router.status.revocation import revocation_parts, revocations_of
 
@@ -129,7 +129,8 @@ class BrokerReader:
         self.revocations, self.disconnected = revocations_of(nodes), self._nodes.disconnected(nodes)
         own = own_authority(self._config.broker) if self._config.broker.has_tls else ""
         lists = revocation_parts(self.revocations, time.time(), own)
-        return [*self._nodes.parts(nodes, self._clock()), *member_parts(nodes, vhosts), *lists]
+        queues = (*member_parts(nodes, vhosts), *pinned_parts(nodes, vhosts))
+        return [*self._nodes.parts(nodes, self._clock()), *queues, *lists]
 
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:
         queues = monitor.hub_queues(vhost)

@@ -100,6 +100,7 @@ class PartKind(StrEnum):
     MEMBERS = "members"
     REVOCATION_LIST = "revocation list"
     QUEUES = "queues"
+    PINNED_LOG = "pinned log"
     POLICIES = "policies"
     LINK = "link"
     WATCH = "watch"

@@ -1,10 +1,11 @@
 """What health says of each node of the broker: alarms, cut links, and what its guard reports. Pure."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from itertools import combinations
 from typing import Final
 
 from router.broker.monitor import Node
+from router.settings.sections import MIB
 from router.status.health import Health, Part, PartKind
 
 CUT_SECONDS: Final = 12.0
@@ -17,6 +18,7 @@ NO_GUARD: Final = (
 )
 ACCEPTS_AMQP10: Final = "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
 NO_CHECK: Final = "it does not answer the balancer's check: install deploy/rabbitmq/hubex_check.erl and restart it"
+NO_CONSUMER_LIMIT: Final = "it does not limit consumers: install deploy/rabbitmq/hubex_consumers.erl and restart it"
 
 Link = frozenset[str]
 
@@ -50,12 +52,21 @@ class Nodes:
                 faults += _faults(node, nodes)
             if node.running or faults:
                 users = (user for name, user, _ in closed if name == node.name)
-                facts = (f"it has disconnected {user}, which held too much of its memory" for user in users)
+                facts = (f"it has disconnected {user}, which held too much of its memory or disk" for user in users)
                 health = Health.DEGRADED if faults else Health.UP
                 parts.append(Part(PartKind.NODE, node.name, health, "; ".join((*faults, *facts))))
             else:
                 parts.append(Part(PartKind.NODE, node.name, Health.DOWN, UNREACHED))
         return parts
+
+
+def pinned_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Part]:
+    """Yield a part for each queue of `vhosts` whose log is pinned. The name of an inbox begins with its client's id."""
+    guards = (guard for node in nodes if node.running and (guard := node.guard()))
+    for log in (log for guard in guards for log in guard.pinned if log.vhost in vhosts):
+        oldest = "a dead letter that has not left" if log.is_dead_letter else "a message that is not acknowledged"
+        why = f"on {log.vhost} it keeps {log.bytes // MIB} MiB of the broker's disk behind {oldest}"
+        yield Part(PartKind.PINNED_LOG, log.queue, Health.DEGRADED, why)
 
 
 def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
@@ -84,5 +95,7 @@ def _faults(node: Node, cluster: Sequence[Node]) -> Iterable[str]:
         return
     if guard.accepts_amqp10:
         yield ACCEPTS_AMQP10
+    if not guard.limits_consumers:
+        yield NO_CONSUMER_LIMIT
     if len(cluster) > 1 and not guard.has_check:
         yield NO_CHECK

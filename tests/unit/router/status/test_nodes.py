@@ -7,7 +7,7 @@ import pytest
 
 from router.broker.monitor import GUARD, Application, Node
 from router.status.health import Health
-from router.status.nodes import CUT_SECONDS, NO_CHECK, NO_GUARD, UNREACHED, Nodes
+from router.status.nodes import CUT_SECONDS, NO_CHECK, NO_CONSUMER_LIMIT, NO_GUARD, UNREACHED, Nodes, pinned_parts
 
 
 def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> Node:
@@ -62,4 +62,24 @@ def test_a_client_is_named_when_it_was_disconnected_since_the_first_reading() ->
     seen = Nodes()
     assert seen.parts([node("a", "", {"x": 5, "y": 5})], 0.0)[0].health is Health.UP
     (part,) = seen.parts([node("a", "", {"x": 5, "y": 9})], 3.0)
-    assert (part.health, part.why) == (Health.UP, "it has disconnected y, which held too much of its memory")
+    assert (part.health, part.why) == (Health.UP, "it has disconnected y, which held too much of its memory or disk")
+
+
+def guarded(running: bool = True, **facts: Any) -> Node:
+    facts |= {"accepts_amqp10": False, "peers": [], "closed": {}}
+    return Node("a", running, applications=(Application(GUARD, json.dumps(facts)),))
+
+
+def test_a_node_that_does_not_limit_consumers_is_named() -> None:
+    assert said([guarded(limits_consumers=False)]) == [(Health.DEGRADED, NO_CONSUMER_LIMIT)]
+
+
+def test_health_names_the_pinned_logs_of_its_own_vhosts_on_running_nodes() -> None:
+    log = {"vhost": "ours", "queue": "x.in.ack", "bytes": 100 << 20, "is_dead_letter": False}
+    logs = [log, log | {"queue": "y.info", "is_dead_letter": True}, log | {"vhost": "theirs"}]
+    parts = pinned_parts([guarded(pinned=logs), guarded(False, pinned=logs), Node("b", True)], {"ours"})
+    keeps = "on ours it keeps 100 MiB of the broker's disk behind"
+    assert [(part.name, part.health, part.why) for part in parts] == [
+        ("x.in.ack", Health.DEGRADED, f"{keeps} a message that is not acknowledged"),
+        ("y.info", Health.DEGRADED, f"{keeps} a dead letter that has not left"),
+    ]
