@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
@@ -95,6 +96,16 @@ def test_one_command_puts_a_client_on_the_hub_and_a_second_time_changes_nothing(
     assert out[0] == "nothing to change" and f"  message        queue {NEW}.in.message" in out
     assert audited(site) == lines
     assert (site.directory.read_bytes(), site.directory.stat().st_ino) == (before, inode)
+
+
+def test_one_command_raises_a_budget_in_the_directory_the_file_and_the_list(site: Site) -> None:
+    site.done("topology", "apply")
+    before = site.version().content.clients[0]
+    site.done("clients", "add", A, "--budget-mib", "16384")
+    assert site.version().content.clients[0] == replace(before, budget_bytes=16 << 30)
+    assert read_directory(site.directory)[0].budget_bytes == 16 << 30
+    assert audited(site)[-1]["budget_bytes"] == str(16 << 30)
+    assert next(line for line in site.done("clients", "list") if line.startswith(A)).endswith("16384 MiB")
 
 
 @pytest.mark.parametrize("vhosts", [VHOSTS])

@@ -141,7 +141,7 @@ def test_tls_passes_through_the_balancer(three: LocalCluster, hub: Hub, balancer
         assert each["ssl_protocol"] in ("tlsv1.2", "tlsv1.3")
     lines = hub.hubex("clients", "list", "--config", str(hub.config)).stdout.splitlines()
     (row,) = (line for line in lines if line.startswith(f"{A} "))
-    assert "hubex tests" in row and "tlsv1." in row and row.rstrip().endswith(("364 days", "365 days")), lines
+    assert "hubex tests" in row and "tlsv1." in row and ("364 days" in row or "365 days" in row), lines
 
 
 def _connections(hub: Hub, users: set[str]) -> list[dict[str, Any]] | None:

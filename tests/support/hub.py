@@ -19,7 +19,7 @@ import msgspec
 from msgspec.structs import replace
 from pamqp import commands
 
-from bench.hub import NO_DEADLINES, BenchHub
+from bench.hub import ENDLESS_BUDGET_BYTES, NO_DEADLINES, BenchHub
 from bench.job import ring
 from bench.load import LoadRun
 from deploy.local import LocalCluster
@@ -83,7 +83,7 @@ TWIN = next(
 """A client whose messages pass the same shard as A's."""
 CLIENTS = (
     Client(A, editor="essai"),
-    Client(A2, naming=Naming.FLAT),
+    Client(A2, naming=Naming.FLAT, budget_bytes=ENDLESS_BUDGET_BYTES),  # it sends the bombs and the fuzzing
     Client(B, format=Format.XML),
     Client(S, format=Format.JSON),
     Client(PARTNER, format=Format.JSON, speaks_for=BEHIND_PARTNER),

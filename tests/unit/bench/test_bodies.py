@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from bench.bodies import BODIES_MIN, HEADLINE, INVALID, MIXES, NOBODY, PACK, XML_TYPE, Bodies, Message, parse_mix, spoil
 from bench.templates import NUMBERS, POOLS, fill, load_samples
 from validators import load_pack
+from validators.dates import parse_date_time
 
 STARTED = 1_800_000_000.0
 A, B = "fr.health.bench.c01", "fr.health.bench.c02"
@@ -40,6 +41,14 @@ def test_the_headline_is_rc_eda_of_3300_bytes(headline: Bodies) -> None:
     bodies = [headline.message(0, A, B, n).body for n in range(1000)]
     assert 3200 < mean(map(len, bodies)) < 3400
     assert all("createCase" in content(body) for body in bodies[:50])
+
+
+@pytest.mark.parametrize("xml", [False, True])
+def test_a_message_is_dated_when_it_is_sent_in_any_zone_and_format(xml: bool) -> None:
+    bodies = Bodies(1, STARTED, count=20, xml=xml)
+    sent = [bodies.message(0, A, B, number, xml=xml, sent_at=STARTED + 40.5).body.decode() for number in range(20)]
+    dates = {date for body in sent for date in re.findall(r'(?:dateTimeSent|sentAt)(?:>|": ?")(2[^<"]+)', body)}
+    assert len(dates) == 3 and {parse_date_time(date) for date in dates} == {STARTED + 40}
 
 
 def test_a_seed_a_client_and_a_number_give_the_same_message_again() -> None:

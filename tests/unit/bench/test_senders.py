@@ -1,6 +1,7 @@
 """Senders on a made-up broker: nothing is forgotten, numbers grow, and the clock makes messages due."""
 
 import asyncio
+import json
 import time
 from collections import Counter
 from collections.abc import Callable, Coroutine
@@ -19,6 +20,7 @@ from bench.processes import BURST, END, STOP, Commands
 from bench.senders import Load, Note, Sender
 from client.send import CONFIRM_TIMEOUT_SECONDS
 from router.errors import BrokerError
+from validators.dates import parse_date_time
 
 FIRST = 1000
 
@@ -119,6 +121,17 @@ def publisher_of(sender: Sender) -> FakePublisher:
 
 
 # ---- as fast as confirms come ---------------------------------------------------------------------------
+
+
+def test_a_publish_has_the_true_time_as_its_date(tmp_path: Path) -> None:
+    async def broker(_: Load, commands: Commands) -> None:
+        await until(lambda: FakePublisher.made and FakePublisher.made[0].published)
+        sent = json.loads(FakePublisher.made[0].published[0][1])["dateTimeSent"]
+        assert begun <= parse_date_time(sent) <= time.time()
+        commands.add(END)
+
+    begun = int(time.time())
+    play(make(tmp_path, count=2), broker)
 
 
 def test_a_count_is_shared_out_and_confirmed_to_the_last(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from router.core.clients import Client, Format, Naming
+from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format, Naming
 from router.core.listing import Listing
 from router.core.version import Content, Version, completed
 from router.core.vhosts import FIRE, HEALTH, Vhost
@@ -215,6 +215,15 @@ def test_nexsis_becomes_the_fire_services_hub(shell: Shell, text: str, vhosts: t
     version = applied(shell, None)
     assert {route(version, on, party) for on in vhosts for party in ("fr.fire.sdis1", "fr.cisu.x")} == {vhosts[-1]}
     assert imports(shell, text).endswith("nothing changed")
+
+
+def test_nexsis_gets_a_partners_budget_and_keeps_one_that_the_operator_set(shell: Shell) -> None:
+    text = file_of(entry(NEXSIS, ACTIVE))
+    imports(shell, text)
+    assert client(shell, NEXSIS).budget_bytes == PARTNER_BUDGET_BYTES
+    write_directory(shell.directory, [replace(client(shell, NEXSIS), budget_bytes=1 << 30)])
+    imports(shell, text)
+    assert client(shell, NEXSIS).budget_bytes == 1 << 30
 
 
 def test_the_entry_of_nexsis_routing_key_is_a_login_of_nexsis(shell: Shell) -> None:

@@ -37,6 +37,17 @@ def test_a_second_time_changes_nothing(told: Wanted) -> None:
     assert added((A, B, C), told) == (A, B, C)
 
 
+def test_a_budget_is_set_without_a_vhost_and_stays_until_another_is_given() -> None:
+    raised = added((A, B), Wanted(B.id, (), budget_bytes=1 << 30))
+    assert raised == (A, replace(B, budget_bytes=1 << 30)) == added(raised, Wanted(B.id, ("v",)))
+    assert added((), Wanted(B.id, ("v",), budget_bytes=5))[0].budget_bytes == 5
+
+
+def test_a_mistyped_id_without_a_vhost_adds_no_client() -> None:
+    with pytest.raises(NotPossible, match="a new client needs --vhost"):
+        added((A,), Wanted(B.id, (), budget_bytes=1 << 30))
+
+
 def test_nobody_is_taken_off_a_vhost() -> None:
     assert added((B,), Wanted(B.id, ("w", "x"))) == (replace(B, vhosts=("v", "w", "x")),)
 

@@ -34,14 +34,14 @@ def test_all_that_the_broker_tells() -> None:
         29,
     )
     assert state.row() == (
-        "fr.health.a", "v", "2026-11-18 11:06:40", "10.0.0.7:4711", "lib 1.2", "tlsv1.3", "3", "29 days",
+        "fr.health.a", "v", "2026-11-18 11:06:40", "10.0.0.7:4711", "lib 1.2", "tlsv1.3", "3", "29 days", "256 MiB",
     )  # fmt: skip
 
 
 def test_a_client_without_connection_has_a_line_and_what_is_not_counted_is_not_nothing() -> None:
     a, b = states_of("v", [A, B], [], QUEUES, NOW)
     assert (a.connected_at, a.waiting) == (None, 3) and b.waiting is None
-    assert b.row() == ("fr.health.b", "v", "not connected", "-", "-", "-", "-", "-")
+    assert b.row() == ("fr.health.b", "v", "not connected", "-", "-", "-", "-", "-", "256 MiB")
     assert [state.client_id for state in states_of("w", [A, B], [], [], NOW)] == ["fr.health.a"]
 
 
@@ -49,8 +49,15 @@ def test_without_statistics_who_is_connected_is_still_said() -> None:
     """All that the broker lists then, of a connection and of a queue."""
     connection = {"name": "10.0.0.7:4711 -> 10.0.0.1:5671", "vhost": "v", "user": "fr.health.a", "node": "n"}
     a, b = states_of("v", [A, B], [connection], [{"name": queue["name"]} for queue in QUEUES], NOW)
-    assert a.row() == ("fr.health.a", "v", "connected", "10.0.0.7:4711", "-", "-", "-", "-")
+    assert a.row() == ("fr.health.a", "v", "connected", "10.0.0.7:4711", "-", "-", "-", "-", "256 MiB")
     assert b.row()[2] == "not connected"
+
+
+@pytest.mark.parametrize(("budget_bytes", "shown"), [(16 << 30, "16384 MiB"), (5000, "5000 bytes")])
+@pytest.mark.parametrize("connections", [[], [OVER_TLS]], ids=["away", "connected"])
+def test_a_row_ends_with_the_clients_budget(budget_bytes: int, shown: str, connections: list[Any]) -> None:
+    (state,) = states_of("v", [Client(A.id, budget_bytes=budget_bytes)], connections, QUEUES, NOW)
+    assert state.row()[-1] == shown
 
 
 def test_a_shared_login_is_shown_for_each_of_its_clients_that_is_not_blocked() -> None:

@@ -22,9 +22,9 @@ def places(merged: Merged) -> list[tuple[str, str]]:
 
 
 def test_edits_of_different_keys_of_one_client_are_both_kept() -> None:
-    theirs = version(replace(A, editor="Y"), C, after=BASE)
+    theirs = version(replace(A, editor="Y", budget_bytes=1 << 34), C, after=BASE)
     merged = merge(BASE, content(replace(A, blocked=True), B), theirs)
-    assert merged == Merged(content(replace(A, editor="Y", blocked=True), C), ())
+    assert merged == Merged(content(replace(A, editor="Y", budget_bytes=1 << 34, blocked=True), C), ())
 
 
 def test_a_conflict_shows_entry_key_both_values_author_and_time() -> None:

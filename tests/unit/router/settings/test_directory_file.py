@@ -92,7 +92,7 @@ def test_every_wrong_key_and_value_is_listed(tmp_path: Path) -> None:
         "client[0].naming: is text; allowed: in-out, flat",
         "client[0].editr: unknown key; allowed: "
         "id, editor, naming, format, test, ordering, vhosts, receives, groups, blocked, max_message_bytes, speaks_for, "
-        "phone, notices, acknowledges, real_peers, logins, key, force, reports, declines",
+        "phone, notices, acknowledges, real_peers, logins, key, force, reports, declines, budget_bytes",
         "client[1].format: is text; allowed: json, xml",
         "client[1].id: is missing; allowed: text",
         "client[2].test: is text; allowed: true or false",
