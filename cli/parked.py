@@ -12,7 +12,7 @@ from admin.parked.message import Parked
 from admin.parked.replay import replay
 from admin.parked.store import Held, drop, opened
 from cli.app import add_group
-from cli.parts.fail import fail, failing
+from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from client.connect import ClientError, directory_in_force
@@ -81,7 +81,7 @@ def show(
 
 async def _look(settings: Config, vhost: str) -> AsyncGenerator[Held, None]:
     for name in _vhosts(await directory_in_force(settings), vhost):
-        async with opened(settings, name) as queue, aclosing(queue.look()) as messages:
+        async with opened(settings, name, tell) as queue, aclosing(queue.look()) as messages:
             async for held in messages:
                 yield held
 
@@ -124,7 +124,7 @@ async def _replay_all(settings: Config, vhost: str, chosen: Callable[[Parked], b
     done = failed = 0
     for name in _vhosts(version, vhost):
         async with aclosing(
-            replay(settings, version.directories(settings.hub.id)[name], version.content.shards, chosen)
+            replay(settings, version.directories(settings.hub.id)[name], version.content.shards, chosen, tell)
         ) as results:
             async for result in results:
                 name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
@@ -149,7 +149,7 @@ def drop_(ids: Ids, vhost: Vhost = "", config: ConfigFile = None) -> None:
 
     async def work(settings: Config) -> None:
         for name in _vhosts(await directory_in_force(settings), vhost):
-            async with aclosing(drop(settings, name, chosen)) as dropped:
+            async with aclosing(drop(settings, name, chosen, tell)) as dropped:
                 async for parked in dropped:
                     say(f"dropped {parked.id}  {printable(parked.reference)}")
 

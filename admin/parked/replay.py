@@ -17,15 +17,15 @@ from router.core.directory import Directory
 from router.core.outcomes import Outcome
 from router.core.outputs import Output
 from router.settings.config import Config
-from router.settings.tls import next_context
+from router.settings.tls import Tell, next_context, nobody
 
 _WHY: dict[Outcome, str] = {
     Outcome.RETURNED: "its shard queue is not on the broker: run `hubex topology apply`",
     Outcome.NACKED: "its shard queue is full",
     Outcome.SILENT: "the broker did not confirm in time; it may have been replayed all the same",
-    Outcome.LOST: "the connection to the broker was lost; it may have been replayed all the same",
+    Outcome.FAILED: "the connection to the broker was lost; it may have been replayed all the same",
 }
-_NO_ANSWER = (Outcome.SILENT, Outcome.LOST)
+_NO_ANSWER = (Outcome.SILENT, Outcome.FAILED)
 
 
 class Replayed(Struct, frozen=True):
@@ -41,10 +41,11 @@ async def replay(
     directory: Directory,
     shards: int,
     wanted: Callable[[Parked], bool],
+    tell: Tell = nobody,
 ) -> AsyncGenerator[Replayed, None]:
     """Replay the wanted messages one at a time, oldest first. One that cannot be replayed stays parked.
 
-    Ends early when the broker does not answer. Raises BrokerRefusal, SettingsError.
+    Ends early when the broker does not answer. Raises like `opened`.
     """
     login = router_login(config, directory.vhost, "hubex parked replay")
     publisher = ProbeLink(
@@ -54,7 +55,7 @@ async def replay(
         lambda: next_context(login.tls),
     )
     try:
-        async with opened(config, directory.vhost) as queue:
+        async with opened(config, directory.vhost, tell) as queue:
             async for held in queue.look():
                 if not wanted(held.parked):
                     continue

@@ -90,6 +90,12 @@ def find_overruling_policies(
         yield from _changes(f"[{vhost}] operator policy {policy.name}", policy, ruled)
 
 
+def find_strongest(policies: Iterable[Policy], queue: str) -> list[Policy]:
+    """Return the policies of the highest priority among those for a quorum queue. The broker applies any one of them."""
+    found = [policy for policy in policies if _applies(policy, _Object(queue, "quorum", {}, False))]
+    return [policy for policy in found if policy.priority == max(each.priority for each in found)]
+
+
 def _object(name: str, kind: str, limits: Definition, ours: Iterable[Policy]) -> _Object:
     own = next((policy for policy in ours if _applies(policy, _Object(name, kind, {}, False))), None)
     return _Object(name, kind, own.definition if own else limits, own is not None)

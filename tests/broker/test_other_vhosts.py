@@ -13,10 +13,12 @@ from deploy.local import LocalCluster
 from router import names
 from router.broker.cases_link import CasesLink
 from router.broker.connection import amqp_url, cancel_all
+from router.conversions.context import own_id
 from router.conversions.vehicles import Fleet
 from router.core.clients import Client, Format
 from router.core.fleets import Fleets
 from tests.support.conversions import HEADER, SAMPLES, holding
+from tests.support.growing import rc_ri
 from tests.support.hub import MIB, Hub
 from tests.support.messages import Body, inner
 from tests.support.party import Party
@@ -133,6 +135,19 @@ def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
     sdis.send(holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [broken]}}))
     assert "En panne" in json.dumps(taken(old)[1]["resourcesInfo"])
     assert taken(old)[1]["resourcesStatus"]["availability"] is False
+
+
+def test_an_rc_ri_that_would_become_a_hundred_megabytes_is_refused_and_an_honest_one_passes(hub: Hub) -> None:
+    new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
+    bloated, honest = (holding(sdis, new, rc_ri(300)) for _ in range(2))
+    inner(bloated)["sender"]["name"] = "x" * 400_000
+    sdis.send(bloated)
+    sdis.send(honest)
+    error = taken(sdis, "info")[1]["error"]
+    assert (error["errorCode"]["statusCode"], error["referencedDistributionID"]) == (600, bloated["distributionID"])
+    assert f"more than {2 * MIB} bytes in all" in error["errorCause"]
+    arrived = [own_id(taken(new)[0]["distributionID"]) for _ in range(301)]
+    assert set(arrived) == {honest["distributionID"]}
 
 
 def test_what_comes_back_reaches_its_sender_in_its_own_vhost(hub: Hub) -> None:

@@ -5,8 +5,8 @@ import json
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
-from contextlib import aclosing
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, aclosing, contextmanager
 from datetime import UTC, datetime
 from typing import Any
 
@@ -15,16 +15,18 @@ from pamqp.commands import Queue
 from pamqp.header import ContentHeader
 
 from admin.parked.replay import Replayed, replay
-from admin.parked.store import Held, ParkedQueue
-from client.connect import BrokerRefusal, directory_in_force
+from admin.parked.store import Held, ParkedQueue, opened
+from client.connect import BrokerRefusal, ClientError, directory_in_force
 from deploy.local import LocalCluster
 from router import names
+from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY
 from router.core.clients import Client, Format
 from router.core.message_ids import redact
 from router.settings.config import Config, load_config
 from tests.support.amqp import Properties
 from tests.support.hub import CHECKOUT, FENCE, SMALL_LIMITS, A, Hub, S, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
+from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
@@ -226,6 +228,114 @@ def test_a_killed_look_gives_everything_back(hub: Hub) -> None:
     assert [each.body for each in found if each is not None] == bodies
 
 
+# ---- under a delivery limit ----------------------------------------------------------------------
+
+
+@contextmanager
+def policy(hub: Hub, which: str, name: str, priority: int, limit: int | None) -> Iterator[None]:
+    """Keep a foreign policy on the parking queue in force. `which` is "policies" or "operator-policies"."""
+    definition = {"max-length": 1000} if limit is None else {"delivery-limit": limit}
+    body = {"pattern": r"^hub\.park", "apply-to": "queues", "priority": priority, "definition": definition}
+    hub.management.put(which, hub.vhost, name, body=body)
+    try:
+        yield
+    finally:
+        hub.management.delete(which, hub.vhost, name)
+
+
+def looked(hub: Hub, times: int = 1, tell: Callable[[str], None] = print) -> list[int]:
+    """Look in this process, and return how many messages each look found."""
+
+    async def look() -> int:
+        async with opened(config_of(hub), hub.vhost, tell) as queue:
+            found = len([held async for held in queue.look()])
+        await asyncio.to_thread(wait_until, "they are back", lambda: hub.admin.depth(PARKED) == found)
+        return found
+
+    return [asyncio.run(look()) for _ in range(times)]
+
+
+def test_no_command_reads_under_an_operator_policy_and_its_advice_gives_the_messages_back(hub: Hub) -> None:
+    park(hub, body_of())
+    (identifier,) = ids(hub)
+    with policy(hub, "operator-policies", "poison", 3, limit=0):
+        for arguments in (("list",), ("show", identifier), ("replay", "--all"), ("drop", "0123456789ab")):
+            done = parked(hub, *arguments)
+            assert done.returncode == 2 and done.stderr.count("\n") == 1, done
+            assert "'poison' sets delivery-limit=0" in done.stderr and "priority above 3" in done.stderr
+        with policy(hub, "operator-policies", "spare", 4, NO_DELIVERY_LIMIT):
+            assert looked(hub, 3) == [1, 1, 1]
+    assert ids(hub) == [identifier]
+
+
+@pytest.mark.parametrize(
+    ("which", "priority", "limit", "words"),
+    (
+        ("operator-policies", 0, 5, "operator policy 'theirs' sets delivery-limit=5"),
+        ("policies", PRIORITY + 1, 0, "policy 'theirs' sets delivery-limit=0. Give it a priority below 100"),
+        ("policies", PRIORITY + 1, None, "policy 'theirs' sets no delivery-limit"),
+    ),
+)
+def test_a_policy_stops_a_look_from_the_moment_it_is_set_until_it_is_deleted(
+    hub: Hub, which: str, priority: int, limit: int | None, words: str
+) -> None:
+    park(hub, body_of())
+    assert looked(hub, 6) == [1] * 6
+    with policy(hub, which, "theirs", priority, limit), pytest.raises(ClientError, match=words):
+        looked(hub)
+    assert looked(hub) == [1]
+
+
+@pytest.mark.parametrize(
+    ("which", "priority", "limit"),
+    (
+        ("policies", PRIORITY - 1, 0),
+        ("operator-policies", 0, None),
+        pytest.param("policies", PRIORITY + 1, -1, marks=pytest.mark.needs(RABBITMQ_4)),
+        pytest.param("operator-policies", 0, -1, marks=pytest.mark.needs(RABBITMQ_4)),
+    ),
+)
+def test_a_policy_that_brings_no_limit_stops_no_look(hub: Hub, which: str, priority: int, limit: int | None) -> None:
+    park(hub, body_of())
+    with policy(hub, which, "theirs", priority, limit):
+        assert looked(hub, 22) == [1] * 22  # the broker's default limit is 20
+
+
+def test_a_look_holds_its_messages_until_a_limit_that_came_meanwhile_is_lifted(hub: Hub) -> None:
+    park(hub, body_of())
+    told: list[str] = []
+
+    async def look(limited: ExitStack) -> None:
+        def lift(text: str) -> None:
+            told.append(text)
+            limited.close()
+
+        async with opened(config_of(hub), hub.vhost, lift) as queue:
+            async for _ in queue.look():
+                limited.enter_context(policy(hub, "operator-policies", "poison", 0, limit=0))
+
+    with ExitStack() as limited:
+        asyncio.run(look(limited))
+    wait_until("it is back", lambda: hub.admin.depth(PARKED) == 1)
+    assert len(told) == 1 and "operator policy 'poison'" in told[0]
+
+
+def test_no_look_reads_without_the_hubs_policy_or_under_an_argument(hub: Hub) -> None:
+    try:
+        hub.management.delete("policies", hub.vhost, "hub-parked")
+        with pytest.raises(ClientError, match="policy is missing.*hubex topology apply"):
+            looked(hub)
+        hub.admin.call(Queue.Delete(queue=PARKED))
+        arguments: dict[str, Any] = {"x-queue-type": "quorum", "x-delivery-limit": 2}
+        hub.admin.call(Queue.Declare(queue=PARKED, durable=True, arguments=arguments))
+        with pytest.raises(ClientError, match="x-delivery-limit=2"):
+            looked(hub)
+    finally:
+        hub.admin.call(Queue.Delete(queue=PARKED))
+        hub.apply()
+    assert looked(hub) == [0]
+
+
 # ---- replay --------------------------------------------------------------------------------------
 
 
@@ -363,6 +473,7 @@ def test_each_trouble_is_one_line(hub: Hub) -> None:
     for environment, words in (
         ({"HUBEX_BROKER__PASSWORD_FILE": "", "HUBEX_BROKER__PASSWORD": "wrong"}, "refuses the login"),
         ({"HUBEX_BROKER__PORT": "1"}, "no broker answers"),
+        ({"HUBEX_MANAGEMENT__URL": "https://127.0.0.1:1"}, "its delivery limit is unknown"),
         ({"HUBEX_HUB__VHOST": "missing"}, "'missing'"),
     ):
         done = hub.hubex(*arguments, **environment)

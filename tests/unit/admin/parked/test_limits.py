@@ -1,0 +1,44 @@
+"""Which limit rules on a broker that does not name a queue's policies. `tests/broker/` has the brokers that do."""
+
+import pytest
+
+from admin.parked.limits import explain_danger
+from router.broker.objects import Policy
+from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY, hub_policies
+from router.settings.config import Config
+
+OURS = tuple(hub_policies(Config()))
+
+
+def theirs(priority: int, limit: int = 5, pattern: str = ".*", apply_to: str = "all") -> Policy:
+    return Policy("theirs", pattern, apply_to, priority, {"delivery-limit": limit})
+
+
+@pytest.mark.parametrize(
+    ("policies", "operators", "is_dangerous"),
+    (
+        ((), (), False),
+        ((theirs(PRIORITY - 1),), (), False),
+        ((theirs(PRIORITY),), (), True),
+        ((theirs(PRIORITY + 1, apply_to="quorum_queues"),), (), True),
+        ((theirs(PRIORITY + 1, apply_to="classic_queues"),), (), False),
+        ((), (theirs(0, pattern="^dispatch"),), False),
+        ((), (theirs(0, NO_DELIVERY_LIMIT - 1),), True),
+        ((), (theirs(0), theirs(1, NO_DELIVERY_LIMIT)), False),
+        ((), (theirs(0, NO_DELIVERY_LIMIT), theirs(0)), True),
+    ),
+)
+def test_each_policy_that_the_broker_may_have_chosen_counts(
+    policies: tuple[Policy, ...], operators: tuple[Policy, ...], is_dangerous: bool
+) -> None:
+    danger = explain_danger({"arguments": {}}, (*OURS, *policies), operators)
+    assert "'theirs'" in danger if is_dangerous else danger == ""
+
+
+def test_the_brokers_own_answer_counts_where_python_reads_a_pattern_otherwise() -> None:
+    queue = {"arguments": {}, "policy": "hub-parked", "operator_policy": "theirs"}
+    assert "'theirs'" in explain_danger(queue, OURS, (theirs(0, pattern="^[[:alpha:]]+"),))
+
+
+def test_a_negative_argument_is_a_limit() -> None:
+    assert "x-delivery-limit=-1" in explain_danger({"arguments": {"x-delivery-limit": -1}}, OURS, ())
