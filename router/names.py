@@ -24,7 +24,7 @@ DEAD_SHARD: Final = "hub.dead.shard"  # fanout -> queue of the same name
 DEAD_PARKED: Final = "hub.dead.parked"  # fanout -> queue of the same name
 PARKED: Final = "hub.parked"  # fanout -> queue of the same name
 UNREADABLE: Final = "hub.unreadable"  # fanout -> queue of the same name, which nobody consumes
-OVERDUE: Final = "hub.overdue"  # fanout -> hub.dead.parked, whose reports are tried until there is room
+OVERDUE: Final = "hub.overdue"  # fanout -> queue of the same name; the watch's requests for notices
 PROBE: Final = "hub.probe"  # fanout -> queue of the same name
 EVENTS: Final = "hub.events"  # fanout -> queue of the same name, in the hub's own vhost; `hubex watch` reads it
 
@@ -96,7 +96,6 @@ HEADER_CONVERSION: Final = "x-hub-conversion"  # str: converted to what, fields 
 HEADER_VHOST: Final = "x-hub-vhost"  # str: the vhost that its sender published it in; absent: this one
 HEADER_REASON: Final = "x-hub-reason"  # str: why it is parked
 HEADER_DEATH: Final = "x-hub-death"  # str: why and in which queue it was dead-lettered
-HEADER_UNREPORTED: Final = "x-hub-unreported"  # str: why it was parked; its report has found no room yet
 HEADER_NOT_FINAL: Final = "x-hub-not-final"  # bool, always true: a report about a message that may still arrive
 HEADER_HISTORY: Final = "x-hub-history"  # str: short, without payload
 HEADER_REFERENCE: Final = "x-hub-reference"  # str: distributionID, or its placeholder
@@ -120,14 +119,22 @@ REASON_REPORT_REFUSED: Final = "report_refused"
 REASON_STRICT_ORDER: Final = "strict_order"
 """It waited too long in strict order, or behind such a message."""
 
+# ---- reasons of a retry, or of holding a message, that decide what comes after it ----------------
+REASON_NACKED: Final = "publish_nacked"
+"""Its inbox is full."""
+REASON_REPORT_FAILED: Final = "report_failed"
+"""The broker did not store the report that was to take its place."""
+REASON_NOTICE_FAILED: Final = "notice_failed"
+"""The broker did not store a report about a message that is stored itself."""
+
 # ---- reasons for discarding that the log and the metrics distinguish ------------------------------
 REASON_PARKED_EXPIRED: Final = "parked_expired"
 REASON_OVERDUE: Final = "overdue"
-"""The watch's request for an overdue notice; also the value of HEADER_UNREPORTED in it."""
+"""The watch's request for an overdue notice."""
+REASON_DEAD_REPORT: Final = "dead_report"
+"""An error report that is a dead letter."""
 REASON_READS_NO_REPORTS: Final = "reads_no_reports"
-"""A client's error report for a client with `reports = false`."""
-REASON_REPORT_RETRIED: Final = "report_retried"
-"""A copy of a parked message that only served to try its report again."""
+"""A client's error report for a client that has stopped listening, or has `reports = false`."""
 
 # ---- AMQP's bound on a name or a key (a short string), in bytes ----------------------------------
 NAME_MAX_BYTES: Final = 255

@@ -27,8 +27,9 @@ MONITORING: Final = "monitoring"
 rights there that allow nothing."""
 EVENTS_ONLY: Final = names.exactly(names.EVENTS)
 EVERYTHING: Final = ".*"
-ROUTER_WRITE: Final = r"^hub\."
-ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|cases|parked))$"
+ROUTER_WRITE: Final = r"^hub\.|\.info$"
+"""Since RabbitMQ 4.2.7, asking an `info` inbox whether it is full needs some right on it. This one reads nothing."""
+ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|cases|overdue|parked))$"
 DIRECTORY_READ: Final = names.exactly(names.DIRECTORY)
 
 
@@ -121,10 +122,10 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
 
 
 def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
-    yield Binding(names.OVERDUE, names.DEAD_PARKED, "")
     yield Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "")
     for name in (
         *names.DEAD_QUEUES,
+        names.OVERDUE,
         names.PARKED,
         names.UNREADABLE,
         names.PROBE,

@@ -8,7 +8,7 @@ from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.desired import MONITORING, DesiredVhost
 from admin.topology.rights import is_client_permission, named_in
 from router import names
-from router.broker.queues import CASES_MAX_BYTES, DIRECTORY_MAX_BYTES, PROBE_MAX_BYTES
+from router.broker.queues import CASES_MAX_BYTES, DIRECTORY_MAX_BYTES, OVERDUE_MAX_BYTES, PROBE_MAX_BYTES
 from router.core.assignment import shard_number
 from router.core.clients import Client
 from router.core.version import Content
@@ -127,6 +127,7 @@ def own_max_bytes(config: Config, content: Content) -> int:
         + len((*names.DEAD_QUEUES, names.UNREADABLE)) * limits.dead_max_bytes
         + limits.parked_max_bytes
         + limits.unknown_max_bytes
+        + OVERDUE_MAX_BYTES
         + PROBE_MAX_BYTES
         + CASES_MAX_BYTES
     )

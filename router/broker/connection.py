@@ -289,7 +289,7 @@ def tls_reason(error: BaseException) -> str:
     return handshake_failure(cause) if isinstance(cause, ssl.SSLError) else ""
 
 
-def ignore(_: bool) -> None:
+def ignore(_: object) -> None:
     """Ignore flow control: an `on_writable` for connections that write little."""
 
 

@@ -5,6 +5,7 @@ A silent inbox may stop its whole channel, so no other messages use this one (do
 
 import asyncio
 import ssl
+import time
 from collections.abc import Callable
 
 from yarl import URL
@@ -13,7 +14,7 @@ from router.amqp import writer
 from router.amqp.properties import publish_number
 from router.amqp.reader import Confirm, Content, Event
 from router.broker.connection import Link, ignore
-from router.core.outcomes import Outcome
+from router.core.outcomes import CircuitBreaker, Outcome
 from router.core.outputs import Output
 from router.errors import BrokerError, MalformedProperties
 
@@ -36,6 +37,15 @@ class ProbeLink:
         self._returned = False
         self._answer: asyncio.Future[Outcome] | None = None
 
+    async def probe(self, output: Output, breaker: CircuitBreaker) -> Outcome:
+        """Publish the probe that `breaker` has allowed, tell it the outcome, and return what that means."""
+        outcome, began = Outcome.FAILED, time.monotonic()
+        try:
+            outcome = await self.attempt(output)
+        finally:
+            outcome = breaker.probed(output.queue, outcome, time.monotonic() - began)
+        return outcome
+
     async def attempt(self, output: Output) -> Outcome:
         """Publish the output and return its outcome: SILENT after the confirm timeout. Cancelling aborts the
         connection."""
@@ -51,7 +61,7 @@ class ProbeLink:
             return Outcome.SILENT
         except BrokerError:
             self.abort()
-            return Outcome.LOST
+            return Outcome.FAILED
         except asyncio.CancelledError:
             self.abort()
             raise
@@ -85,7 +95,7 @@ class ProbeLink:
                 try:
                     self._returned = publish_number(event.raw_properties) == self._number
                 except MalformedProperties:
-                    self._tell(Outcome.LOST)
+                    self._tell(Outcome.FAILED)
             elif isinstance(event, Confirm) and event.number == self._number:
                 stored = Outcome.RETURNED if self._returned else Outcome.CONFIRMED
                 self._tell(stored if event.stored else Outcome.NACKED)
@@ -94,7 +104,7 @@ class ProbeLink:
         if link is not self._link:
             return  # an earlier connection
         self._link = None
-        self._tell(Outcome.LOST)
+        self._tell(Outcome.FAILED)
 
     def _tell(self, outcome: Outcome) -> None:
         if self._answer is not None and not self._answer.done():

@@ -24,6 +24,8 @@ NO_DELIVERY_LIMIT: Final = 1_000_000
 a queue counts."""
 PROBE_TTL_MS: Final = 1_000
 PROBE_MAX_BYTES: Final = MIB
+OVERDUE_MAX_BYTES: Final = 16 * MIB
+"""Some fifty thousand requests for notices. The watch asks again for those that find no room."""
 DIRECTORY_MAX_BYTES: Final = 16 * MIB
 """Some hundred versions of a directory with a thousand clients."""
 DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
@@ -40,6 +42,7 @@ def hub_exchanges() -> Iterable[Exchange]:
     yield Exchange(names.UNKNOWN_EXCHANGE, "fanout")
     for queue in (
         *names.DEAD_QUEUES,
+        names.OVERDUE,
         names.PARKED,
         names.UNREADABLE,
         names.PROBE,
@@ -47,7 +50,6 @@ def hub_exchanges() -> Iterable[Exchange]:
         *(delay.name for delay in names.RETRY_QUEUES),
     ):
         yield Exchange(queue, "fanout")
-    yield Exchange(names.OVERDUE, "fanout")
     yield Exchange(names.SHARD_EXCHANGE, "direct")
     yield Exchange(names.INBOX_EXCHANGE, "direct")
     yield Exchange(names.ENTRANCE, "topic")
@@ -56,7 +58,7 @@ def hub_exchanges() -> Iterable[Exchange]:
 def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
     """Yield all queues of a vhost except the inboxes."""
     yield Queue(names.UNKNOWN_QUEUE)
-    for name in names.DEAD_QUEUES:
+    for name in (*names.DEAD_QUEUES, names.OVERDUE):
         yield Queue(name, single_active=True)
     yield Queue(names.CASES, stream_max_bytes=CASES_MAX_BYTES, stream_max_age="1D")
     for name in (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES)):
@@ -85,6 +87,7 @@ def hub_policies(config: Config) -> Iterable[Policy]:
     yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), limits.dead_max_bytes, **unreadable)
     a_day = {"message-ttl": names.KEPT_MAX_MS}
     yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), limits.dead_max_bytes, **a_day)
+    yield _queue_policy("overdue", names.exactly(names.OVERDUE), OVERDUE_MAX_BYTES, **a_day)
     yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), limits.unknown_max_bytes, names.DEAD_SHARD)
     yield _queue_policy(
         "parked",

@@ -8,7 +8,7 @@ import asyncio
 import ssl
 import time
 from collections.abc import Callable, Coroutine, Iterable
-from typing import Any, Final
+from typing import Any
 
 from aiormq.abc import AbstractChannel
 from yarl import URL
@@ -18,12 +18,11 @@ from router.amqp.reader import Blocked, Confirm, Content, Event
 from router.broker.connection import Link, PersistentLink, cancel_all
 from router.broker.half_open_probe import ProbeLink
 from router.core.ledger import UnconfirmedOutputs
-from router.core.outcomes import CircuitBreaker, Outcome, OutputKind
+from router.core.outcomes import CircuitBreaker, Outcome
 from router.core.outputs import Output
 from router.errors import FrameError, MalformedProperties
 
 Answered = Callable[[list[tuple[Output, Outcome]]], None]
-_ANSWERS: Final = (Outcome.CONFIRMED, Outcome.RETURNED, Outcome.NACKED)
 
 
 class RelayLink(PersistentLink):
@@ -45,7 +44,7 @@ class RelayLink(PersistentLink):
         self.max_body_bytes = max_body_bytes
         self._timeout_seconds, self._answered, self._tell_failure = confirm_timeout_seconds, answered, failed
         self._probing = ProbeLink(url("relay trial"), max_body_bytes, confirm_timeout_seconds, tls)
-        self._breaker = CircuitBreaker()
+        self.breaker = CircuitBreaker()
         self._tasks: set[asyncio.Task[None]] = set()
         self._link: Link | None = None
         self._ledger: UnconfirmedOutputs | None = None
@@ -60,12 +59,12 @@ class RelayLink(PersistentLink):
         now = time.monotonic()
         for output in outputs:
             output.published_at = now
-            if output.queue not in self._breaker.open:
+            if output.queue not in self.breaker.open:
                 self._waiting.append(output)
-            elif self._breaker.may_probe():
+            elif self.breaker.may_probe():
                 self._spawn(self._probe(output))
             else:
-                self._answer_later([(output, Outcome.NACKED)])
+                self._answer_later([(output, Outcome.FAILED)])
         self._write_waiting()
 
     def _write_waiting(self) -> None:
@@ -94,12 +93,7 @@ class RelayLink(PersistentLink):
             asyncio.get_running_loop().call_soon(self._answered, answers)
 
     async def _probe(self, output: Output) -> None:
-        outcome = Outcome.LOST
-        try:
-            outcome = await self._probing.attempt(output)
-        finally:
-            self._breaker.probed(output.queue, outcome)
-        self._answered([(output, outcome if outcome in _ANSWERS else Outcome.NACKED)])
+        self._answered([(output, await self._probing.probe(output, self.breaker))])
 
     # ---- the connection --------------------------------------------------------------------------
 
@@ -116,11 +110,11 @@ class RelayLink(PersistentLink):
         try:
             for event in events:
                 if isinstance(event, Confirm):
-                    outcome = Outcome.CONFIRMED if event.stored else Outcome.NACKED
                     for output in self._ledger.take(event.number, event.multiple):
+                        outcome = Outcome.RETURNED if output.returned else Outcome.CONFIRMED
                         if not event.stored:
-                            self._breaker.nacked(output.queue, time.monotonic() - output.published_at)
-                        answers.append((output, Outcome.RETURNED if output.returned else outcome))
+                            outcome = self.breaker.nacked(output.queue, time.monotonic() - output.published_at)
+                        answers.append((output, outcome))
                 elif isinstance(event, Content):
                     self._ledger.returned(publish_number(event.raw_properties))
                 elif isinstance(event, Blocked):
@@ -143,7 +137,7 @@ class RelayLink(PersistentLink):
             return
         late = self._ledger.older_than(now - self._timeout_seconds)
         if late:
-            self._breaker.open.update(output.queue for output in late)
+            self.breaker.open.update(output.queue for output in late)
             self._link.abort()
 
     def _failed(self, why: str) -> None:
@@ -153,5 +147,4 @@ class RelayLink(PersistentLink):
         left = [*(self._ledger.drain() if self._ledger is not None else ()), *self._waiting]
         self._link = self._ledger = self._blocked_since = None
         self._waiting = []
-        # For a report, LOST would mean that the broker redelivers the input. It does not: the input's channel lives.
-        self._answer_later([(each, Outcome.LOST if each.kind is OutputKind.RELAY else Outcome.NACKED) for each in left])
+        self._answer_later([(each, Outcome.FAILED) for each in left])

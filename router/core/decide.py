@@ -9,26 +9,26 @@ format if its recipient reads that one.
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
-import msgspec
 from msgspec import Struct
 
 from router import names
-from router.conversions.context import own_id
 from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible
-from router.core.clients import Client, Format, KeyOwner, Ordering, owner_by_key
+from router.core import dead_letters
+from router.core.clients import Client, Format, KeyOwner, Ordering
 from router.core.decisions import (
+    NO_FACTS,
     Convert,
     Decision,
     Discard,
     Facts,
     Forward,
-    Park,
     Refuse,
     Relay,
     Retry,
     Rules,
     Wait,
+    read_facts,
 )
 from router.core.delivery import NORMAL_PRIORITY_MAX, Delivery, Role
 from router.core.directory import Directory
@@ -36,34 +36,26 @@ from router.core.envelope import (
     Envelope,
     Reading,
     is_error_report,
-    read_envelope,
     read_json,
     read_xml,
     reference_id,
-    scan_reference,
 )
-from router.core.error_codes import MAX_ID_CHARACTERS, Code, cause, cut
+from router.core.error_codes import Code, cause, cut
 from router.core.field_names import mask_unknown_names
 from router.core.formats import CONTENT_TYPE, FORMATS, convert_format, normalize_xml_prolog, written_in
 from router.core.message_ids import (
     ABOUT_ANOTHER,
     ABOUT_NONE,
-    CASE_ID,
-    MESSAGE_ID,
-    Reference,
-    first_id,
-    look_like_ids,
     read_reference,
-    redact,
 )
-from router.core.overdue import Overdue, overdue_cause
+from router.core.parking import park
 from router.core.perimeter import count_strings, kept_inside, must_reduce, stays_in_health
+from router.core.poison import is_poison
 from router.core.routes import Route
 from router.core.sharing import EXERCISE, Sharing
 from router.core.vhosts import IN_ALL_PERIMETERS
 from validators import LEFT_OUT
 
-_NOTHING: Final = Facts()
 _XML: Final = Format.XML  # looked up once, as in `delivery`
 ERROR_KIND: Final = "Error"
 ERROR_REPORT: Final = "RS-ERROR"
@@ -71,21 +63,7 @@ ERROR_REPORT: Final = "RS-ERROR"
 
 def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Decide what to do with a delivery. `now` is epoch seconds."""
-    if delivery.is_poison and delivery.role is not Role.DEAD_PARKED:
-        return park(delivery, rules, names.REASON_POISON)
     return _BY_ROLE[delivery.role](delivery, rules, now)
-
-
-def park(delivery: Delivery, rules: Rules, reason: str, facts: Facts = _NOTHING) -> Park:
-    """Decide to park a delivery without decoding its body; its id is scanned from the raw bytes."""
-    client, client_id = _reported_to(delivery, rules)
-    reference = facts.reference or scan_reference(delivery.body)
-    return Park(reason, reference, _if_reading_reports(client), client_id, facts)
-
-
-def park_refused_report(refused: Refuse) -> Park:
-    """Decide to park an error report that was refused: its sender cannot be told, so an operator must see it."""
-    return Park(names.REASON_REPORT_REFUSED, refused.reference, None, refused.client_id, refused.facts, refused)
 
 
 def unroutable(forward: Forward | Relay) -> Refuse:
@@ -96,57 +74,31 @@ def unroutable(forward: Forward | Relay) -> Refuse:
     return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, client, forward.client_id, facts)
 
 
-def parked_cause(delivery: Delivery, reason: str) -> str:
-    """Return the cause to report for a message parked for `reason`, or with "" for one that expired while parked.
-
-    A dead letter is parked only when its report found no room, so its cause says how it died instead.
-    """
-    if delivery.died_in_inbox:
-        why, queue = delivery.death()
-        return cause("dead_letter", reason=why, queue=queue)
-    return cause("parked", reason=reason) if reason else cause("parked_expired")
-
-
-def not_stored(parked: Park) -> Refuse:
-    """Refuse a message that could not be parked, telling its sender that it is stored nowhere."""
-    text = cause("unkept", reason=parked.reason)
-    return Refuse(Code.DEAD_LETTER_QUEUED, text, parked.reference, parked.client, parked.client_id, parked.facts)
-
-
 def _refuse_unread(code: Code, text: str, reference: str, client: Client, delivery: Delivery, facts: Facts) -> Refuse:
     """Refuse a message that could not be read. Its client gets a report, unless the message is a report itself."""
     reported_to = None if is_error_report(delivery.body) else client
     return Refuse(code, text, reference, reported_to, client.id, facts)
 
 
-def _reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
-    """Return the client that gets reports about a message (None: nobody), and the id of its publisher."""
-    owner = _owner(delivery, rules)
-    if owner is None:
-        return None, delivery.publisher
-    if is_error_report(delivery.body):
-        return None, owner.client.id
-    return owner.client, owner.client.id
-
-
-def _if_reading_reports(client: Client | None) -> Client | None:
-    return client if client is not None and client.reports else None
-
-
-def _owner(delivery: Delivery, rules: Rules) -> KeyOwner | None:
-    """Return the client that owns the delivery's key, even one missing from the directory; None for an invalid key."""
-    owners = rules.home_directory(delivery.home).owners
-    return owners.get(delivery.publish_key) or owner_by_key(delivery.publish_key)
-
-
-# ---- a client's message in its dispatch queue ----------------------------------------------------
+# ---- a client's message --------------------------------------------------------------------------
 
 
 def _from_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
+    if delivery.redelivered and is_poison(delivery):
+        return park(delivery, rules, names.REASON_POISON)
     owner = rules.directory.owners.get(delivery.publish_key)
     if owner is None:
         return Wait(delivery.publisher)
     return _from_client(delivery, rules, now, owner)
+
+
+def _from_unknown(delivery: Delivery, rules: Rules, now: float) -> Decision:
+    """Decide on a message whose key matched no dispatch queue.
+
+    A known client's message arrives here while the dispatch queues are being recreated, and is routed as usual.
+    """
+    decision = _from_shard(delivery, rules, now)
+    return park(delivery, rules, names.REASON_UNKNOWN_KEY) if isinstance(decision, Wait) else decision
 
 
 def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) -> Decision:
@@ -164,7 +116,7 @@ def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) 
         if form is not None:
             return _read(delivery, form, rules, now, owner)
         code, text = Code.NOT_ALLOWED_CONTENT_TYPE, cause("content_type")
-    return _refuse_unread(code, text, reference_id(delivery.body), owner.client, delivery, _NOTHING)
+    return _refuse_unread(code, text, reference_id(delivery.body), owner.client, delivery, NO_FACTS)
 
 
 class _Message(Struct, gc=False):
@@ -192,11 +144,11 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
     """Parse and validate a message, run the checks in their order, and route it."""
     found = (read_xml if form is _XML else read_json)(delivery.body, rules.pack)
     if not isinstance(found, Reading):
-        facts = _facts(found.envelope, rules)
+        facts = read_facts(found.envelope, rules)
         return _refuse_unread(found.code, found.cause, found.reference, owner.client, delivery, facts)
     envelope = found.envelope
     about = read_reference(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ABOUT_NONE
-    facts = _facts(envelope, rules, found.use_cases[0], about)
+    facts = read_facts(envelope, rules, found.use_cases[0], about)
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
     kind, life_ms = names.KIND_OF_DISTRIBUTION[envelope.distributionKind], (found.expires - now) * 1000.0
     message = _Message(delivery, owner, found, recipient, kind, life_ms, rules.directory.route(recipient), now)
@@ -220,8 +172,7 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
     life_ms = min(message.life_ms, delivery.left_ms(message.now)) if delivery.believed else message.life_ms
     expiration_ms = (int(life_ms) or 1) if life_ms < rules.inbox_ttl_ms else None
     if message.kind == names.INFO and not route.reader.reports:
-        code = read_reference(found.envelope.content).code
-        return Discard(names.REASON_READS_NO_REPORTS, client.id, facts, unread_by=route.reader.id, status_code=code)
+        return Discard(names.REASON_READS_NO_REPORTS, client.id, facts, unread_by=route.reader.id)
     queue = route.inboxes[message.kind]
     if route.vhost != rules.vhost:
         other = rules.other_vhosts.get(route.vhost)
@@ -260,34 +211,6 @@ def _write_for_reader(
         return normalize_xml_prolog(message.delivery.body) if form is _XML else message.delivery.body, None, (), ()
     body, changed = convert_format(text, route.format, rules.pack, rules.max_message_bytes)
     return body, route.format, mask_unknown_names(lost + changed, rules.pack) if lost or changed else (), filled
-
-
-def _facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:
-    if envelope is None:
-        return _NOTHING
-    content = bytes(envelope.content)
-    identifier, sender = envelope.distributionID, envelope.senderID
-    recipient = envelope.descriptor.explicitAddress.explicitAddressValue
-    reference, message_id, about = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID), answers.about
-    if message_id == identifier:
-        message_id = ""
-    if not look_like_ids(identifier + about):
-        identifier, about = redact(identifier), redact(about)
-    known = rules.directory.routes.clients  # ids in the directory may have unusual characters and are never redacted
-    return Facts(
-        identifier,
-        sender if sender in known else redact(sender),
-        recipient if recipient in known else redact(recipient),
-        envelope.distributionKind,
-        use_case,
-        about,
-        message_id,
-        first_id(content, CASE_ID),
-        reference,
-        answers.refused,
-        answers.step,
-        sent_at=envelope.sent_at,
-    )
 
 
 # ---- the checks of a valid message (docs/protocol.md#checks) --------------------------------------
@@ -447,95 +370,11 @@ def refused_size(body: bytes, reader: Client) -> Refusal | None:
     return Refusal(Code.UNROUTABLE_MESSAGE, text)
 
 
-# ---- the other queues ----------------------------------------------------------------------------
-
-
-def _from_unknown(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Decide on a message whose key matched no dispatch queue.
-
-    A known client's message arrives here while the dispatch queues are being recreated, and is routed as usual.
-    """
-    owner = _owner(delivery, rules)
-    if owner is None or not owner.known:
-        return park(delivery, rules, names.REASON_UNKNOWN_KEY)
-    return _from_client(delivery, rules, now, owner)
-
-
-def _from_dead_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Report an inbox's dead letter to its sender (500), unless it is an error report itself.
-
-    Wait if the directory lacks the sender: a forwarded message names its client, but not that client's naming.
-    """
-    owner = _owner(delivery, rules)
-    if owner is not None and not (owner.known or owner.kind):
-        return Wait(owner.client.id)
-    client, client_id = _reported_to(delivery, rules)
-    form = written_in(delivery.properties, client) or Format.JSON
-    found = read_envelope(delivery.body, form, rules.pack)
-    if found and delivery.home:  # report the id that the sender used, not the converted one
-        found[0].distributionID = own_id(found[0].distributionID)
-    facts = _facts(found[0] if found else None, rules)
-    if is_error_report(delivery.body):
-        return Discard("dead_report", client_id, facts)
-    reason, queue = delivery.death()
-    reference = facts.reference or reference_id(delivery.body)
-    text = cause("dead_letter", reason=reason, queue=queue)
-    return Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts)
-
-
-def _from_dead_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Decide on a dispatch queue's dead letter, without decoding it.
-
-    Refuse it if its client's own AMQP expiration ran out. Otherwise it hit the delivery limit: park it as poison.
-    """
-    reason, queue = delivery.death()
-    if reason != "expired" or _owner(delivery, rules) is None:
-        return park(delivery, rules, names.REASON_POISON)
-    client, client_id = _reported_to(delivery, rules)
-    text, reference = cause("dead_letter", reason=reason, queue=queue), scan_reference(delivery.body)
-    return Refuse(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, text, reference, client, client_id, _NOTHING)
-
-
-def _from_dead_parked(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Report that a parked message has expired, or try again the report that it is parked.
-
-    Both are tried for two days only: a sender whose inbox stayed full that long reads nothing.
-    """
-    client, client_id = _reported_to(delivery, rules)
-    client = _if_reading_reports(client)
-    properties = delivery.properties
-    reference = properties.text(names.HEADER_REFERENCE) if properties is not None else ""
-    reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
-    facts = Facts(distribution_id=redact(reference))
-    unreported = properties.text(names.HEADER_UNREPORTED) if properties is not None else ""
-    if unreported == names.REASON_OVERDUE:
-        return _overdue_notice(delivery, rules, now, client)
-    reason = names.REASON_REPORT_RETRIED if unreported else names.REASON_PARKED_EXPIRED
-    if client is None or delivery.left_ms(now) < -names.KEPT_MAX_MS:
-        return Discard(reason, client_id, facts)
-    text = parked_cause(delivery, unreported)
-    is_final = not unreported or delivery.died_in_inbox
-    report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, is_final=is_final)
-    return Discard(reason, client_id, facts, report)
-
-
-def _overdue_notice(delivery: Delivery, rules: Rules, now: float, client: Client | None) -> Decision:
-    """Make the report that the watch asks for (docs/delivery.md#overdue)."""
-    overdue, clients = msgspec.json.decode(delivery.body, type=Overdue), rules.directory.routes.clients
-    reference, client_id = overdue.distributionID, delivery.publisher
-    facts = Facts(redact(reference), redact(overdue.senderID), redact(overdue.recipient))
-    if client is None or delivery.left_ms(now) <= 0:
-        return Discard(names.REASON_OVERDUE, client_id, facts)
-    phone = clients[overdue.recipient].phone if overdue.recipient in clients else ""
-    text, identity = overdue_cause(overdue, phone), f"{reference} {overdue.recipient}"
-    notice = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", False, identity)
-    return Discard(names.REASON_OVERDUE, client_id, facts, notice)
-
-
 _BY_ROLE: Final[dict[Role, Callable[[Delivery, Rules, float], Decision]]] = {
     Role.SHARD: _from_shard,
     Role.UNKNOWN: _from_unknown,
-    Role.DEAD_INBOX: _from_dead_inbox,
-    Role.DEAD_SHARD: _from_dead_shard,
-    Role.DEAD_PARKED: _from_dead_parked,
+    Role.DEAD_INBOX: dead_letters.from_inbox,
+    Role.DEAD_SHARD: dead_letters.from_dispatch_queue,
+    Role.DEAD_PARKED: dead_letters.from_parking,
+    Role.OVERDUE: dead_letters.from_watch,
 }

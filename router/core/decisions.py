@@ -4,6 +4,7 @@ Each decision has `client_id`, the client that published the message, and `facts
 """
 
 from collections.abc import Mapping
+from typing import Final
 
 from msgspec import Struct, field
 
@@ -11,8 +12,9 @@ from router.conversions.convert import Conversion
 from router.conversions.vehicles import Fleet
 from router.core.clients import Client, Format
 from router.core.directory import Directory
-from router.core.envelope import Reading
-from router.core.error_codes import Code, conversion_code
+from router.core.envelope import Envelope, Reading
+from router.core.error_codes import MAX_ID_CHARACTERS, Code, conversion_code
+from router.core.message_ids import ABOUT_NONE, CASE_ID, MESSAGE_ID, Reference, first_id, look_like_ids, redact
 from router.core.sharing import Sharing
 from router.names import TRACE_HEADERS
 from validators import Fault, Pack
@@ -82,6 +84,39 @@ class Facts(Struct, frozen=True, gc=False):
     """Its `dateTimeSent`, in epoch seconds."""
 
 
+NO_FACTS: Final = Facts()
+
+
+def read_facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:
+    """Return what may be logged of a message. `answers` is what an acknowledgement or an error report refers to."""
+    if envelope is None:
+        return NO_FACTS
+    content = bytes(envelope.content)
+    identifier, sender = envelope.distributionID, envelope.senderID
+    recipient = envelope.descriptor.explicitAddress.explicitAddressValue
+    reference, message_id, about = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID), answers.about
+    if message_id == identifier:
+        message_id = ""
+    if not look_like_ids(identifier + about):
+        identifier, about = redact(identifier), redact(about)
+    known = rules.directory.routes.clients  # ids in the directory may have unusual characters and are never redacted
+    return Facts(
+        identifier,
+        sender if sender in known else redact(sender),
+        recipient if recipient in known else redact(recipient),
+        envelope.distributionKind,
+        use_case,
+        about,
+        message_id,
+        first_id(content, CASE_ID),
+        reference,
+        answers.refused,
+        answers.step,
+        answers.code,
+        envelope.sent_at,
+    )
+
+
 class Forward(Struct, frozen=True):
     """Publish it to the inbox `queue`. `expiration_ms` None: the inbox's own TTL applies. `body` is the delivery's,
     byte for byte, unless it was `converted_to` another format."""
@@ -144,7 +179,7 @@ class Relay(Struct, frozen=True):
 
 
 class Refuse(Struct, frozen=True):
-    """Send an RS-ERROR to `client`, or only record it if that client reads no reports.
+    """Send an RS-ERROR to `client`, or only record it if that client does not listen.
 
     `client` is None if the message is an error report itself, or if its key is invalid: then the message is parked.
     `rule` is the rule of the sharing policy that refused the message, or "" if another check did.
@@ -170,7 +205,7 @@ class Wait(Struct, frozen=True):
     after a minute."""
 
     client_id: str
-    facts: Facts = Facts()
+    facts: Facts = NO_FACTS
 
 
 class Retry(Struct, frozen=True):
@@ -206,8 +241,6 @@ class Discard(Struct, frozen=True):
     report: Refuse | None = None
     unread_by: str = ""
     """The client that this report is for, and that reads none."""
-    status_code: int = 0
-    """The code in that report."""
 
 
 Decision = Forward | Convert | Relay | Refuse | Wait | Retry | Park | Discard

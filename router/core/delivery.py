@@ -3,31 +3,18 @@
 Hub headers are read here, once, and only where clients cannot have written them (docs/delivery.md#hub-headers).
 """
 
-from collections import deque
-from enum import IntEnum, StrEnum, auto
+from enum import Enum, IntEnum, StrEnum, auto
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
 from router import names
 from router.amqp.properties import Properties, parse
-from router.core.crash_marks import POISON_CRASHES
-from router.core.decisions import Convert, Decision, Relay, Wait
+from router.core.decisions import Decision, Wait
 from router.errors import MalformedProperties
 
 NORMAL_PRIORITY_MAX: Final = 4
 """A quorum queue delivers messages with a higher AMQP priority ahead of the others (docs/delivery.md#order)."""
-POISON_ALONE_COUNT: Final = 3
-"""From this delivery count on a message is decided alone, with prefetch 1 (docs/delivery.md#poison-messages)."""
-POISON_PARK_COUNT: Final = 8
-"""From this delivery count on a message is poison. After a worker was killed, it also needs one crash mark."""
-AGAIN_SECONDS: Final = 1.0
-"""The pause between two attempts of a held message, equal to the first retry delay."""
-HELD_MAX_SECONDS: Final = 60.0
-"""After this the message is parked, so that its followers do not wait longer."""
-AWAY_SECONDS: Final = 10.0
-"""Hold a message for another vhost at least this long, even when room is short: that vhost's node may be failing
-over."""
 UNDECIDED: Final = Wait("")
 """The decision of a delivery before the first one, and after it is settled."""
 
@@ -41,10 +28,40 @@ class Role(IntEnum):
     DEAD_INBOX = auto()
     DEAD_SHARD = auto()
     DEAD_PARKED = auto()
+    OVERDUE = auto()
 
 
 _SHARD, _UNKNOWN = Role.SHARD, Role.UNKNOWN
 """Aliases for the hot path: looking up an Enum member is eight times slower than a global (Python 3.11)."""
+
+
+class Place(IntEnum):
+    """Where a delivery is. Only `Inputs.move` changes that."""
+
+    BROKER = 0
+    """Not in this worker's hands: the broker delivers it again."""
+    PENDING = auto()
+    """It waits for its decision, perhaps behind a message that is being published."""
+    HELD = auto()
+    """It waits for another attempt, or behind such a message, while others pass."""
+    UNSETTLED = auto()
+    """It is decided on, and its outputs are not all confirmed."""
+    SETTLED = auto()
+
+
+class Way(Enum):
+    """Where a message goes that has waited for long enough."""
+
+    PARK = auto()
+    RETRY = auto()
+    RECORD = auto()
+
+
+class Exit(NamedTuple):
+    """How a message leaves whose attempts were given up, and the reason for the log."""
+
+    way: Way
+    reason: str
 
 
 class Untold(StrEnum):
@@ -58,7 +75,9 @@ class Untold(StrEnum):
     INBOX_SILENT = "inbox_silent"
     """The broker did not store a report that is not the last one about its message, and the hub gave it up."""
     NOBODY = "nobody"
-    """The message is an error report itself, or its key names no client, and parking has no room for it."""
+    """The message is an error report itself, or its key names no client, and it is not parked."""
+    BUG = "internal_error"
+    """The hub could not make the report."""
 
 
 class Unreported(NamedTuple):
@@ -106,17 +125,15 @@ class Delivery(Struct, eq=False):
     """How many workers of this replica died while they decided on it."""
     possible_duplicate: bool = False
     """Whether its recipient may have it already, or may have got later messages of the same client before it."""
-    settled: bool = False
-    held: bool = False
-    """Whether it is held unacknowledged while other messages pass (`strict`)."""
-    relayed_bytes: int = 0
-    """The size of its converted copies for another vhost, until they are confirmed or fail."""
-    sequence: "MessageSequence | None" = None
-    """The messages that go out one at a time, if it is one of them (`strict`)."""
-    given_up: bool = False
-    """Whether to skip its attempt, because an earlier message of its sequence could not be delivered."""
-    only_here: bool = False
-    """True when neither retry nor parking had room: acknowledge only after the sender's error report is confirmed."""
+    place: Place = Place.BROKER
+    counted_bytes: int = 0
+    """What it adds to the size of its place: its body, and those of its outputs."""
+    sequence: str = ""
+    """The name of the messages that go out one at a time, if it is one of them (`waiting`)."""
+    exit: Exit | None = None
+    """Set when it, or an earlier message of its sequence, was given up."""
+    has_met_parking: bool = False
+    """Whether parking has answered its copy, with an ack or a nack: it is not offered again after a later failure."""
     unreported: Unreported | None = None
     """Set before it is settled, if the error report about it, or the one that it is, reached nobody."""
     decided_at: float = 0.0
@@ -172,24 +189,6 @@ class Delivery(Struct, eq=False):
         return names.sender_of(self.publish_key)[0]
 
     @property
-    def is_poison(self) -> bool:
-        """Whether it must not be decoded (docs/delivery.md#poison-messages). A first delivery is never poison:
-        an operator may have replayed it."""
-        return self.redelivered and (self.crashes >= POISON_CRASHES or self.delivery_count >= POISON_PARK_COUNT)
-
-    @property
-    def fingerprint(self) -> int:
-        """A number that all deliveries of one dead letter share, within one process."""
-        number = self.properties.number(names.HEADER_PUBLISH) if self.properties is not None else 0
-        return hash((self.routing_key, number, self.first_seen_ms, self.body))
-
-    def count_own_deliveries(self) -> None:
-        """Correct the count of a dead letter that this channel has requeued: every channel does that once, so half of
-        its deliveries are real ones (docs/delivery.md#dead-letters-and-parking)."""
-        self.delivery_count //= 2
-        self.redelivered = self.possible_duplicate = self.delivery_count > 0
-
-    @property
     def came_marked(self) -> bool:
         """Whether its client marked it as a possible duplicate; only a partner hub is believed
         (docs/delivery.md#hub-headers)."""
@@ -202,16 +201,10 @@ class Delivery(Struct, eq=False):
         return names.KEPT_MAX_MS - max(0, now_ms - (self.first_seen_ms or now_ms))
 
     @property
-    def only_asks_for_a_report(self) -> bool:
-        """Whether it is the watch's request for a notice, or the copy by which a report is tried again."""
-        properties = self.properties if self.role is Role.DEAD_PARKED else None
-        return properties is not None and bool(properties.text(names.HEADER_UNREPORTED))
-
-    @property
     def died_in_inbox(self) -> bool:
         """Whether it is the dead letter of an inbox, or the parked copy of one."""
-        if self.role is Role.DEAD_PARKED and self.properties is not None:
-            return bool(self.properties.text(names.HEADER_DEATH))
+        if self.role is Role.DEAD_PARKED:
+            return self.death()[1].endswith(names.KINDS)
         return self.role is Role.DEAD_INBOX
 
     def death(self) -> tuple[str, str]:
@@ -227,56 +220,3 @@ class Delivery(Struct, eq=False):
         deaths = properties.value("x-death")
         newest = deaths[0] if isinstance(deaths, list) and deaths and isinstance(deaths[0], dict) else {}
         return str(newest.get("reason", "unknown")), str(newest.get("queue", queue))
-
-
-class HeldFor(NamedTuple):
-    """Why a message was not delivered. `by_inbox`: its inbox refused it, so the broker works."""
-
-    reason: str
-    by_inbox: bool
-
-
-class MessageSequence:
-    """Messages of one dispatch queue that keep their order. `head` is decided on; the followers wait."""
-
-    __slots__ = ("again_at", "failing_since", "followers", "head", "held_for", "is_case", "is_overdue", "name")
-
-    def __init__(self, name: str, head: Delivery, is_case: bool) -> None:
-        """Begin a sequence. `name` is the client's id, unless the sequence is a case's."""
-        self.name, self.head, self.is_case = name, head, is_case
-        self.held_for: HeldFor | None = None
-        """Why the head of a case failed last."""
-        self.is_overdue = False
-        """Whether the head was given up because of the time, and not to make room."""
-        self.followers: deque[Delivery] = deque()
-        self.failing_since: float | None = None
-        """The first failure of the head; None while nothing failed."""
-        self.again_at: float | None = None
-        """When the head is tried again; None while it is being tried."""
-
-    @property
-    def held(self) -> bool:
-        """Whether the head waits for another attempt."""
-        return self.again_at is not None
-
-    def fail(self, now: float) -> bool:
-        """Note that the head was not delivered. Return False when it has been tried for long enough."""
-        if self.failing_since is None:
-            self.failing_since = now
-        self.again_at = now + AGAIN_SECONDS
-        for each in (self.head, *self.followers):
-            each.given_up = False  # there was no room to park
-        return now - self.failing_since < HELD_MAX_SECONDS
-
-    def may_make_room(self, now: float) -> bool:
-        """Return whether the head may be given up so that other messages pass."""
-        if not isinstance(self.head.decision, Convert | Relay) or (self.held_for and self.held_for.by_inbox):
-            return True
-        return self.failing_since is not None and now - self.failing_since >= AWAY_SECONDS
-
-    def give_up(self, is_overdue: bool) -> None:
-        """Stop trying the head and its current followers."""
-        self.failing_since = self.again_at = None
-        self.is_overdue = is_overdue
-        for follower in self.followers:
-            follower.given_up = True

@@ -117,6 +117,12 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Le hub a ce message depuis plus de 24 heures : il n'est plus routé.",
         "The hub has had this message for more than 24 hours: it is not routed any more.",
     ),
+    "over_budget": (
+        "{client} a épuisé son budget ({limit} octets par jour) : le message n'est pas routé. Vérifiez que votre"
+        " logiciel n'envoie pas en boucle, et appelez l'exploitant.",
+        "{client} has spent its budget ({limit} bytes a day): the message is not routed. Check that your software does"
+        " not send in a loop, and call the operator.",
+    ),
     "health_only": (
         "{use_case} est réservé aux acteurs de santé : à une autre force, envoyez {instead}.",
         "{use_case} is for health actors only: send {instead} to another force.",

@@ -5,62 +5,104 @@ was returned. Nothing here awaits, so no cancel can strike between a read and a 
 """
 
 from collections import deque
-from collections.abc import Callable
 from typing import Final
 
 from router.amqp import writer
 from router.amqp.properties import pack_number
-from router.core.delivery import Delivery
+from router.core.delivery import Delivery, Place
 from router.core.outputs import Output
 from router.errors import FrameError
 
+_PENDING, _HELD, _UNSETTLED, _SETTLED, _BROKER = Place.PENDING, Place.HELD, Place.UNSETTLED, Place.SETTLED, Place.BROKER
 
-class UnsettledInputs:
-    """Deliveries of one consuming channel, in the order of their tags."""
+
+class Sizes:
+    """The bytes in each place, for all channels of a vhost (docs/delivery.md#memory)."""
 
     def __init__(self) -> None:
-        self._waiting: deque[Delivery] = deque()
-        self.add: Callable[[Delivery], None] = self._waiting.append
-        """Adds the next delivery. Tags only grow within a channel."""
+        self.by_place = [0] * len(Place)
+
+    @property
+    def pending_bytes(self) -> int:
+        """The inputs that wait for a decision, for another attempt, or behind such a message."""
+        return self.by_place[_PENDING] + self.by_place[_HELD]
+
+    @property
+    def unsettled_bytes(self) -> int:
+        """The inputs that are decided on but not settled, and their outputs that have a body of their own."""
+        return self.by_place[_UNSETTLED]
+
+
+class Inputs:
+    """The deliveries of one consuming channel, from their arrival until they are acknowledged."""
+
+    def __init__(self, sizes: Sizes) -> None:
+        self.sizes = sizes
+        self.pending: deque[Delivery] = deque()
+        """Those that nobody has looked at yet, in the order of their tags."""
+        self._taken: deque[Delivery] = deque()
+        """All others, in the same order."""
         self.held = 0
-        """How many wait for another attempt or behind such a message: nothing is published for them."""
+        self._left = 0
+        """How many of the taken ones were left to the broker."""
         self.to_requeue: list[int] = []
-        """Tags of deliveries that were never added. Reject them before any acknowledgement: a cumulative one would
-        settle them."""
+        """Tags to reject before any acknowledgement: a cumulative one would settle them."""
 
     def __len__(self) -> int:
-        """Count the inputs that are being decided on or published, without the held ones."""
-        return len(self._waiting) - self.held
+        """Count the inputs that are under way, without the pending and the held ones."""
+        return len(self._taken) - self.held - self._left
 
-    def hold(self, delivery: Delivery) -> None:
-        """Mark a delivery as held, so that later ones can be acknowledged before it."""
-        self.held += not delivery.held
-        delivery.held = True
+    def move(self, delivery: Delivery, place: Place, more_bytes: int = 0) -> None:
+        """Put a delivery in a place, and count it there. With `more_bytes`, those of an output, it stays and grows."""
+        by_place, before = self.sizes.by_place, delivery.place
+        by_place[before] -= delivery.counted_bytes
+        if place is _SETTLED or place is _BROKER:
+            delivery.counted_bytes = 0
+        else:
+            delivery.counted_bytes = delivery.counted_bytes + more_bytes if more_bytes else len(delivery.body)
+            by_place[place] += delivery.counted_bytes
+        if place is _HELD or before is _HELD:
+            self.held += (place is _HELD) - (before is _HELD)
+        delivery.place = place
 
-    def release(self, delivery: Delivery) -> None:
-        """Mark a held delivery as active again."""
-        self.held -= delivery.held
-        delivery.held = False
+    def arrive(self, delivery: Delivery) -> None:
+        """Add the channel's next delivery."""
+        delivery.ledger = self
+        self.pending.append(delivery)
+        self.move(delivery, _PENDING)
 
-    def open_bytes(self) -> int:
-        """Return the size of the inputs that are not held, including their converted copies for other vhosts."""
-        return sum(len(delivery.body) + delivery.relayed_bytes for delivery in self._waiting if not delivery.held)
+    def take(self) -> Delivery:
+        """Return the first pending delivery, which is under way from now on."""
+        delivery = self.pending.popleft()
+        self._taken.append(delivery)
+        return delivery
+
+    def requeue(self) -> None:
+        """Give the first pending delivery back to the broker."""
+        delivery = self.pending.popleft()
+        self.move(delivery, _BROKER)
+        self.to_requeue.append(delivery.tag)
+
+    def leave_to_broker(self, *places: Place) -> None:
+        """Give up all deliveries in these places, and the pending ones. The broker redelivers them."""
+        for delivery in (*self.pending, *(each for each in self._taken if each.place in places)):
+            self.move(delivery, _BROKER)
+        self.pending.clear()
+        self._left = sum(delivery.place is _BROKER for delivery in self._taken)
 
     def take_acks(self) -> list[tuple[int, bool]]:
         """Remove the settled inputs and return their acknowledgements as `(tag, multiple)`.
 
-        Normally one cumulative tag covers the settled prefix. While any input is held, each gets its own.
+        Normally one cumulative tag covers the settled prefix. While others pass an input, each gets its own.
         """
-        waiting, tag = self._waiting, 0
-        while not self.held and waiting and waiting[0].settled:
-            tag = waiting.popleft().tag
-        tags = [(tag, True)] if tag else []
-        if self.held:
-            tags += [(delivery.tag, False) for delivery in waiting if delivery.settled]
-            left = [delivery for delivery in waiting if not delivery.settled]
-            waiting.clear()
-            waiting.extend(left)
-        return tags
+        taken, tag = self._taken, 0
+        if self.held or self._left:
+            tags = [(delivery.tag, False) for delivery in taken if delivery.place is _SETTLED]
+            self._taken = deque(delivery for delivery in taken if delivery.place is not _SETTLED)
+            return tags
+        while taken and taken[0].place is _SETTLED:
+            tag = taken.popleft().tag
+        return [(tag, True)] if tag else []
 
 
 TARGETS_KEPT: Final = 2048

@@ -1,7 +1,7 @@
 """Two complete tables: what follows from each outcome of a publish, and from each failure of the broker.
 
-Law: an input is settled only by steps that say DONE (or by PUBLISH_NEXT, where nothing is left to publish). Every other
-step replaces the output or leaves the input to the broker. The inboxes' circuit breaker is here too.
+Law: an input is settled only when its last output is confirmed, or when a report that nobody reads is recorded. Every
+other step replaces the output or leaves the input unacknowledged. The inboxes' circuit breaker is here too.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto
@@ -16,18 +16,12 @@ class OutputKind(StrEnum):
 
     FORWARD = "forward"
     """The message to its recipient's inbox."""
-    HALF_OPEN_PROBE = "trial"
-    """A forward or a report to an inbox whose circuit breaker is open, on a connection of its own."""
     REPORT = "report"
-    """An RS-ERROR to the sender's info inbox."""
-    PARKED_REPORT = "parked_report"
-    """The RS-ERROR about a parked message, sent after the copy is confirmed."""
-    REPORT_RETRY = "report_retry"
-    """The input to a retry queue, because the report about its parked copy found no room. The input does not depend on
-    it: if it is not stored either, the sender is told when the parked copy is replayed or expires."""
+    """An RS-ERROR that takes the place of its message, to the sender's info inbox."""
+    NOTICE = "notice"
+    """An RS-ERROR about a message that is stored: it is parked, overdue, or relayed without some of its vehicles."""
     RELAY = "relay"
-    """A forward to an inbox of another vhost, on a connection of its own. No answer there means a retry:
-    the connections of this vhost work on."""
+    """A forward to an inbox of another vhost, on a connection of its own."""
     RECORD = "record"
     """The vehicles of a case after a relayed message, to `hub.cases`."""
     RETRY = "retry"
@@ -42,8 +36,12 @@ class Outcome(IntEnum):
     CONFIRMED = auto()
     RETURNED = auto()
     NACKED = auto()
+    """The queue is full."""
     SILENT = auto()
-    LOST = auto()
+    """No confirm came on the pipeline's own channel."""
+    FAILED = auto()
+    """The broker did not store it for a reason of its own, while the pipeline's channels work: a nack of a queue that
+    is not full, an open circuit breaker, or no confirm on another connection."""
 
 
 class Step(Enum):
@@ -51,50 +49,38 @@ class Step(Enum):
 
     DONE = auto()
     """This output needs nothing more."""
-    DONE_UNREPORTED = auto()
-    """As DONE, but a report reached nobody: log and count it. A message that is stored nowhere else
-    (`Delivery.only_here`) is retried instead."""
     PUBLISH_NEXT = auto()
-    """It is stored: publish what follows from that (the report about a parked message, the record of a relayed one), or
-    settle the input."""
+    """It is stored: publish what follows from that (a record about vehicles, a report), or settle the input."""
+    RECORD_FULL = auto()
+    """The report's reader has stopped listening: record the report, and settle the input."""
+    RECORD_MISSING = auto()
+    """The same, because the reader has no inbox."""
     REFUSE = auto()
     """The recipient has no inbox: replace the output by a 501 report."""
     RETRY = auto()
     """Replace the output by the input to the next retry queue, or to the parking queue after the last."""
-    RETRY_REPORT = auto()
-    """Replace the report about a parked message by a REPORT_RETRY."""
+    HOLD = auto()
+    """Keep the input unacknowledged, and send the notice again in a second."""
     PARK = auto()
     """Replace the output by the input to the parking queue."""
     RETURN_TO_SENDER = auto()
-    """There is no room to park the message: replace the copy by a report that says so. Only that settles the input."""
+    """There is no room to park the message: replace the copy by a report that says so."""
     OPEN_BREAKER = auto()
     """Open the inbox's circuit breaker, cut both connections and reconnect. The broker redelivers."""
     RECONNECT = auto()
     """The hub's own queues do not store: cut both connections, back off. The broker redelivers."""
-    LEAVE = auto()
-    """Leave the input unsettled: the broker redelivers it."""
 
 
+_K, _S = OutputKind, Step
 _AFTER: Final[dict[OutputKind, tuple[Step, Step, Step, Step, Step]]] = {
-    # CONFIRMED, RETURNED, NACKED, SILENT, LOST
-    OutputKind.FORWARD:
-        (Step.DONE, Step.REFUSE, Step.RETRY, Step.OPEN_BREAKER, Step.LEAVE),
-    OutputKind.HALF_OPEN_PROBE:
-        (Step.DONE, Step.REFUSE, Step.RETRY, Step.RETRY, Step.RETRY),
-    OutputKind.REPORT:
-        (Step.DONE, Step.DONE_UNREPORTED, Step.RETRY, Step.OPEN_BREAKER, Step.LEAVE),
-    OutputKind.PARKED_REPORT:
-        (Step.DONE, Step.DONE_UNREPORTED, Step.RETRY_REPORT, Step.OPEN_BREAKER, Step.LEAVE),
-    OutputKind.REPORT_RETRY:
-        (Step.DONE, Step.RECONNECT, Step.DONE_UNREPORTED, Step.RECONNECT, Step.LEAVE),
-    OutputKind.RELAY:
-        (Step.PUBLISH_NEXT, Step.REFUSE, Step.RETRY, Step.RETRY, Step.RETRY),
-    OutputKind.RECORD:
-        (Step.PUBLISH_NEXT, Step.RECONNECT, Step.RETRY, Step.RECONNECT, Step.LEAVE),
-    OutputKind.RETRY:
-        (Step.DONE, Step.RECONNECT, Step.PARK, Step.RECONNECT, Step.LEAVE),
-    OutputKind.PARK:
-        (Step.PUBLISH_NEXT, Step.RECONNECT, Step.RETURN_TO_SENDER, Step.RECONNECT, Step.LEAVE),
+    #            CONFIRMED        RETURNED           NACKED               SILENT           FAILED
+    _K.FORWARD: (_S.DONE,         _S.REFUSE,         _S.RETRY,            _S.OPEN_BREAKER, _S.RETRY),
+    _K.REPORT:  (_S.DONE,         _S.RECORD_MISSING, _S.RECORD_FULL,      _S.OPEN_BREAKER, _S.RETRY),
+    _K.NOTICE:  (_S.DONE,         _S.RECORD_MISSING, _S.RECORD_FULL,      _S.OPEN_BREAKER, _S.HOLD),
+    _K.RELAY:   (_S.PUBLISH_NEXT, _S.REFUSE,         _S.RETRY,            _S.RETRY,        _S.RETRY),
+    _K.RECORD:  (_S.PUBLISH_NEXT, _S.RECONNECT,      _S.RETRY,            _S.RECONNECT,    _S.RETRY),
+    _K.RETRY:   (_S.DONE,         _S.RECONNECT,      _S.PARK,             _S.RECONNECT,    _S.PARK),
+    _K.PARK:    (_S.PUBLISH_NEXT, _S.RECONNECT,      _S.RETURN_TO_SENDER, _S.RECONNECT,    _S.RECONNECT),
 }  # fmt: skip
 
 TABLE: Final = {
@@ -163,19 +149,26 @@ class CircuitBreaker:
         """Inboxes that get no publish but one half-open probe at a time."""
         self.probing = False
 
-    def nacked(self, inbox: str, waited_seconds: float) -> None:
-        """Open the inbox's breaker if its nack came so late that the inbox is silent rather than full."""
-        if waited_seconds >= SILENT_NACK_SECONDS:
-            self.open.add(inbox)
+    def nacked(self, inbox: str, waited_seconds: float) -> Outcome:
+        """Return what a nack means. Open the inbox's breaker if it came so late that the inbox is silent, not full."""
+        if waited_seconds < SILENT_NACK_SECONDS:
+            return Outcome.NACKED
+        self.open.add(inbox)
+        return Outcome.FAILED
 
     def may_probe(self) -> bool:
         """Claim the single half-open probe; return False if one is already under way."""
         free, self.probing = not self.probing, True
         return free
 
-    def probed(self, inbox: str, outcome: Outcome) -> None:
-        """End the probe. A confirm or a return closes the breaker. A nack does not: the broker also nacks a channel's
-        first publish to a queue that is silent."""
+    def probed(self, inbox: str, outcome: Outcome, waited_seconds: float) -> Outcome:
+        """End the probe, and return what its outcome means for the message.
+
+        A confirm or a return closes the breaker. A nack does not: the broker also nacks a channel's first publish to a
+        queue that is silent.
+        """
         self.probing = False
         if outcome in (Outcome.CONFIRMED, Outcome.RETURNED):
             self.open.discard(inbox)
+            return outcome
+        return self.nacked(inbox, waited_seconds) if outcome is Outcome.NACKED else Outcome.FAILED

@@ -13,13 +13,12 @@ from router.amqp.headers import entry
 from router.amqp.properties import CONVERSION_MAX_BYTES, encode_halves, own, pack_number, with_content_type
 from router.conversions.context import own_id
 from router.core.clients import Client
-from router.core.decide import parked_cause
 from router.core.decisions import Forward, Park, Refuse, Relay, Rules
 from router.core.delivery import Delivery, Role
 from router.core.envelope import read_envelope, scan_sender
-from router.core.error_codes import Code
 from router.core.formats import CONTENT_TYPE, written_in
 from router.core.outcomes import Outcome, OutputKind
+from router.core.poison import is_poison
 from router.core.report import Report, report, report_id
 from validators import Pack
 
@@ -30,6 +29,7 @@ _FIRST_SEEN: Final = entry(names.HEADER_FIRST_SEEN, 0)[:-8]
 _FORWARD: Final = OutputKind.FORWARD  # looked up once, as in `delivery`
 _NO_PROPERTIES: Final = own("application/octet-stream")
 """Stands in for properties that cannot be read, when their message is parked."""
+_INFO_INBOX: Final = f".{names.INFO}"
 MAX_HISTORY_CHARACTERS: Final = 512
 _usual_entry: Final = lru_cache(maxsize=4096)(entry)
 """For headers that many messages share: the client and its vhost."""
@@ -49,14 +49,17 @@ class Output(Struct, eq=False):
     returned: bool = False
     then: "Output | None" = None
     """Published once this one is confirmed."""
-    own_bytes: int = 0
-    """The size of a body that is not its delivery's, while it is published and not confirmed."""
     vhost: str = ""
     """Another vhost that it is published in."""
     unit: "list[Output] | None" = None
     """The outputs that must all be confirmed with this one, if the input has several."""
     answer: Outcome | None = None
     """Its outcome, kept until the rest of its unit is answered."""
+
+    @property
+    def goes_to_info(self) -> bool:
+        """Whether it is an error report, the hub's own or a client's."""
+        return self.queue.endswith(_INFO_INBOX)
 
     def properties(self, number: int) -> bytes:
         """Return the encoded properties with this publish number."""
@@ -102,6 +105,16 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
     return unit
 
 
+def collect(output: Output, outcome: Outcome) -> tuple[Output, Outcome] | None:
+    """Note the answer to one output of a unit. When all have theirs, return the first that failed, or else this one."""
+    output.answer, unit = outcome, output.unit or []
+    if any(each.answer is None for each in reversed(unit)):
+        return None
+    output = next((each for each in unit if each.answer is not Outcome.CONFIRMED), output)
+    unit.clear()  # it and its outputs refer to each other: only a garbage collection would free them
+    return output, output.answer or outcome
+
+
 def _conversion_header(conversion: str, lost: tuple[str, ...], filled: tuple[str, ...]) -> bytes:
     """Encode `x-hub-conversion`. When it is too long, cut the list of lost fields: the rules bound the other one."""
     first = f"{conversion}; lost: {', '.join(lost)}" if lost else conversion
@@ -124,16 +137,8 @@ def record(delivery: Delivery, body: bytes) -> Output:
     )
 
 
-def build_refusal(delivery: Delivery, decision: Refuse, rules: Rules, now: float) -> Output | None:
-    """Return the publish of an error report, or None if nobody gets one."""
-    client = decision.client
-    if client is None or not client.reports:
-        return None
-    return _report(OutputKind.REPORT, delivery, client, decision, rules, now)
-
-
 def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Output:
-    """Return the publish of a parked copy. Its `then` is the report to the sender, due once the copy is confirmed."""
+    """Return the publish of a parked copy."""
     headers = _history(delivery, decision.reason, now) + b"".join(
         (
             entry(names.HEADER_REASON, decision.reason),
@@ -143,55 +148,24 @@ def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: flo
     )
     properties = delivery.properties or _NO_PROPERTIES
     halves = encode_halves(properties, headers, _parked_ms(delivery, decision, rules.pack, now))
-    copy = Output(OutputKind.PARK, delivery, names.PARKED, names.PARKED, *halves, delivery.body)
-    if decision.client is not None:
-        text, is_final = parked_cause(delivery, decision.reason), delivery.died_in_inbox
-        client, facts = decision.client, decision.facts
-        said = Refuse(Code.DEAD_LETTER_QUEUED, text, decision.reference, client, client.id, facts, is_final=is_final)
-        copy.then = _report(OutputKind.PARKED_REPORT, delivery, decision.client, said, rules, now)
-    return copy
+    return Output(OutputKind.PARK, delivery, names.PARKED, names.PARKED, *halves, delivery.body)
 
 
 def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
-    """Return the publish of the input to its next retry queue, or None to park it (docs/delivery.md#retries).
+    """Return the publish of the input to its next retry queue, or None if it has none (docs/delivery.md#retries).
 
-    A message that is stored nowhere else repeats the longest delay. Poison is never retried: it would come back without
-    its delivery count, and be decoded.
+    An input whose report failed repeats the longest delay.
     """
-    attempt = delivery.attempt
-    delay = (
-        names.RETRY_QUEUES[attempt]
-        if attempt < len(names.RETRY_QUEUES)
-        else names.RETRY_QUEUES[-1]
-        if delivery.only_here
-        else None
-    )
-    if delay is None or delivery.properties is None or delivery.is_poison:
+    attempt, delays = delivery.attempt, names.RETRY_QUEUES
+    is_last = attempt >= len(delays) and reason != names.REASON_REPORT_FAILED
+    if is_last or delivery.properties is None or is_poison(delivery):
         return None
     headers = _history(delivery, reason, now) + entry(names.HEADER_ATTEMPT, attempt + 1)
-    if delivery.role is Role.DEAD_SHARD:
+    if delivery.role in (Role.DEAD_SHARD, Role.DEAD_PARKED) and not delivery.died_in_inbox:
         headers += entry(names.HEADER_DEATH, " ".join(delivery.death()))
-    elif delivery.role is Role.DEAD_PARKED and (unreported := delivery.properties.text(names.HEADER_UNREPORTED)):
-        headers += entry(names.HEADER_UNREPORTED, unreported)
     halves = encode_halves(delivery.properties, headers, None)
+    delay = delays[min(attempt, len(delays) - 1)]
     return Output(OutputKind.RETRY, delivery, delay.name, delivery.queue, *halves, delivery.body)
-
-
-def report_retry(delivery: Delivery, now: float) -> Output:
-    """Return the publish by which the report about a parked message is tried again: a copy of the input, which waits in
-    the first retry queue and then comes to `hub.dead.parked` (docs/delivery.md#dead-letters-and-parking)."""
-    assert isinstance(delivery.decision, Park)
-    parked_reason = delivery.decision.reason
-    headers = b"".join(
-        (
-            _history(delivery, parked_reason, now),
-            entry(names.HEADER_ATTEMPT, 1),
-            entry(names.HEADER_UNREPORTED, parked_reason),
-        )
-    )
-    halves = encode_halves(delivery.properties or _NO_PROPERTIES, headers, None)
-    delay = names.RETRY_QUEUES[0].name
-    return Output(OutputKind.REPORT_RETRY, delivery, delay, names.DEAD_PARKED, *halves, delivery.body)
 
 
 def _history(delivery: Delivery, reason: str, now: float) -> bytes:
@@ -241,9 +215,11 @@ def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> in
     return most_ms if most_ms < names.KEPT_MAX_MS else None
 
 
-def _report(kind: OutputKind, delivery: Delivery, client: Client, said: Refuse, rules: Rules, now: float) -> Output:
-    """Build an error report for the client that published the message. If that client is a partner hub, address the
-    report to the sender behind it."""
+def build_report(delivery: Delivery, said: Refuse, client: Client, rules: Rules, now: float) -> Output:
+    """Return the publish of an error report to the client that published the message. If that client is a partner hub,
+    address the report to the sender behind it."""
+    is_stored = isinstance(delivery.decision, Park | Relay) or delivery.role is Role.OVERDUE
+    kind = OutputKind.NOTICE if is_stored else OutputKind.REPORT
     code, cause, reference = said.code, said.cause, said.reference
     directory = rules.home_directory(delivery.home)
     route, recipient = directory.report_route(client), client.id

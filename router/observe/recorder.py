@@ -17,11 +17,9 @@ from router.cause import Cause
 from router.core.clients import Client
 from router.core.decisions import Convert, Decision, Discard, Forward, Park, Refuse, Relay, Retry, Wait
 from router.core.delivery import Delivery, Role
-from router.core.envelope import is_error_report
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cut
 from router.core.message_ids import redact
-from router.core.outcomes import Outcome, OutputKind, Step
-from router.core.outputs import Output
+from router.core.outcomes import Outcome, OutputKind
 from router.observe import events
 from router.observe.crash_output import traceback_of
 from router.observe.events import ACTIONS, MESSAGES, Action
@@ -32,7 +30,7 @@ from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
 _TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
-_DEAD_PARKED: Final = Role.DEAD_PARKED  # looked up once, as in `delivery`
+_OVERDUE: Final = Role.OVERDUE  # looked up once, as in `delivery`
 _RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
 _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 
@@ -73,7 +71,7 @@ class Recorder:
 
     def received(self, delivery: Delivery, wall: float) -> None:
         """Record a delivery that was just decided. `wall` is seconds since 1970."""
-        if delivery.role is _DEAD_PARKED and delivery.only_asks_for_a_report:
+        if delivery.role is _OVERDUE:
             return
         self._received.n += 1
         self._tallies.received(delivery, wall)
@@ -113,9 +111,11 @@ class Recorder:
         """Record the outcome of a delivery whose outputs are all done."""
         self._delivery.observe(latency_seconds)
         decision: Decision = delivery.decision
+        if delivery.unreported is not None:
+            self._tallies.unreported(delivery.unreported.client_id)
         if not isinstance(decision, (Forward, Relay)):
             assert not isinstance(decision, Wait | Convert)  # a waiting message is not settled
-            if delivery.only_asks_for_a_report:
+            if delivery.role is _OVERDUE:
                 self._reported(decision)
                 return
             self._tallies.ended(decision)
@@ -207,11 +207,8 @@ class Recorder:
             if decision.reason == names.REASON_PARKED_EXPIRED:
                 action = Action.EXPIRED
                 self._expired.n += 1
-                if decision.report is None and not is_error_report(delivery.body):
-                    self._tallies.unreported(decision.client_id)
-            elif decision.unread_by:
-                self._tallies.unreported(decision.unread_by)
-                fields |= {"status_code": decision.status_code, "level": "warning", "text": events.UNREAD_TEXT}
+            elif decision.reason == names.REASON_READS_NO_REPORTS:
+                fields |= {"status_code": decision.facts.status_code, "level": "warning", "text": events.UNREAD_TEXT}
         else:
             delay = names.RETRY_QUEUES[min(delivery.attempt, len(names.RETRY_QUEUES) - 1)].name
             self._counts.cell("hubex_messages_retried_total", self._vhost, delay).n += 1
@@ -246,11 +243,10 @@ class Recorder:
         fields = {"status_code": int(refusal.code), "reason": refusal.code.name, **self._why_refused(refusal)}
         if refusal.reference == names.NO_REFERENCE:  # nothing else tells this message from another
             fields["body_sha256"] = sha256(delivery.body).hexdigest()
-        if refusal.client is not None and refusal.client.reports:
+        if refusal.client is not None and delivery.unreported is None:
             fields["queue"] = refusal.client.inbox(names.INFO)
         else:
             fields["text"] = events.UNTOLD_TEXT
-            self._tallies.unreported(refusal.client_id)
         if delivery.role is Role.DEAD_INBOX:
             reason, inbox = delivery.death()
             self._tallies.dead_letter(inbox)
@@ -268,14 +264,10 @@ class Recorder:
         self._outcomes[kind, outcome].n += 1
         self._confirm.observe(latency_seconds)
 
-    def replaced(self, output: Output, outcome: Outcome, step: Step) -> None:
-        """Log a failed publish if nothing else will: an undeliverable report, or full parking."""
-        if step is Step.DONE_UNREPORTED:
-            self._tallies.unreported(output.delivery.decision.client_id)
-            self.notice("warning", "report_undeliverable", "an error report has no inbox to go to", queue=output.queue)
-        elif step is Step.RETURN_TO_SENDER:
-            text = "there is no room to park a message"
-            self.notice("warning", "parking_full", text, distribution_id=output.delivery.decision.facts.distribution_id)
+    def parking_full(self, delivery: Delivery) -> None:
+        """Log that parking has no room for a message."""
+        text = "there is no room to park a message"
+        self.notice("warning", "parking_full", text, distribution_id=delivery.decision.facts.distribution_id)
 
     def held(self, delivery: Delivery, reason: str) -> None:
         """Log that a message begins to wait in its queue: for strict order, an unknown client, or lack of room."""

@@ -7,7 +7,7 @@ the broker redelivers.
 import asyncio
 import ssl
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import Final
 
 from msgspec import Struct
@@ -22,7 +22,8 @@ from router.errors import FrameError, MalformedProperties
 from router.names import PROBE
 from router.session.channels import Channels
 from router.session.flow import Flow
-from router.session.outbox import Alarm, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
+from router.session.other_vhosts import OtherVhosts
+from router.session.outbox import Alarm, AskInboxes, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
 from router.session.scope import ConnectionScope
 
 CHECK_SECONDS: Final = 0.5
@@ -55,17 +56,16 @@ class Connections:
         flow: Flow,
         lost: Callable[[str], None],
         alarm: Callable[[bool, float], None],
-        read_cases: Callable[[float], Awaitable[bool]],
+        others: OtherVhosts,
         isolate: bool = False,
     ) -> None:
         """Prepare the connections.
 
         `tls` is called for each one, so that it gets the newest certificates. `lost(role)` is called when one ends
-        while in use. `read_cases(timeout)` reads the records about vehicles. With `isolate`, each queue is consumed on
-        a connection of its own.
+        while in use. With `isolate`, each queue is consumed on a connection of its own.
         """
         self._settings, self.scope, self.flow, self._alarm = settings, scope, flow, alarm
-        self._read_cases = read_cases
+        self._others = others
         self._loop = asyncio.get_running_loop()
         self._resumes = False
         """Whether the flow goes on after the loop has read."""
@@ -151,6 +151,9 @@ class Connections:
                 self._resumes = True
                 self._loop.call_soon(self._resume)
         outbox.write(self._publishing, self._consuming)
+        if outbox.nacked_reports:
+            nacked, outbox.nacked_reports = outbox.nacked_reports, []
+            self._carry_out(AskInboxes(nacked))
         while outbox.requests:
             self._carry_out(outbox.requests.pop(0))
 
@@ -163,6 +166,8 @@ class Connections:
         match request:
             case Probe(output):
                 self.scope.spawn(self._probe(output))
+            case AskInboxes(nacked):
+                self.scope.spawn(self._ask_inboxes(nacked))
             case CatchUp(queue):
                 self.scope.spawn(self._catch_up(queue))
             case Resubscribe(queue):
@@ -191,30 +196,33 @@ class Connections:
 
     async def _probe(self, output: Output) -> None:
         """Publish the half-open probe of an inbox's circuit breaker, and act on its outcome."""
-        outcome = Outcome.LOST
-        try:
-            outcome = await self._probing.attempt(output)
-        finally:
-            self.flow.shared.breaker.probed(output.queue, outcome)
-        pipeline = self.flow.pipelines.get(output.delivery.queue)
-        if pipeline is not None:
-            self.flow.finish(pipeline, output, outcome, time.monotonic())
+        self.answered([(output, await self._probing.probe(output, self.flow.shared.breaker))])
+
+    async def _ask_inboxes(self, nacked: list[Output]) -> None:
+        """Finish nacked error reports as nacked if their inbox is full, and as failed if not."""
+        flow, here = self.flow, self.flow.shared.rules.vhost
+        for vhost, inbox in dict.fromkeys((output.vhost, output.queue) for output in nacked):
+            is_full = await self._others.is_full(vhost or here, inbox)
+            if is_full and not vhost:
+                flow.shared.breaker.open.discard(inbox)  # it answers
+            now = time.monotonic()
+            for output in nacked:
+                if (output.vhost, output.queue) == (vhost, inbox):
+                    flow.finish(output, Outcome.NACKED if is_full else Outcome.FAILED, now)
             self.proceed()
 
     async def _catch_up(self, queue: str) -> None:
-        done = await self._read_cases(self._settings.confirm_timeout_seconds)
+        done = await self._others.catch_up(self._settings.confirm_timeout_seconds)
         pipeline = self.flow.pipelines.get(queue)
         if pipeline is not None:
             self.flow.catch_up(pipeline, done)
             self.proceed()
 
     def answered(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Handle the outcomes of publishes in other vhosts."""
+        """Handle the outcomes of publishes on other connections."""
         now = time.monotonic()
         for output, outcome in answers:
-            pipeline = self.flow.pipelines.get(output.delivery.queue)
-            if pipeline is not None:
-                self.flow.answered(pipeline, output, outcome, now)
+            self.flow.answered(output, outcome, now)
         self.proceed()
 
     # ---- the clock -------------------------------------------------------------------------------
@@ -231,7 +239,7 @@ class Connections:
                 if link.heartbeat_missed(at):
                     self.scope.broke(Failure.HEARTBEAT_MISSED, "a connection brought not a byte for two heartbeats")
             if not self.scope.blocked:
-                for pipeline, output in self.flow.silent_outputs(at - self._settings.confirm_timeout_seconds):
-                    self.flow.finish(pipeline, output, Outcome.SILENT, at)
+                for output in self.flow.silent_outputs(at - self._settings.confirm_timeout_seconds):
+                    self.flow.finish(output, Outcome.SILENT, at)
                 self.flow.try_held()
             self.proceed()

@@ -14,11 +14,12 @@ from router.core.decisions import Rules
 from router.core.delivery import Delivery
 from router.core.outcomes import Outcome
 from router.core.outputs import Output
+from router.names import INBOX_EXCHANGE
 from router.session.outbox import Alarm, ReadInputs
 from router.session.pipeline import Pipeline
 from router.session.shared import Shared, State
 
-_OPEN = State.OPEN  # looked up once, as in `router.core.delivery`
+_OPEN, _CONFIRMED = State.OPEN, Outcome.CONFIRMED  # looked up once, as in `router.core.delivery`
 
 SLICE_DELIVERIES: Final = 16
 """The most deliveries that one pipeline decides before the next one's turn: a few milliseconds."""
@@ -71,8 +72,7 @@ class Flow:
 
     def consumed(self, events: list[Event]) -> None:
         """Queue the deliveries of the consuming connection in their pipelines."""
-        shared = self.shared
-        now = shared.clock()
+        now = self.shared.clock()
         for event in events:
             if type(event) is not Content:
                 if type(event) is Closed:
@@ -82,7 +82,7 @@ class Flow:
             if pipeline is None or pipeline.state is not _OPEN:
                 continue
             queue, role = pipeline.source
-            pipeline.pending.append(
+            pipeline.inputs.arrive(
                 Delivery(
                     queue,
                     role,
@@ -96,7 +96,6 @@ class Flow:
                 )
             )
             pipeline.delivered_at = now
-            shared.pending_bytes += len(event.body)
             if not pipeline.queued:
                 pipeline.queued = True
                 self._woken.append(pipeline)
@@ -115,18 +114,25 @@ class Flow:
             if pipeline is None:
                 continue
             if type(event) is Confirm:
-                pipeline.confirmed(event, now)
-                if pipeline.ready:
-                    self._wake(pipeline)
+                self._confirmed(pipeline, event, now)
             elif type(event) is Content:
                 pipeline.outputs.returned(publish_number(event.raw_properties))
             else:
                 self._channel_closed(pipeline)
 
+    def _confirmed(self, pipeline: Pipeline, confirm: Confirm, now: float) -> None:
+        for output in pipeline.outputs.take(confirm.number, confirm.multiple):
+            if output.returned or confirm.stored:
+                pipeline.finish(output, Outcome.RETURNED if output.returned else _CONFIRMED, now)
+            elif output.exchange == INBOX_EXCHANGE:
+                self.answered(output, self.shared.breaker.nacked(output.queue, now - output.published_at), now)
+            else:
+                pipeline.finish(output, Outcome.NACKED, now)
+        self._wake(pipeline)
+
     def _channel_closed(self, pipeline: Pipeline | None) -> None:
         """Stop writing on a pipeline's channels after the broker closed one. The session reopens both."""
         if pipeline is not None:
-            pipeline.stop()
             pipeline.orphan()
 
     def _alarm(self, blocked: bool, now: float) -> None:
@@ -138,14 +144,15 @@ class Flow:
         elif not blocked and since is not None:
             self.blocked_since = None
             for pipeline in self.pipelines.values():
-                pipeline.order.shift(now - since)
+                pipeline.waiting.shift(now - since)
                 pipeline.outputs.shift(now - since)
             self.shared.outbox.requests.append(Alarm(False, now - since))
 
     # ---- turns -----------------------------------------------------------------------------------
 
     def _wake(self, pipeline: Pipeline) -> None:
-        if not pipeline.queued:
+        """Give a pipeline a turn if messages that waited are ready."""
+        if pipeline.waiting.ready and not pipeline.queued:
             pipeline.queued = True
             self._woken.append(pipeline)
 
@@ -160,16 +167,17 @@ class Flow:
             self._batch_began_at, self._batch_seconds = clock(), BACKLOG_BATCH_SECONDS
         outbox.gathering = self.must_read = False
         may_decide = self.writable and self.blocked_since is None and not shared.stopping
-        while may_decide and (woken or others) and shared.unsettled_bytes < self._unsettled_max_bytes:
+        while may_decide and (woken or others) and shared.sizes.unsettled_bytes < self._unsettled_max_bytes:
             if first and not woken:
                 first = False
                 yield
             pipeline = woken.popleft() if woken else others.popleft()
-            if not pipeline.pending and not pipeline.ready:
+            pending, ready = pipeline.inputs.pending, pipeline.waiting.ready
+            if not pending and not ready:
                 pipeline.queued = False
                 continue
             others.append(pipeline)  # even if nothing will be left: one that wakes all the time waits like the others
-            if not first and (pipeline.ready or len(pipeline.pending) <= BACKLOG_DELIVERIES):
+            if not first and (ready or len(pending) <= BACKLOG_DELIVERIES):
                 self._batch_seconds = TURN_SECONDS
             before = clock()
             for _ in range(SLICE_DELIVERIES):
@@ -183,55 +191,54 @@ class Flow:
                     self.must_read, may_decide = True, False
                     outbox.gathering = not first and now < self._batch_began_at + self._batch_seconds
                     break
-                if not pipeline.pending and not pipeline.ready:
+                if not pending and not ready:
                     break
                 before = now
         # Above the bound the consuming socket is not read, until half of what waits is decided.
-        reading = shared.pending_bytes <= shared.pending_max_bytes // (1 if self._reading else 2)
+        reading = shared.sizes.pending_bytes <= shared.pending_max_bytes // (1 if self._reading else 2)
         if reading is not self._reading:
             self._reading = reading
             outbox.requests.append(ReadInputs(reading))
 
     # ---- the session's part ----------------------------------------------------------------------
 
-    def finish(self, pipeline: Pipeline, output: Output, outcome: Outcome, now: float) -> None:
-        """Apply an outcome that did not come as a confirm on the channel: that of a half-open probe, or silence."""
-        pipeline.finish(output, outcome, now)
-        if pipeline.ready:
+    def answered(self, output: Output, outcome: Outcome, now: float) -> None:
+        """Take an inbox's answer, from any connection. A nack of an error report counts only when the inbox is known
+        to be full (docs/delivery.md#reports)."""
+        if outcome is Outcome.NACKED and output.goes_to_info:
+            self.shared.outbox.nacked_reports.append(output)
+        else:
+            self.finish(output, outcome, now)
+
+    def finish(self, output: Output, outcome: Outcome, now: float) -> None:
+        """Act on the outcome of a publish, unless its queue was handed over meanwhile."""
+        if (pipeline := self.pipelines.get(output.delivery.queue)) is not None:
+            pipeline.finish(output, outcome, now)
             self._wake(pipeline)
 
     def catch_up(self, pipeline: Pipeline, done: bool) -> None:
         """Resume a pipeline after the records about vehicles were read (`done`) or timed out."""
         pipeline.catch_up(done)
-        if pipeline.ready:
-            self._wake(pipeline)
-
-    def answered(self, pipeline: Pipeline, output: Output, outcome: Outcome, now: float) -> None:
-        """Apply the outcome of a publish in another vhost."""
-        pipeline.answered(output, outcome, now)
-        if pipeline.ready:
-            self._wake(pipeline)
+        self._wake(pipeline)
 
     def replace_rules(self, rules: Rules) -> None:
         """Use new rules from the next decision on. Held messages that they release go first."""
         self.shared.rules = rules
         for pipeline in self.pipelines.values():
-            if released := pipeline.order.released(rules.directory):
-                pipeline.ready += released
-                self._wake(pipeline)
+            pipeline.waiting.wake_released(rules.directory)
+            self._wake(pipeline)
 
     def try_held(self) -> None:
         """Wake the held messages whose next attempt is due. Call it often."""
         for pipeline in self.pipelines.values():
-            if due := pipeline.order.due(self.shared.clock()):
-                pipeline.ready += due
-                self._wake(pipeline)
+            pipeline.waiting.wake_due(self.shared.clock())
+            self._wake(pipeline)
 
     def stop(self) -> None:
         """Decide nothing new; the broker redelivers what waits."""
         self.shared.stopping = True
         for pipeline in self.pipelines.values():
-            pipeline.release_held()
+            pipeline.stop()
 
     def abandon(self, pipeline: Pipeline) -> None:
         """Forget a pipeline's channels after both have closed."""
@@ -239,10 +246,6 @@ class Flow:
         self.by_publish.pop(pipeline.outputs.channel, None)
         pipeline.abandon()
 
-    def silent_outputs(self, older_than: float) -> list[tuple[Pipeline, Output]]:
+    def silent_outputs(self, older_than: float) -> list[Output]:
         """Return the unconfirmed outputs published before `older_than`, by the clock of `shared`."""
-        return [
-            (pipeline, output)
-            for pipeline in self.by_publish.values()
-            for output in pipeline.outputs.older_than(older_than)
-        ]
+        return [output for pipeline in self.by_publish.values() for output in pipeline.outputs.older_than(older_than)]

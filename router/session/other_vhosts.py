@@ -1,4 +1,5 @@
-"""What one session needs of other vhosts: a link to publish in each, and what recipients there know of vehicles.
+"""What one session needs of other vhosts: a link to publish in each, and what recipients there know of vehicles. It
+also asks inboxes whether they are full, there and in its own vhost.
 
 Nothing is connected before the first message needs it.
 """
@@ -12,6 +13,7 @@ from yarl import URL
 
 from router.broker.cases_link import CasesLink
 from router.broker.connection import cancel_all
+from router.broker.inbox_link import InboxLink
 from router.broker.relay_link import Answered, RelayLink
 from router.core.fleets import Fleets
 from router.core.outputs import Output
@@ -41,6 +43,8 @@ class OtherVhosts:
             lambda answers: self.answered(answers),
             lambda why: failed(f"vhost {other}: {why}"),
         )
+        self._asking: dict[str, InboxLink] = {}
+        self._new_asking: Callable[[str], InboxLink] = lambda other: InboxLink(url(other, "inboxes"), tls)
         self._cases = CasesLink(url(vhost, "cases"), tls, self.fleets, failed)
         self._reading: asyncio.Task[None] | None = None
 
@@ -50,6 +54,15 @@ class OtherVhosts:
             if vhost not in self._links:
                 self._links[vhost] = self._new_link(vhost)
             self._links[vhost].publish(output for output in outputs if output.vhost == vhost)
+
+    async def is_full(self, vhost: str, inbox: str) -> bool:
+        """Return whether an inbox that has just nacked is full; False if the broker does not say so."""
+        if vhost not in self._asking:
+            self._asking[vhost] = self._new_asking(vhost)
+        is_full = await self._asking[vhost].has_messages(inbox)
+        if is_full and vhost in self._links:
+            self._links[vhost].breaker.open.discard(inbox)  # it answers
+        return is_full
 
     async def catch_up(self, timeout_seconds: float) -> bool:
         """Read all records about vehicles; return False on timeout."""
@@ -61,6 +74,8 @@ class OtherVhosts:
         """Close all links, without waiting for outstanding confirms."""
         if self._reading is not None:
             await cancel_all(self._reading)
+        for asking in self._asking.values():
+            asking.abort()
         await asyncio.gather(*[link.close() for link in self._links.values()])
 
 

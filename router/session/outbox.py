@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from router.amqp import writer
 from router.broker.connection import Link
-from router.core.ledger import UnsettledInputs
+from router.core.ledger import Inputs
 from router.core.outcomes import Failure
 from router.core.outputs import Output
 
@@ -19,6 +19,12 @@ class Probe(Struct, frozen=True):
     """Publish this output to an inbox whose circuit breaker is open, on a connection of its own."""
 
     output: Output
+
+
+class AskInboxes(Struct, frozen=True):
+    """Ask the `info` inboxes that nacked these outputs whether they are full."""
+
+    nacked: list[Output]
 
 
 class Resubscribe(Struct, frozen=True):
@@ -53,7 +59,7 @@ class ReadInputs(Struct, frozen=True):
     reading: bool
 
 
-Request = Probe | Resubscribe | CatchUp | Broken | Alarm | ReadInputs
+Request = Probe | AskInboxes | Resubscribe | CatchUp | Broken | Alarm | ReadInputs
 
 
 class Outbox:
@@ -66,10 +72,12 @@ class Outbox:
         """The frames of the publishes to write."""
         self.relayed: list[Output] = []
         """Publishes in other vhosts."""
+        self.nacked_reports: list[Output] = []
+        """Publishes whose `info` inboxes are to be asked whether they are full."""
         self.gathering = False
         """True while the loop reads between two turns, and the publishes of busy queues wait for more, to be written in
         one batch: with a write for each costly message, the broker would work half as much again (measured)."""
-        self.to_acknowledge: dict[UnsettledInputs, int] = {}
+        self.to_acknowledge: dict[Inputs, int] = {}
         """Ledgers with newly settled inputs, and the numbers of their channels."""
         self.isolated: dict[int, Link] = {}
         """Consuming channels that have a connection of their own, by number (docs/delivery.md#unreadable-messages)."""

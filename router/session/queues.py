@@ -6,9 +6,11 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
 from router.core.assignment import NOBODY, Assignment, Move, QueueConsumers
-from router.core.delivery import HELD_MAX_SECONDS
 from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import Failure
+from router.core.poison import DEAD_LETTERS_LATER_SECONDS
+from router.core.waiting import HELD_MAX_SECONDS
+from router.names import DEAD_QUEUES
 from router.session.channels import Channels
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
@@ -41,7 +43,7 @@ class Queues:
         seen = await self._read()
         self._seen = seen or {}
         for queue, known in flow.pipelines.items():
-            known.relayer.caught_up &= self._may_be_active(queue)
+            known.waiting.knows_vehicles &= self._may_be_active(queue)
         coming: list[Pipeline] = []
         for queue, move in self.assignment.moves(seen, flow.pipelines.keys(), time.monotonic()).items():
             pipeline = flow.pipelines.get(queue)
@@ -49,16 +51,17 @@ class Queues:
                 if pipeline.state is State.OPEN and may_hand_over(pipeline, time.monotonic()):
                     self._hand_over(pipeline, move, scope, channels)
                 continue
-            pipeline = flow.pipelines[queue] = Pipeline(
-                self._sources[queue],
-                flow.shared,
-                self._prefetch,
-                alone=channels.isolates,
-                window=self.windows[queue],
+            pipeline = Pipeline(
+                self._sources[queue], flow.shared, self._prefetch, self.windows[queue], channels.isolates
             )
+            flow.pipelines[queue] = pipeline
             coming.append(pipeline)
         # All at once: one by one, each answer of the broker would wait behind the messages of the queues before.
-        await asyncio.gather(*[scope.spawn(channels.open(pipeline)) for pipeline in coming])
+        later = [pipeline for pipeline in coming if pipeline.source.queue in DEAD_QUEUES]
+        await asyncio.gather(*[scope.spawn(channels.open(each)) for each in coming if each not in later])
+        if later and len(later) < len(coming):
+            await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS)
+        await asyncio.gather(*[scope.spawn(channels.open(each)) for each in later if not flow.shared.stopping])
 
     async def resume_often(self, flow: Flow, channels: Channels) -> None:
         """Subscribe again where messages wait and the broker no longer delivers them
@@ -75,12 +78,12 @@ class Queues:
     def _is_starved(self, flow: Flow, queue: str) -> bool:
         """Return whether this worker may be the queue's active consumer, but has been idle for `STOPPED_SECONDS`."""
         pipeline = flow.pipelines.get(queue)
-        idle_since = pipeline.idle_since() if pipeline is not None and flow.blocked_since is None else None
-        return (
-            idle_since is not None
-            and flow.shared.clock() - idle_since >= STOPPED_SECONDS
-            and self._may_be_active(queue)
-        )
+        if pipeline is None or pipeline.state is not State.OPEN or flow.blocked_since is not None:
+            return False
+        inputs, idle_since = pipeline.inputs, pipeline.delivered_at
+        if idle_since is None or inputs.pending or len(inputs) or inputs.held:
+            return False
+        return flow.shared.clock() - idle_since >= STOPPED_SECONDS and self._may_be_active(queue)
 
     def _may_be_active(self, queue: str) -> bool:
         """Return whether the last reading shows no other worker as the queue's active consumer."""
@@ -98,7 +101,7 @@ class Queues:
 def may_hand_over(pipeline: Pipeline, now: float) -> bool:
     """Return whether a pipeline may be handed over now.
 
-    Wait up to 60 s while strict-order messages are held: a hand-over redelivers them, and eight deliveries count as
+    Wait up to 60 s while messages are held: a hand-over redelivers them, and eight deliveries count as
     poison.
     """
     if not pipeline.inputs.held:

@@ -6,13 +6,14 @@ from typing import NamedTuple, Protocol
 
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
+from router.core.budget import Budgets
 from router.core.crash_marks import CrashMarks
-from router.core.decide import park_refused_report
-from router.core.decisions import Refuse, Rules
+from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
 from router.core.fleets import Fleets
-from router.core.outcomes import CircuitBreaker, Outcome, OutputKind, Step
-from router.core.outputs import Output, build_parked_copy, build_refusal
+from router.core.ledger import Sizes
+from router.core.outcomes import CircuitBreaker, Outcome, OutputKind
+from router.core.outputs import Output
 from router.session.outbox import Outbox
 
 
@@ -40,6 +41,7 @@ def sources_of(shards: int) -> list[Source]:
         Source(names.DEAD_INBOX, Role.DEAD_INBOX),
         Source(names.DEAD_SHARD, Role.DEAD_SHARD),
         Source(names.DEAD_PARKED, Role.DEAD_PARKED),
+        Source(names.OVERDUE, Role.OVERDUE),
     ]
 
 
@@ -54,7 +56,7 @@ class Observer(Protocol):
 
     def received(self, delivery: Delivery, wall: float) -> None: ...
     def settled(self, delivery: Delivery, latency_seconds: float) -> None: ...
-    def replaced(self, output: Output, outcome: Outcome, step: Step) -> None: ...
+    def parking_full(self, delivery: Delivery) -> None: ...
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None: ...
     def held(self, delivery: Delivery, reason: str) -> None: ...
     def bug(self, delivery: Delivery, error: BaseException) -> None: ...
@@ -68,6 +70,7 @@ class Shared:
         self,
         rules: Rules,
         breaker: CircuitBreaker,
+        budgets: Budgets,
         observer: Observer,
         marks: CrashMarks,
         pending_max_bytes: int,
@@ -80,22 +83,9 @@ class Shared:
         """Create the state. `relay` publishes outputs in other vhosts."""
         self.rules, self.breaker, self.observer, self.marks = rules, breaker, observer, marks
         self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
-        self.processor = processor
+        self.budgets, self.processor = budgets, processor
         self.fleets = Fleets() if fleets is None else fleets
         self.outbox = Outbox(relay)
         self.max_frame_bytes = OFFERED_FRAME_BYTES
         self.stopping = False
-        self.pending_bytes = 0
-        """The size of the inputs that wait for a decision, for another attempt, or behind such a message."""
-        self.unsettled_bytes = 0
-        """The size of the inputs that are decided but not settled, and of outputs that have their own body."""
-
-    def build_report(self, delivery: Delivery, refused: Refuse, wall: float) -> Output | None:
-        """Return the error report about a delivery, or None if its client reads none. If the delivery is an error
-        report itself, decide to park it and return that copy."""
-        if refused.client is None:
-            delivery.decision = parked = park_refused_report(refused)
-            return build_parked_copy(delivery, parked, self.rules, wall)
-        if refused.client.inbox(names.INFO) in self.breaker.open:
-            delivery.possible_duplicate = True
-        return build_refusal(delivery, refused, self.rules, wall)
+        self.sizes = Sizes()

@@ -15,6 +15,7 @@ from yarl import URL
 
 from router.broker.backoff import Backoff
 from router.core.assignment import Assignment, QueueConsumers
+from router.core.budget import Budgets
 from router.core.crash_marks import CrashMarks
 from router.core.decisions import Rules
 from router.core.outcomes import CircuitBreaker, Failure, Outcome
@@ -58,7 +59,7 @@ class VhostSession:
         self._others = others
         others.answered = self._answered
         self._queues = Queues(sources, assignment, read, settings.prefetch)
-        self._breaker = CircuitBreaker()
+        self._breaker, self._budgets = CircuitBreaker(), Budgets()
         self._connections: Connections | None = None
         self._isolate = False
         """Whether an unreadable message ended the last connections (docs/delivery.md#unreadable-messages)."""
@@ -93,7 +94,7 @@ class VhostSession:
         return {
             "unsettled_inputs": sum(len(each.inputs) for each in pipelines),
             "unconfirmed_outputs": sum(len(each.outputs) for each in pipelines),
-            "undecided_bytes": flow.shared.pending_bytes if flow is not None else 0,
+            "undecided_bytes": flow.shared.sizes.pending_bytes if flow is not None else 0,
             "held_messages": sum(each.inputs.held for each in pipelines),
             "stalled_queues": sum(each.inputs.held >= each.prefetch for each in pipelines),
             "suspect_inboxes": len(self._breaker.open),
@@ -149,6 +150,7 @@ class VhostSession:
         shared = Shared(
             self.rules,
             self._breaker,
+            self._budgets,
             self._observer,
             self._marks,
             settings.pending_max_bytes,
@@ -160,7 +162,7 @@ class VhostSession:
         )
         flow = Flow(shared, settings.unsettled_max_bytes)
         connections = Connections(
-            self._url, self._tls, settings, scope, flow, self._lost, self._alarm, self._others.catch_up, self._isolate
+            self._url, self._tls, settings, scope, flow, self._lost, self._alarm, self._others, self._isolate
         )
         self._connections = connections
         try:

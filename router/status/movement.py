@@ -1,4 +1,4 @@
-"""Finds dispatch queues and queues of dead letters that stand still. Pure.
+"""Finds dispatch queues, and queues of dead letters or notices, that stand still. Pure.
 
 A queue stands still when every reading of the last 30 s showed messages in it, ready or unacknowledged, and none was
 settled in between. One settled message starts the time anew, however many wait.
@@ -11,9 +11,10 @@ from msgspec import Struct
 
 from router.broker.monitor import Consumer, QueueFlow
 from router.broker.queue_consumers import worker_behind
-from router.names import DEAD_QUEUES, SHARD_QUEUE_PREFIX
+from router.names import DEAD_QUEUES, OVERDUE, SHARD_QUEUE_PREFIX
 
 STANDSTILL_SECONDS: Final = 30.0
+_OTHER_QUEUES: Final = (*DEAD_QUEUES, OVERDUE)
 
 
 class Standstill(Struct, frozen=True):
@@ -41,7 +42,7 @@ class Movement:
         earlier, self._waiting = self._waiting, {}
         for queue in queues:
             messages, acknowledged = queue.messages_ready + queue.messages_unacknowledged, queue.message_stats.ack
-            if not messages or not (queue.name.startswith(SHARD_QUEUE_PREFIX) or queue.name in DEAD_QUEUES):
+            if not messages or not (queue.name.startswith(SHARD_QUEUE_PREFIX) or queue.name in _OTHER_QUEUES):
                 continue
             before = earlier.get(queue.name)
             # Not `>`: the count falls when a node that has kept a part of it restarts.

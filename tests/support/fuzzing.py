@@ -11,11 +11,12 @@ from router.amqp.headers import MAX_HEADER_BYTES
 from router.amqp.properties import parse
 from router.amqp.reader import Content, Event, Inbound
 from router.core import outputs
-from router.core.decide import decide, park
+from router.core.decide import decide
 from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Wait
 from router.core.delivery import Delivery
 from router.core.envelope import fast_read
 from router.core.outputs import Output
+from router.core.parking import park
 from tests.support.hostile import Hostile
 from tests.support.repeated import judged_by
 from tests.unit.router.core.making import pack, rules

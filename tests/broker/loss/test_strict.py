@@ -83,7 +83,7 @@ def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(make_hub: Cal
         assert verdict.in_order
     assert verdicts[0].delivered == verdicts[0].confirmed
     # A worker that finds a shard without an owner takes one message at a time from it, and then holds none
-    # (router/core/strict.py): they are parked, and their sender is told.
+    # (router/core/waiting.py): they are parked, and their sender is told.
     assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
 
 

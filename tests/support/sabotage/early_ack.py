@@ -4,6 +4,7 @@ import asyncio
 import sys
 
 from router.broker.connection import Link
+from router.core.delivery import Place
 from router.core.outputs import Output
 from router.process.worker import main
 from router.session.outbox import Outbox
@@ -12,9 +13,9 @@ from router.session.pipeline import Pipeline
 HELD_SECONDS = 0.3
 
 
-def publish(self: Pipeline, output: Output, wall: float) -> None:
-    real_publish(self, output, wall)
-    output.delivery.settled = True
+def publish(self: Pipeline, output: Output) -> None:
+    real_publish(self, output)
+    self.inputs.move(output.delivery, Place.SETTLED)
     self._shared.outbox.to_acknowledge[self.inputs] = self.consume_number
 
 

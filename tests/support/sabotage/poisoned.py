@@ -10,6 +10,7 @@ import sys
 from router.core.decide import decide
 from router.core.decisions import Decision, Rules
 from router.core.delivery import Delivery, Role
+from router.core.poison import is_poison
 from router.process.worker import main as main
 from router.session import pipeline
 from tests.support.sabotage import POISON
@@ -19,7 +20,7 @@ NEVER_DECODED = Role.DEAD_SHARD, Role.DEAD_PARKED
 
 def fragile(delivery: Delivery, rules: Rules, now: float) -> Decision:
     # The bug is the decoder's, so it does not meet what the hub leaves undecoded.
-    if POISON in delivery.body and not delivery.is_poison and delivery.role not in NEVER_DECODED:
+    if POISON in delivery.body and not is_poison(delivery) and delivery.role not in NEVER_DECODED:
         os.kill(os.getpid(), signal.SIGKILL)
     return decide(delivery, rules, now)
 

@@ -7,7 +7,7 @@ from router.session.pipeline import Pipeline
 
 
 def swap_two(self: Pipeline) -> None:
-    waiting = self.pending
+    waiting = self.inputs.pending
     for first, second in zip(waiting, list(waiting)[1:], strict=False):
         if first.routing_key == second.routing_key and first.exchange == second.exchange:
             first.body, second.body = second.body, first.body

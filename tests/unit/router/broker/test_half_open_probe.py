@@ -134,12 +134,12 @@ def test_silence_cuts_the_connection_and_the_next_probe_makes_another(monkeypatc
 def test_a_broker_that_refuses_or_goes_is_a_loss(monkeypatch: pytest.MonkeyPatch) -> None:
     async def work(probe: ProbeLink) -> None:
         FakeLink.refuses = True
-        assert await probe.attempt(output()) is Outcome.LOST
+        assert await probe.attempt(output()) is Outcome.FAILED
         FakeLink.refuses = False
         task = asyncio.ensure_future(probe.attempt(output()))
         link = await until_written()
         link.lost("gone")
-        assert await task is Outcome.LOST
+        assert await task is Outcome.FAILED
 
     tried(work, monkeypatch)
 
@@ -149,7 +149,7 @@ def test_a_return_that_cannot_be_read_is_a_loss(monkeypatch: pytest.MonkeyPatch)
         task = asyncio.ensure_future(probe.attempt(output()))
         link = await until_written()
         link.tell([replace(returned(link.written[0]), raw_properties=b"\x00\x00")])
-        assert await task is Outcome.LOST
+        assert await task is Outcome.FAILED
 
     tried(work, monkeypatch)
 
@@ -189,7 +189,7 @@ def test_a_connection_that_ends_as_soon_as_it_is_open_counts_as_lost(monkeypatch
         return Channel(5)
 
     async def work(probe: ProbeLink) -> None:
-        assert await probe.attempt(output()) is Outcome.LOST
+        assert await probe.attempt(output()) is Outcome.FAILED
 
     monkeypatch.setattr(FakeLink, "channel", ends)
     tried(work, monkeypatch)

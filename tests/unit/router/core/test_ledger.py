@@ -8,7 +8,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from pamqp import frame
 from pamqp.commands import Basic
 
-from router.core.ledger import TARGETS_KEPT, UnconfirmedOutputs, UnsettledInputs
+from router.core.ledger import TARGETS_KEPT, Inputs, UnconfirmedOutputs
 from router.core.outcomes import OutputKind
 from router.core.outputs import Output
 from router.errors import FrameError
@@ -34,12 +34,12 @@ def publish(ledger: UnconfirmedOutputs, thing: Any) -> int:
     return ledger.last_number
 
 
-class Inputs(RuleBasedStateMachine):
+class InputsMachine(RuleBasedStateMachine):
     """Cumulative acknowledgements say the settled prefix, the whole of it, and never more."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.ledger = UnsettledInputs()
+        self.ledger = Inputs()
         self.all: list[Any] = []
         self.acknowledged = 0
 
@@ -153,7 +153,7 @@ class Outputs(RuleBasedStateMachine):
             assert oldest.published_at == min(thing.published_at for thing in self.open.values())
 
 
-TestInputs = Inputs.TestCase
+TestInputs = InputsMachine.TestCase
 TestOutputs = Outputs.TestCase
 
 

@@ -38,13 +38,13 @@ def test_only_a_confirm_is_done_but_for_reports_that_nobody_can_get(kind: Output
 
 @pytest.mark.parametrize("kind", [kind for kind in OutputKind if kind not in ON_OTHER_CONNECTIONS])
 def test_a_lost_connection_leaves_the_input_to_the_broker(kind: OutputKind) -> None:
-    assert TABLE[kind, Outcome.LOST] is Step.LEAVE
+    assert TABLE[kind, Outcome.FAILED] is Step.LEAVE
 
 
 @pytest.mark.parametrize("kind", ON_OTHER_CONNECTIONS)
 def test_silence_or_loss_on_another_connection_counts_as_nacked(kind: OutputKind) -> None:
     """It is not the data path's."""
-    for outcome in (Outcome.SILENT, Outcome.LOST, Outcome.NACKED):
+    for outcome in (Outcome.SILENT, Outcome.FAILED, Outcome.NACKED):
         assert TABLE[kind, outcome] is Step.RETRY
 
 
@@ -90,7 +90,7 @@ def test_silence_and_a_lost_connection_begin_the_session_anew(failure: Failure) 
 # ---- circuit breakers -----------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("failure", [Outcome.NACKED, Outcome.SILENT, Outcome.LOST])
+@pytest.mark.parametrize("failure", [Outcome.NACKED, Outcome.SILENT, Outcome.FAILED])
 @pytest.mark.parametrize("success", [Outcome.CONFIRMED, Outcome.RETURNED])
 def test_only_a_confirmed_or_returned_probe_closes_the_breaker_of_its_inbox(failure: Outcome, success: Outcome) -> None:
     breaker = CircuitBreaker()

@@ -11,16 +11,18 @@ from pamqp.header import ContentHeader
 
 from router import names
 from router.amqp.reader import Blocked, Confirm, Content
+from router.core.budget import Budgets
 from router.core.clients import Client
 from router.core.crash_marks import CrashMarks
 from router.core.decisions import Rules
-from router.core.delivery import Delivery, Role
-from router.core.outcomes import CircuitBreaker, Failure, Outcome, OutputKind, Step
+from router.core.delivery import Delivery, Role, Unreported
+from router.core.duplicates import DuplicateWindow
+from router.core.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
 from router.core.outputs import Output
 from router.names import shard_queue
 from router.session.connections import Connections
 from router.session.flow import Flow
-from router.session.outbox import Alarm, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
+from router.session.outbox import Alarm, AskInboxes, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
 from router.session.pipeline import Pipeline
 from router.session.shared import Observer, Shared, Source
 from tests.unit.router.core.making import (
@@ -173,13 +175,17 @@ class Stage:
         self.failures: list[str] = []
         self.received_from: list[Delivery] = []
         self.settlements: list[tuple[Delivery, float]] = []
-        self.replacements: list[tuple[OutputKind, Outcome, Step]] = []
+        self.unreported: list[Unreported] = []
+        self.without_parking: list[Delivery] = []
+        self.not_running: set[str] = set()
+        """The `info` inboxes that nack although they are not full."""
         self.outcomes: list[tuple[OutputKind, Outcome, float]] = []
         self.bugs: list[BaseException] = []
         self.held_up: list[tuple[Delivery, str]] = []
         self.shared = Shared(
             rules_in_use or rules(EasyPack(), (*CLIENTS, NOWHERE)),
             self.breaker,
+            Budgets(),
             observer or self,
             CrashMarks(),
             pending_max_bytes,
@@ -225,6 +231,9 @@ class Stage:
         match request:
             case Probe(output):
                 self.probes.append(output)
+            case AskInboxes(nacked):
+                for output in nacked:
+                    self.finish(output, Outcome.FAILED if output.queue in self.not_running else Outcome.NACKED)
             case CatchUp(queue):
                 self.behind.append(self.flow.pipelines[queue])
             case Resubscribe(queue):
@@ -241,16 +250,12 @@ class Stage:
 
     def finish(self, output: Output, outcome: Outcome) -> None:
         """As at the end of a half-open probe, or after the confirm timeout."""
-        everybody = (*self.pipelines, *self.flow.pipelines.values())
-        queue = output.delivery.queue
-        pipeline = next((each for each in everybody if each.inputs is output.delivery.ledger), None)
-        pipeline = pipeline or next(each for each in everybody if each.source.queue == queue)
-        self.flow.finish(pipeline, output, outcome, self.now)
+        self.flow.finish(output, outcome, self.now)
         self.proceed()
 
     def answer(self, output: Output, outcome: Outcome) -> None:
         """Of a publish in another vhost."""
-        self.flow.answered(self.flow.pipelines[output.delivery.queue], output, outcome, self.now)
+        self.flow.answered(output, outcome, self.now)
         self.proceed()
 
     def catch_up(self, done: bool = True) -> None:
@@ -261,7 +266,7 @@ class Stage:
 
     def late(self, seconds: float = 30.0) -> list[Output]:
         """Outputs without a confirm for so long."""
-        return [output for _, output in self.flow.silent_outputs(self.now - seconds)]
+        return self.flow.silent_outputs(self.now - seconds)
 
     def try_held(self) -> None:
         self.flow.try_held()
@@ -291,9 +296,10 @@ class Stage:
 
     def settled(self, delivery: Delivery, latency_seconds: float) -> None:
         self.settlements.append((delivery, latency_seconds))
+        self.unreported += [delivery.unreported] if delivery.unreported else []
 
-    def replaced(self, output: Output, outcome: Outcome, step: Step) -> None:
-        self.replacements.append((output.kind, outcome, step))
+    def parking_full(self, delivery: Delivery) -> None:
+        self.without_parking.append(delivery)
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
         self.outcomes.append((kind, outcome, latency_seconds))
@@ -310,7 +316,7 @@ class Stage:
         self, shard: int = SHARD, role: Role = Role.SHARD, queue: str = "", prefetch: int = 256, alone: bool = False
     ) -> Pipeline:
         """An open pipeline on a fresh channel of each connection."""
-        made = Pipeline(Source(queue or shard_queue(shard), role), self.shared, prefetch, alone=alone)
+        made = Pipeline(Source(queue or shard_queue(shard), role), self.shared, prefetch, DuplicateWindow(), alone)
         self.pipelines.append(made)
         key = made.source.queue
         self.flow.pipelines[key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"] = made

@@ -93,13 +93,13 @@ def test_undecided_bytes_above_their_bound_pause_reading_until_half_is_decided()
     pipeline = stage.pipeline()
     stage.block()
     stage.deliver(pipeline, *(message(f"{at:02d}") for at in range(10)))
-    assert stage.pauses == [] and stage.shared.pending_bytes == 10 * size
+    assert stage.pauses == [] and stage.shared.sizes.pending_bytes == 10 * size
     stage.deliver(pipeline, message("10"))
     assert stage.pauses == [True]
     stage.deliver(pipeline, message("11"))  # was on its way already
     assert stage.pauses == [True]
     stage.block(False)
-    assert stage.pauses == [True, False] and stage.shared.pending_bytes == 0
+    assert stage.pauses == [True, False] and stage.shared.sizes.pending_bytes == 0
     assert identifiers(stage.published) == [f"{at:02d}" for at in range(12)]
 
 
@@ -109,12 +109,12 @@ def test_unconfirmed_bytes_above_their_bound_stop_deciding_until_confirms_come()
     pipeline = stage.pipeline()
     for at in range(20):
         stage.deliver(pipeline, message(f"{at:02d}"))
-    assert len(stage.published) == 3 and stage.shared.unsettled_bytes == 3 * size
+    assert len(stage.published) == 3 and stage.shared.sizes.unsettled_bytes == 3 * size
     assert stage.pauses == [True]
     stage.confirm(1)
-    assert stage.shared.pending_bytes + stage.shared.unsettled_bytes <= 17 * size + SLICE_DELIVERIES * size
+    assert stage.shared.sizes.pending_bytes + stage.shared.sizes.unsettled_bytes <= 17 * size + SLICE_DELIVERIES * size
     stage.confirm_all()
-    assert stage.shared.unsettled_bytes == stage.shared.pending_bytes == 0
+    assert stage.shared.sizes.unsettled_bytes == stage.shared.sizes.pending_bytes == 0
     assert len(stage.published) == 20 and stage.pauses[-1] is False
     assert stage.acked_tags()[-1] == 20
 
@@ -127,17 +127,17 @@ def test_every_body_is_counted_once_while_it_is_open_and_not_after(stage: Stage)
     stage.deliver(pipeline, inputs[3], redelivered=True, headers={"x-delivery-count": 8})
     stage.confirm(3, stored=False)
     assert stage.kinds == ["forward", "report", "forward", "park", "retry"]
-    assert stage.shared.unsettled_bytes == sum(map(len, inputs)) + len(stage.published[1].body)
+    assert stage.shared.sizes.unsettled_bytes == sum(map(len, inputs)) + len(stage.published[1].body)
     stage.confirm(1, stored=False)
     assert stage.last.kind == "retry"
     stage.give_back(stage.published[1])
     stage.confirm_all()
-    assert stage.shared.unsettled_bytes == 0
+    assert stage.shared.sizes.unsettled_bytes == 0
 
 
 def in_hand(stage: Stage) -> int:
     """Bytes of all the different bodies that the flow still refers to."""
-    deliveries = [one for pipeline in stage.pipelines for one in (*pipeline.pending, *pipeline.inputs._waiting)]
+    deliveries = [one for pipeline in stage.pipelines for one in (*pipeline.inputs.pending, *pipeline.inputs._waiting)]
     outputs_of = [one for each in stage.pipelines for one in each.outputs._open.values()]
     decided = [one.decision.body for one in deliveries if isinstance(one.decision, Forward)]
     bodies = [one.body for one in (*deliveries, *outputs_of)] + decided
@@ -153,9 +153,9 @@ def test_refused_messages_are_in_hand_until_their_reports_are_confirmed() -> Non
         stage.deliver(pipeline, b"x" * size)
         if stage.pauses[-1:] == [True]:
             break
-    assert in_hand(stage) == stage.shared.pending_bytes + stage.shared.unsettled_bytes <= 22 * size
+    assert in_hand(stage) == stage.shared.sizes.pending_bytes + stage.shared.sizes.unsettled_bytes <= 22 * size
     stage.confirm_all()
-    assert in_hand(stage) == stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0
+    assert in_hand(stage) == stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
     assert stage.pauses == [True, False]
 
 
@@ -166,7 +166,7 @@ def test_what_is_settled_behind_an_unconfirmed_one_is_out_of_hand(stage: Stage) 
     for number in range(2, 257):
         stage.confirm(number)
     assert stage.acked == [] and len(stage.pipelines[0].inputs) == 256
-    assert in_hand(stage) == stage.shared.unsettled_bytes == len(head)
+    assert in_hand(stage) == stage.shared.sizes.unsettled_bytes == len(head)
     stage.confirm(1)
     assert stage.acked == [(1, 256, True)]
 
@@ -190,5 +190,5 @@ def test_a_pipeline_that_ends_while_reading_is_paused_lets_the_others_be_read_ag
         stage.abandon(pipeline)
     else:
         stage.block(False)
-    assert stage.shared.pending_bytes == 0
+    assert stage.shared.sizes.pending_bytes == 0
     assert stage.pauses == [True, False]

@@ -78,7 +78,7 @@ def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_the_r
     assert stage.acked == [(1, 3, True)]
 
 
-@pytest.mark.parametrize("outcome", (Outcome.NACKED, Outcome.SILENT, Outcome.LOST))
+@pytest.mark.parametrize("outcome", (Outcome.NACKED, Outcome.SILENT, Outcome.FAILED))
 def test_a_report_whose_half_open_probe_fails_makes_the_input_be_retried(stage: Stage, outcome: Outcome) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))

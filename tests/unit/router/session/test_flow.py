@@ -245,7 +245,7 @@ def open_output(stage: Stage, kind: OutputKind) -> Output:
 def finish(stage: Stage, output: Output, outcome: Outcome) -> None:
     """As the broker or the session brings it about."""
     number = stage.last.number if stage.published else 0
-    if output.kind is OutputKind.HALF_OPEN_PROBE or outcome in (Outcome.SILENT, Outcome.LOST):
+    if output.kind is OutputKind.HALF_OPEN_PROBE or outcome in (Outcome.SILENT, Outcome.FAILED):
         stage.finish(output, outcome)
         stage.proceed()
     elif outcome is Outcome.RETURNED:
@@ -415,9 +415,9 @@ def test_an_exception_while_an_output_is_made_leaves_the_numbers_in_step(
     stage.deliver(pipeline, message("a"), message("b", recipient=XML), message("c"))
     assert identifiers(stage.published) == ["a", "b", "c"]
     assert [publish.number for publish in stage.published] == [1, 2, 3]
-    assert stage.shared.unsettled_bytes == sum(len(publish.body) for publish in stage.published)
+    assert stage.shared.sizes.unsettled_bytes == sum(len(publish.body) for publish in stage.published)
     stage.confirm_all()
-    assert stage.shared.unsettled_bytes == 0
+    assert stage.shared.sizes.unsettled_bytes == 0
     assert stage.acked_tags() == [1, 3] and stage.failures == []
 
 

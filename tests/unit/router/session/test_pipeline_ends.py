@@ -15,7 +15,7 @@ def test_confirms_of_an_abandoned_pipeline_settle_nothing(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"), message("b"))
     stage.abandon(pipeline)
-    assert stage.shared.unsettled_bytes == 0
+    assert stage.shared.sizes.unsettled_bytes == 0
     stage.answered([Confirm(1, 2, True, True)])
     stage.answered([stage.return_of(stage.published[0])])
     assert stage.acked == [] and stage.failures == [] and stage.settlements == []
@@ -56,7 +56,7 @@ def test_deliveries_for_a_channel_that_is_going_or_gone_are_the_brokers(stage: S
     stage.consumed([late])
     stage.abandon(pipeline)
     stage.consumed([late, replace(late, channel=99)])
-    assert stage.published == [] and stage.shared.pending_bytes == 0
+    assert stage.published == [] and stage.shared.sizes.pending_bytes == 0
 
 
 def test_what_is_no_delivery_on_the_consuming_connection_is_passed_over(stage: Stage) -> None:
@@ -103,6 +103,6 @@ def test_not_a_byte_follows_on_a_pipeline_whose_channel_the_broker_closed(stage:
     stage.give_back(stage.published[1])
     stage.deliver(pipeline, message("d"))
     assert stage.kinds == ["forward", "forward"] and stage.acked == []
-    assert len(pipeline.inputs) == 0 and stage.shared.pending_bytes == 0
+    assert len(pipeline.inputs) == 0 and stage.shared.sizes.pending_bytes == 0
     stage.deliver(other, body(SAMU2, SDIS), key=SAMU2.publish_keys[0])
     assert len(stage.published) == 3, "the others go on"

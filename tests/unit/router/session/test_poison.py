@@ -62,7 +62,7 @@ def test_what_may_be_poison_makes_the_pipeline_start_with_a_prefetch_of_one(stag
     )
     assert stage.isolated == [pipeline]
     assert identifiers(stage.published) == ["before"]
-    assert stage.shared.pending_bytes == 0 and pipeline.state is State.CLOSING
+    assert stage.shared.sizes.pending_bytes == 0 and pipeline.state is State.CLOSING
     stage.deliver(pipeline, message("later"))
     assert identifiers(stage.published) == ["before"]
     stage.confirm(1)
@@ -118,7 +118,7 @@ def test_the_count_of_the_inbox_makes_neither_poison_nor_a_duplicate(inherited: 
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, inherited)
-    assert (stage.requeued, stage.published, stage.shared.pending_bytes) == ([(1, 1)], [], 0)
+    assert (stage.requeued, stage.published, stage.shared.sizes.pending_bytes) == ([(1, 1)], [], 0)
     dead_letter(stage, pipeline, 1)
     stage.confirm_all()
     assert stage.kinds == ["report"] and not stage.last.possible_duplicate

@@ -77,7 +77,7 @@ def statuses(output: Output) -> list[str]:
 
 def settled(stage: Stage) -> bool:
     """Every input is acknowledged, and no byte is counted any more."""
-    return stage.shared.unsettled_bytes == stage.shared.pending_bytes == 0 and not stage.bugs
+    return stage.shared.sizes.unsettled_bytes == stage.shared.sizes.pending_bytes == 0 and not stage.bugs
 
 
 def test_a_case_goes_to_its_recipients_vhost_and_only_its_confirm_settles_it(stage: Stage) -> None:
@@ -423,7 +423,7 @@ def test_a_vhost_that_is_away_for_seconds_changes_no_order_however_many_wait() -
     stage.catch_up()
     for turn in range(int(AWAY_SECONDS / AGAIN_SECONDS) + 1):
         assert stage.published == [], turn
-        stage.answer(stage.relayed[-1], Outcome.LOST)
+        stage.answer(stage.relayed[-1], Outcome.FAILED)
         stage.now += AGAIN_SECONDS
         stage.try_held()
     assert [each.kind for each in stage.published] == ["retry"]

@@ -326,9 +326,9 @@ class Books(RuleBasedStateMachine):
     @invariant()
     def bytes_are_counted(self) -> None:
         shared, pipelines = self.stage.shared, self.stage.pipelines
-        in_line = [one for pipeline in pipelines for one in (*waiting_in_line(pipeline), *pipeline.ready)]
-        undecided = [one for pipeline in pipelines for one in pipeline.pending] + in_line
-        assert shared.pending_bytes == sum(len(one.body) for one in undecided)
+        in_line = [one for pipeline in pipelines for one in (*waiting_in_line(pipeline), *pipeline.waiting.ready)]
+        undecided = [one for pipeline in pipelines for one in pipeline.inputs.pending] + in_line
+        assert shared.sizes.pending_bytes == sum(len(one.body) for one in undecided)
         decided = {id(one): one for pipeline in pipelines for one in pipeline.inputs._waiting if not one.settled}
         for one in in_line:
             decided.pop(id(one))
@@ -338,8 +338,8 @@ class Books(RuleBasedStateMachine):
             for one in pipeline.outputs.older_than(float("inf"))
             if one.kind in (OutputKind.REPORT, OutputKind.PARKED_REPORT)
         ]
-        assert shared.unsettled_bytes == sum(len(one.body) for one in (*decided.values(), *reports))
-        assert shared.unsettled_bytes <= 20_000 + 20 * 2_000
+        assert shared.sizes.unsettled_bytes == sum(len(one.body) for one in (*decided.values(), *reports))
+        assert shared.sizes.unsettled_bytes <= 20_000 + 20 * 2_000
 
     @invariant()
     def what_is_overtaken_is_marked(self) -> None:
@@ -381,7 +381,7 @@ class Books(RuleBasedStateMachine):
         self.stage.proceed()
         self.look()
         assert [found.name for found in self.inputs.values() if not found.done] == []
-        assert self.stage.shared.unsettled_bytes == self.stage.shared.pending_bytes == 0
+        assert self.stage.shared.sizes.unsettled_bytes == self.stage.shared.sizes.pending_bytes == 0
         assert self.stage.pauses[-1:] in ([], [False])
 
 
@@ -415,7 +415,7 @@ class ChangingBooks(Books):
 
 def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
     """Followers, and heads that wait for another attempt."""
-    lines = pipeline.order.sequences.values()
+    lines = pipeline.waiting.sequences.values()
     return [one for line in lines for one in (*line.followers, *([line.head] if line.held else []))]
 
 

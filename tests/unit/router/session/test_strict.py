@@ -50,7 +50,7 @@ def test_a_message_goes_out_when_the_one_before_it_is_settled(stage: Stage) -> N
         assert identifiers(stage.published) == list("abc"[:number])
         stage.confirm(number)
         assert stage.acked_tags() == list(range(1, number + 1))
-    assert stage.shared.pending_bytes == 0 and stage.held_up == []
+    assert stage.shared.sizes.pending_bytes == 0 and stage.held_up == []
 
 
 def test_a_message_with_a_new_key_waits_behind_one_with_the_former_key(stage: Stage) -> None:
@@ -122,7 +122,7 @@ def test_after_a_minute_it_is_parked_with_its_followers_in_order(stage: Stage) -
     assert [one.kind for one in told] == ["park", "report"] * 3 + ["forward"]
     assert identifiers(told) == ["a", "a", "b", "b", "c", "c", "d"]
     assert {one.headers["x-hub-reason"] for one in told if one.kind == "park"} == {names.REASON_STRICT_ORDER}
-    assert stage.acked_tags()[-1] == 4 and stage.shared.pending_bytes == 0
+    assert stage.acked_tags()[-1] == 4 and stage.shared.sizes.pending_bytes == 0
 
 
 def test_time_that_the_broker_blocks_does_not_count(stage: Stage) -> None:
@@ -186,7 +186,7 @@ def test_a_drain_waits_for_what_is_published_and_not_for_those_in_line(stage: St
     assert len(stage.pipelines[0].inputs) == 0
     assert stage.acked == [(1, 1, False), (1, 4, False)]
     wait(stage, AGAIN_SECONDS)
-    assert identifiers(stage.published) == ["a", "x"] and stage.shared.pending_bytes == 0
+    assert identifiers(stage.published) == ["a", "x"] and stage.shared.sizes.pending_bytes == 0
 
 
 def test_a_head_that_fails_while_draining_is_left_to_the_broker(stage: Stage) -> None:
@@ -219,7 +219,7 @@ def test_a_fresh_channel_begins_with_fresh_lines(stage: Stage) -> None:
     assert identifiers(stage.published) == ["a", "a"]
     stage.confirm(1, pipeline=pipeline)
     assert identifiers(stage.published) == ["a", "a", "b"]
-    assert stage.shared.pending_bytes == 0
+    assert stage.shared.sizes.pending_bytes == 0
 
 
 def test_a_pair_that_hands_over_owes_nothing_for_what_was_settled_behind_a_head_that_is_not_decided_on(
@@ -265,11 +265,11 @@ def test_who_waits_in_line_goes_first_when_its_client_comes_into_relaxed_order(s
     relax(stage)
     stage.deliver(stage.pipelines[0], message("d"))
     assert story(stage) == ["forward a", "forward b", "forward c", "forward d"]
-    assert len(stage.pipelines[0].order.sequences) == 0 and stage.shared.pending_bytes == 0
+    assert len(stage.pipelines[0].order.sequences) == 0 and stage.shared.sizes.pending_bytes == 0
     stage.confirm(1, stored=False)
     assert stage.last.kind == "retry", "from now on what fails leaves its place"
     stage.confirm_all()
-    assert stage.acked_tags() == [4] and stage.shared.unsettled_bytes == 0
+    assert stage.acked_tags() == [4] and stage.shared.sizes.unsettled_bytes == 0
 
 
 def test_so_it_does_behind_a_head_that_fails(stage: Stage) -> None:
@@ -308,7 +308,7 @@ def test_so_it_does_behind_one_that_was_given_up(stage: Stage) -> None:
     assert story(stage)[seen:] == ["forward b", "forward c", "forward d"]
     stage.confirm_all()
     assert stage.acked_tags() == [4] and stage.last.kind == "report"
-    assert stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0
+    assert stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
 
 
 def test_a_client_that_comes_into_strict_order_has_it_from_its_next_message_on(stage: Stage) -> None:

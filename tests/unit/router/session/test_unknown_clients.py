@@ -60,7 +60,9 @@ def test_they_are_delivered_in_order_when_a_version_with_their_client_comes(stag
     stage.confirm_all()
     assert stage.acked[1:] == [(1, 5, True)]
     assert [delivery.tag for delivery in stage.received_from] == [3, 1, 2, 4, 5]
-    assert stage.shared.pending_bytes == stage.shared.unsettled_bytes == len(pipeline.order.sequences) == 0
+    assert (
+        stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == len(pipeline.waiting.sequences) == 0
+    )
 
 
 @pytest.mark.parametrize("how", ("blocked", "not writable"))
@@ -93,7 +95,7 @@ def test_each_is_decided_on_once_though_the_version_comes_when_its_turn_has_come
         stage.resume()
     assert sorted(identifiers(stage.published)) == ["a", "b", "x", "y"]
     stage.confirm_all()
-    assert stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0 and stage.failures == []
+    assert stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0 and stage.failures == []
 
 
 def test_many_that_become_known_leave_the_loop_its_turns() -> None:
@@ -133,7 +135,7 @@ def test_after_a_minute_they_are_parked_and_reported_where_their_key_says(stage:
         assert copy.headers[names.HEADER_REASON] == names.REASON_UNKNOWN_KEY
         assert (report.key, report.code) == (client.inbox("info"), 500)
         assert names.REASON_UNKNOWN_KEY in report.error["errorCause"]
-    assert stage.acked_tags() == [1, 2] and stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0
+    assert stage.acked_tags() == [1, 2] and stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
     stage.deliver(pipeline, *sent("c"), key=key)
     assert len(stage.published) == 4 and pipeline.inputs.held == 1, "the next one waits for a minute of its own"
 
@@ -180,14 +182,17 @@ def test_their_dead_letters_are_reported_to_the_inbox_that_they_turn_out_to_have
         (client.inbox("info"), 500, f"{NEW}_b"),
     ]
     stage.confirm_all()
-    assert stage.acked_tags(pipeline) == [2] and stage.shared.pending_bytes == stage.shared.unsettled_bytes == 0
+    assert (
+        stage.acked_tags(pipeline) == [2]
+        and stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
+    )
 
 
 def test_with_their_channel_they_are_the_brokers_again(stage: Stage) -> None:
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0])
     stage.leave(pipeline)
-    assert len(pipeline.inputs) == 0 and stage.shared.pending_bytes == 0
+    assert len(pipeline.inputs) == 0 and stage.shared.sizes.pending_bytes == 0
     stage.replace_rules(known(IN_OUT))
     assert stage.published == []
     stage.abandon(pipeline)
