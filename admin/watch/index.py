@@ -1,7 +1,8 @@
 """The record of `hubex watch`: the events of all messages of the last 24 hours, in SQLite.
 
 Each event is kept once, and numbers have no holes. Rows and bytes are bounded: the oldest events go first, and those
-that go before their time are counted.
+that go before their time are counted. Nothing bounds what a client sends beyond its budget, so only the first of these
+refusals are kept: a flood would push everybody's events out, and make the watch late.
 """
 
 import re
@@ -27,6 +28,8 @@ EVENTS_MAX: Final = 10_000_000
 """The most events that are kept. Most messages have two."""
 BYTES_MAX: Final = 6 * 1024**3
 """An event takes about 1 KB."""
+OVER_BUDGET_MAX: Final = 10_000
+"""Of each client and hour. Further refusals are only counted."""
 NEW_FILE_SECONDS: Final = 60.0
 """Within this time every running worker has sent a batch."""
 SLICE_BITS: Final = 14
@@ -56,6 +59,7 @@ class Index:
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
+        self._hour, self._over_budget = 0, Counter[str]()
 
     def create(self, now: float) -> None:
         """Create the missing tables. Raises sqlite3.Error.
@@ -98,21 +102,31 @@ class Index:
         self._database.execute("INSERT OR REPLACE INTO stream VALUES (?, ?, ?)", (batch.stream, number, now))
         return number - before
 
-    def add(self, batch: Batch, now: float) -> None:
-        """Store the events of a batch, all or none. Raises sqlite3.Error."""
+    def add(self, batch: Batch, now: float) -> list[MessageEvent]:
+        """Count the events of a batch and store them, all or none. Return those that are kept. Raises sqlite3.Error."""
+        if (hour := int(now // 3600)) != self._hour:
+            self._hour, self._over_budget = hour, Counter()
         with Transaction(self._database) as database:
             number, heard_at = self.last, max(now, self._heard_at(self.last))
-            events, terms, counts = [], [], Counter({(_LAST, ""): len(batch.events)})
+            kept, events, terms, counts = [], [], [], Counter[tuple[str, str]]()
             for event, line in zip(batch.events, batch.body.split(b"\n"), strict=False):
-                number += 1
-                events.append((number, heard_at, event.action, event.sender, event.recipient, event.client, line))
-                terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
                 counts[_counted_as(event)] += 1
                 if event.duration_ns:
                     counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9))] += 1
+                if event.over_budget:
+                    counts[Action.RECEIVED, ""] += 1  # it has no such event
+                    self._over_budget[event.client] += 1
+                    if self._over_budget[event.client] > OVER_BUDGET_MAX:
+                        continue
+                number += 1
+                kept.append(event)
+                events.append((number, heard_at, event.action, event.sender, event.recipient, event.client, line))
+                terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
+            counts[_LAST, ""] = len(kept)
             database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?)", events)
             database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
             database.executemany(_COUNTED, [(*key, count) for key, count in counts.items()])
+        return kept
 
     def trim(self, now: float) -> None:
         """Drop the events that exceed the limits of age, number or bytes. Raises sqlite3.Error."""

@@ -43,7 +43,8 @@ FIGURES_SECONDS: Final = 1.0
 """The broker is asked about an inbox so often at most."""
 AWAY_SECONDS: Final = 5.0
 """A watch that has heard nothing or stood still for so long may be behind."""
-ROUND_MAX_MESSAGES: Final = 2000
+ROUND_MAX_MESSAGES: Final = 500
+"""Of each client. A round waits for its requests' confirms, so no flood lies ahead of another client's request."""
 
 Inbox = tuple[str, str]
 """Its vhost and its name."""
@@ -247,7 +248,7 @@ class Notices:
         properties = Basic.Properties(
             content_type="application/json",
             delivery_mode=2,
-            headers={names.HEADER_CLIENT: message.client, names.HEADER_UNREPORTED: names.REASON_OVERDUE},
+            headers={names.HEADER_CLIENT: message.client},
         )
         await channel.basic_publish(
             msgspec.json.encode(overdue),

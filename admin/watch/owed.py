@@ -27,7 +27,8 @@ CREATE TABLE IF NOT EXISTS owed (
     look_at REAL, noticed TEXT,
     PRIMARY KEY (id, client, recipient)
 ) WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS owed_due ON owed (look_at) WHERE look_at IS NOT NULL;
+DROP INDEX IF EXISTS owed_due;
+CREATE INDEX IF NOT EXISTS owed_turn ON owed (client, look_at) WHERE look_at IS NOT NULL;
 CREATE INDEX IF NOT EXISTS owed_inbox ON owed (inbox_vhost, inbox, delivered_at);
 CREATE INDEX IF NOT EXISTS owed_age ON owed (noticed IS NULL, delivered_at);
 CREATE TABLE IF NOT EXISTS unread (
@@ -42,8 +43,9 @@ its sender declines. The others stay for a while, because the place of a message
 came after it."""
 _DROP_SETTLED: Final = """
 DELETE FROM owed WHERE (noticed IS NULL) = 1 AND look_at IS NULL AND delivered_at < coalesce(
-    (SELECT min(delivered_at) FROM owed INDEXED BY owed_due WHERE look_at IS NOT NULL), :now - 60)
+    (SELECT min(delivered_at) FROM owed INDEXED BY owed_turn WHERE look_at IS NOT NULL), :now - 60)
 """
+_NEXT_CLIENT: Final = "SELECT min(client) FROM owed INDEXED BY owed_turn WHERE look_at IS NOT NULL AND client > ?"
 _DROP_NOTICED: Final = "DELETE FROM owed WHERE (noticed IS NULL) = 0 AND delivered_at < ?"
 _WAITS: Final = """
 INSERT INTO owed VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, NULL) ON CONFLICT DO UPDATE
@@ -103,10 +105,13 @@ class OwedMessages:
         self._database.execute(_WAITS, (*key, sent.sender, sent.use_case, *places, at, expires_at, look_at))
 
     def due(self, now: float, most: int) -> list[Owed]:
-        """Return the messages that are to be looked at, those that have waited longest first."""
-        columns = ", ".join(Owed.__struct_fields__)
-        query = f"SELECT {columns} FROM owed WHERE look_at <= ? ORDER BY look_at LIMIT ?"  # noqa: S608
-        return [Owed(*row) for row in self._database.execute(query, (now, most))]
+        """Return the messages that are to be looked at: of each client the `most` that have waited longest, so that
+        none waits behind the flood of another."""
+        columns, client, due = ", ".join(Owed.__struct_fields__), "", []
+        query = f"SELECT {columns} FROM owed WHERE client = ? AND look_at <= ? ORDER BY look_at LIMIT ?"  # noqa: S608
+        while client := self._database.execute(_NEXT_CLIENT, (client,)).fetchone()[0]:
+            due += [Owed(*row) for row in self._database.execute(query, (client, now, most))]
+        return due
 
     def is_waiting(self, message: Owed) -> bool:
         query = "SELECT look_at IS NOT NULL FROM owed WHERE id = ? AND client = ? AND recipient = ?"

@@ -87,8 +87,7 @@ class Watch:
                     _say("events were lost: messages that waited until now are no longer watched")
                     forgotten += self._store.forget()
                 if step > 0:
-                    self._index.add(batch, now)
-                    waited += self._store.take(batch.events)
+                    waited += self._store.take(self._index.add(batch, now))
                     self._store.daily.count_events(batch.events)
                     events += batch.events
                 if batch.complete_until:

@@ -94,6 +94,21 @@ def test_the_watch_takes_a_repetition_once_and_forgets_what_waited_before_a_gap(
         assert (watch.metrics.events, watch.metrics.forgotten, store.waiting("v", T0).messages) == (3, 2, 1)
 
 
+def test_the_index_counts_all_refusals_beyond_a_budget_and_keeps_the_first_of_each_client_and_hour(
+    index: Index, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(index_module, "OVER_BUDGET_MAX", 2)
+    flood = [event(number, "refused", client=A, status_code=501, over_budget=True) for number in range(5)]
+    others = [event(5, client=A), replace(flood[0], client=B)]
+    assert index.add(batch(*flood[:4], *others), T0) == [*flood[:2], *others]
+    assert index.add(batch(flood[4]), T0 + 3599) == []
+    assert index.add(batch(flood[4]), T0 + 3600) == [flood[4]]
+    found, counters = index.following(0, 10), index.totals().counters
+    assert [heard.event for heard in found.events] == [*flood[:2], *others, flood[4]]
+    assert numbered(found.events) == [*range(found.oldest, index.last + 1)]
+    assert (counters["refused"], counters["received"]) == ({"501": 7}, {"": 7})
+
+
 def test_any_id_finds_its_message_and_what_refers_to_it(index: Index, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(index_module, "SLICE_BITS", 2)
     for number in range(50):

@@ -87,6 +87,12 @@ def test_a_message_still_waits_after_a_copy_was_retried(store: Store) -> None:
     assert [each.delivered_at for each in store.owed.due(200, 10)] == [100]
 
 
+def test_no_message_waits_behind_the_flood_of_another_client(store: Store) -> None:
+    floods = [forwarded(100 + number, f"{each}_{number}", each) for number in range(50) for each in ("a", "z")]
+    store.take([*floods, forwarded(160, "1"), forwarded(300, "not due")])
+    assert sorted(each.id for each in store.owed.due(200, 2)) == ["1", "a_0", "a_1", "z_0", "z_1"]
+
+
 def test_a_message_is_looked_at_when_its_inbox_loses_its_reader(store: Store) -> None:
     store.take([forwarded(100, "1")])
     store.owed.look_again(store.owed.due(200, 10)[0], 160)
