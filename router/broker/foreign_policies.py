@@ -91,7 +91,7 @@ def find_overruling_policies(
 
 
 def find_strongest(policies: Iterable[Policy], queue: str) -> list[Policy]:
-    """Return the policies of the highest priority among those for a quorum queue. The broker applies any one of them."""
+    """Return the policies of the highest priority among those for a quorum queue. The broker applies any of them."""
     found = [policy for policy in policies if _applies(policy, _Object(queue, "quorum", {}, False))]
     return [policy for policy in found if policy.priority == max(each.priority for each in found)]
 
