@@ -5,6 +5,7 @@ import { language } from "./texts.js";
 
 const FRENCH = [
   // What happened.
+  [/^received$/, "reçu"],
   [/^received and checked$/, "reçu et vérifié"],
   [/^replayed and checked$/, "rejoué et vérifié"],
   [/^received with a key of no client$/, "reçu avec une clé qui n'est à aucun client"],
@@ -39,7 +40,8 @@ const FRENCH = [
   [/^it reads no reports$/, "il ne lit pas de rapports"],
   [/^its info inbox was missing$/, "sa boîte info n'existait pas"],
   [/^the broker did not store the report$/, "le broker n'a pas stocké le rapport"],
-  [/^nobody can be told, and parking was full$/, "personne ne peut l'être, et la place manquait pour le mettre de côté"],
+  [/^nobody gets a report about such a message$/, "personne ne reçoit de rapport sur un tel message"],
+  [/^the hub failed to make the report$/, "le hub n'a pas pu faire le rapport"],
   // How far it is.
   [/^overdue, and nothing else is known$/, "en retard, et rien d'autre n'est connu"],
   [/^in the router's hands$/, "entre les mains du routeur"],

@@ -43,8 +43,10 @@ const isIdle = (call) => call.is_test && !call.messages && !call.overdue;
 function firstScreen(figures, isFresh, search) {
   const { at, passing, causes, last_forwarded_at: last } = figures;
   const cut = figures.calls?.filter((call) => isCutOff(call) && !isIdle(call)) ?? [];
-  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : causes.length || cut.length ? "DEGRADED" : "UP";
-  const but = passing === "all" && cut.length ? text("exceptTo") + (cut.length > 1 ? counted(cut.length, "rooms") : short(cut[0].client)) : "";
+  const spent = figures.sender_calls.filter((call) => call.reason === "over_budget");
+  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : causes.length || cut.length || spent.length ? "DEGRADED" : "UP";
+  const except = (words, all, plural) => (all.length ? text(words) + (all.length > 1 ? counted(all.length, plural) : short(all[0].client)) : "");
+  const but = passing === "all" ? except("exceptTo", cut, "rooms") + except(cut.length ? "andFrom" : "exceptFrom", spent, "senders") : "";
   const lastOne = last ? `${text("lastDelivery").replace("{}", span(at - last))} · ` : figures.minutes ? `${text("noDelivery")} · ` : "";
   return html`<section id="verdict" class=${health}>
       <h2 id="health" role="status">${isFresh ? text(`passing ${passing}`) + but : text("passing unknown")}</h2>
@@ -66,9 +68,10 @@ function cause({ kind, health, names, details }) {
     <p>${withCode([where, said].filter(Boolean).join(" — "))}</p><p class="quiet">${withCode(advice(kind))}</p></li>`;
 }
 
-function calls({ calls: all, causes, at }) {
+function calls({ calls: all, sender_calls: senders, causes, at }) {
   if (!all) return html`<p>${text(causes.some((each) => each.kind === "broker") ? "allCutOff" : "callsUnknown")}</p>`;
-  const rows = all.filter((call) => !isIdle(call)).map((call) => callRow(call, at)), idle = all.filter(isIdle);
+  const rows = all.filter((call) => !isIdle(call)).map((call) => callRow(call, at));
+  const idle = all.filter((call) => isIdle(call) && !senders.some((each) => each.client === call.client));
   return html`${rows.length ? list(rows) : html`<p class="good">${text("nobodyToCall")}</p>`}
     ${idle.length ? html`<p class="quiet">${text("idleTests")}${some(idle.map((call) => short(call.client)), NAMES_SHOWN).join(", ")}</p>` : ""}`;
 }

@@ -136,6 +136,8 @@ class Delivery(Struct, eq=False):
     """Whether parking has answered its copy, with an ack or a nack: it is not offered again after a later failure."""
     unreported: Unreported | None = None
     """Set before it is settled, if the error report about it, or the one that it is, reached nobody."""
+    body_sha256: str = ""
+    """Set with its first event, so that a large body is hashed once."""
     decided_at: float = 0.0
     """Epoch seconds: the time of its events."""
     decision: Decision = UNDECIDED

@@ -102,7 +102,7 @@ METRICS: Final = (
     Metric(
         "hubex_publishes_total", _C, ("vhost", "kind", "outcome"),
         "Publishes by what they were (forward, report, notice, relay, record, retry, park) and what"
-        " became of them (confirmed, returned, nacked, silent, lost)",
+        " became of them (confirmed, returned, nacked, silent, failed)",
     ),
     Metric("hubex_delivery_seconds", _H, ("vhost",), "From the delivery to the last confirm of its outputs"),
     Metric(

@@ -109,8 +109,14 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
 """The level, text and ECS outcome of each action."""
 LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
 """The text for a message whose EDXL-DE envelope has elements that the models do not know."""
-UNTOLD_TEXT: Final = "message refused, its sender not told"
-UNREAD_TEXT: Final = "error report recorded: its recipient reads none"
+UNTOLD_TEXTS: Final = {
+    Action.FORWARDED: "message confirmed in its inbox without some of its vehicles, its sender not told",
+    Action.REFUSED: "message refused, its sender not told",
+    Action.PARKED: "message parked, its sender not told",
+    Action.DISCARDED: "error report recorded, its recipient not told",
+    Action.EXPIRED: "parked message expired, its sender not told",
+}
+"""The texts of the actions whose error report was recorded instead of sent."""
 
 
 class MessageEvent(Event):

@@ -14,7 +14,7 @@ from router.core.error_codes import Code
 from router.names import ACK, ENTRANCE, INFO, MESSAGE, REASON_PARKED_EXPIRED
 from router.observe.metrics import OTHER, Cell, Counts
 
-FORWARDED, REFUSED, DEAD_LETTER = "forwarded", "refused", "dead_letter"
+FORWARDED, REFUSED, DEAD_LETTER, OVER_BUDGET = "forwarded", "refused", "dead_letter", "over_budget"
 _OUTCOMES: Final = {
     Forward: FORWARDED,
     Relay: FORWARDED,
@@ -33,7 +33,9 @@ _Cells = tuple[Cell, Cell, Cell]
 
 
 def outcome_of(decision: Decision) -> str:
-    """Return the `outcome` label of a decision: the action of its event, or `dead_letter`."""
+    """Return the `outcome` label of a decision: the action of its event, `dead_letter` or `over_budget`."""
+    if isinstance(decision, Refuse) and decision.is_over_budget:
+        return OVER_BUDGET
     if isinstance(decision, Refuse) and decision.code is Code.DEAD_LETTER_QUEUED:
         return DEAD_LETTER
     if isinstance(decision, Discard) and decision.reason == REASON_PARKED_EXPIRED:
@@ -51,7 +53,7 @@ class MessageMetrics:
         self._decide = counts.latency("hubex_decide_seconds", vhost)
         self._by_id: dict[str, Client] = {}
         self._dead: dict[str, Cell] = {}
-        self._unreported: dict[str, Cell] = {}
+        self._everybody: set[str] = set()
         self.know(clients)
 
     def know(self, everybody: Iterable[Client]) -> None:
@@ -59,9 +61,9 @@ class MessageMetrics:
         the first value of a series."""
         everybody = tuple(everybody)
         clients = [client for client in everybody if client.is_on(self._vhost)]
-        # A message of a client that reads no reports can fail in any vhost that it was converted for.
-        named = (OTHER, *(client.id for client in everybody if client.is_on(self._vhost) or not client.reports))
-        self._unreported = {name: self._counts.cell("hubex_unreported_total", self._vhost, name) for name in named}
+        self._everybody = {client.id for client in everybody}
+        for name in (OTHER, *(client.id for client in clients)):
+            self._counts.cell("hubex_unreported_total", self._vhost, name)
         self._by_id = {client.id: client for client in clients}
         self._dead = {
             inbox: self._counts.cell("hubex_dead_letters_total", self._vhost, inbox)
@@ -98,19 +100,26 @@ class MessageMetrics:
         use_case.n += 1
         inbox.n += 1
 
-    def ended(self, decision: Decision) -> None:
-        """Count an input that was settled without being forwarded."""
+    def ended(self, decision: Decision, *, is_told: bool = True) -> None:
+        """Count an input that was settled without being forwarded. Unless `is_told`, its report was recorded."""
         outcome = outcome_of(decision)
         said = decision.report if isinstance(decision, Discard) else decision
         client = said.client if isinstance(said, Forward | Refuse | Park) else None
         self._sender(self._by_id.get(decision.client_id), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
-        if client is not None and client.reports:  # its error report is one more message in an inbox
-            self._inbox(client.inbox(INFO) if client.id in self._by_id else OTHER).n += 1
+        if client is not None and is_told:
+            self.told(client)
 
-    def unreported(self, client_id: str) -> None:
-        """Count a failed message of which its client was not told."""
-        self._unreported.get(client_id, self._unreported[OTHER]).n += 1
+    def told(self, client: Client) -> None:
+        """Count an error report of the hub as one more message in a client's inbox."""
+        self._inbox(client.inbox(INFO) if client.id in self._by_id else OTHER).n += 1
+
+    def unreported(self, client_id: str) -> Cell:
+        """Count a report that a client did not get, and return its counter. The client may be on another vhost."""
+        name = client_id if client_id in self._everybody else OTHER
+        cell = self._counts.cell("hubex_unreported_total", self._vhost, name)
+        cell.n += 1
+        return cell
 
     def dead_letter(self, inbox: str) -> None:
         """Count a message that expired or was rejected in an inbox."""

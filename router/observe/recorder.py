@@ -2,6 +2,9 @@
 
 It is called for each message, so metrics are looked up once at the start. No value of a payload is recorded except the
 ids, the parties and the use case.
+
+Law: the line about a recorded report may be all that is left of a message. So it leaves the worker before the input is
+acknowledged (`write_records`).
 """
 
 import re
@@ -10,27 +13,29 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 from functools import lru_cache
 from hashlib import sha256
-from typing import Any, Final
+from math import inf
+from typing import Final
 
 from router import names
 from router.cause import Cause
 from router.core.clients import Client
 from router.core.decisions import Convert, Decision, Discard, Forward, Park, Refuse, Relay, Retry, Wait
-from router.core.delivery import Delivery, Role
+from router.core.delivery import Delivery, Role, Untold
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cut
 from router.core.message_ids import redact
 from router.core.outcomes import Outcome, OutputKind
+from router.core.parking import report_due
 from router.observe import events
 from router.observe.crash_output import traceback_of
-from router.observe.events import ACTIONS, MESSAGES, Action
+from router.observe.events import ACTIONS, MESSAGES, Action, MessageEvent
 from router.observe.logs import EventLog
 from router.observe.message_metrics import MessageMetrics
-from router.observe.metrics import Cell, Counts
+from router.observe.metrics import FLUSH_SECONDS, Cell, Counts
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
 _TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
-_OVERDUE: Final = Role.OVERDUE  # looked up once, as in `delivery`
+_OVERDUE, _DEAD_INBOX, _BUG = Role.OVERDUE, Role.DEAD_INBOX, Untold.BUG  # looked up once, as in `delivery`
 _RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
 _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 
@@ -38,8 +43,22 @@ _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 class Recorder:
     """Records the messages of one vhost in one worker. Belongs to the event loop's thread."""
 
-    def __init__(self, log: EventLog, counts: Counts, worker: int, vhost: str, clients: Iterable[Client] = ()) -> None:
+    def __init__(
+        self,
+        log: EventLog,
+        counts: Counts,
+        worker: int,
+        vhost: str,
+        clients: Iterable[Client] = (),
+        send_counts: Callable[[], None] = lambda: None,
+    ) -> None:
+        """Make the recorder. `send_counts` sends the changes of `counts` to the supervisor at once."""
+        self._log, self._send_counts = log, send_counts
         self._write: Callable[[events.Event], None] = log.event
+        self._untold: set[Cell] = set()
+        """The counters of the clients whose records are not written yet."""
+        self._untold_at: dict[Cell, float] = {}
+        """When each such counter last rose, in monotonic seconds."""
         self._worker, self._vhost, self._counts = worker, vhost, counts
         self._tallies = MessageMetrics(counts, vhost, clients)
         self._received = counts.cell("hubex_messages_received_total", vhost)
@@ -53,17 +72,13 @@ class Recorder:
             for kind in OutputKind
             for outcome in Outcome
         }
-        self._bind_rare()
         self._at_seconds = time.time()
-
-    def _bind_rare(self) -> None:
-        """Start the series that alerts use at 0, because `increase` ignores the first value of a series."""
-        for code in Code:
-            self._counts.cell("hubex_messages_refused_total", self._vhost, str(int(code)))
+        # The series that alerts use start at 0, because `increase` ignores the first value of a series.
+        self._refused = {code: counts.cell("hubex_messages_refused_total", vhost, str(int(code))) for code in Code}
         for delay in names.RETRY_QUEUES:
-            self._counts.cell("hubex_messages_retried_total", self._vhost, delay.name)
+            counts.cell("hubex_messages_retried_total", vhost, delay.name)
         for reason in (names.REASON_UNKNOWN_KEY, names.REASON_POISON):
-            self._counts.cell("hubex_messages_parked_total", self._vhost, reason)
+            counts.cell("hubex_messages_parked_total", vhost, reason)
 
     def know(self, clients: Iterable[Client]) -> None:
         """Set the clients of the whole hub."""
@@ -80,8 +95,9 @@ class Recorder:
         delivery.decided_at = self._at_seconds
         facts = delivery.decision.facts
         body = delivery.body
+        delivery.body_sha256 = digest = sha256(body).hexdigest()
         self._write(
-            events.MessageEvent(
+            MessageEvent(
                 _utc(self._at_seconds),
                 "info",
                 _RECEIVED_TEXT,
@@ -99,7 +115,7 @@ class Recorder:
                 facts.use_case,
                 delivery.decision.client_id[:MAX_ID_CHARACTERS],
                 delivery.queue,
-                sha256(body).hexdigest(),
+                digest,
                 len(body),
                 delivery.attempt,
                 delivery.redelivered,
@@ -111,14 +127,8 @@ class Recorder:
         """Record the outcome of a delivery whose outputs are all done."""
         self._delivery.observe(latency_seconds)
         decision: Decision = delivery.decision
-        if delivery.unreported is not None:
-            self._tallies.unreported(delivery.unreported.client_id)
         if not isinstance(decision, (Forward, Relay)):
-            assert not isinstance(decision, Wait | Convert)  # a waiting message is not settled
-            if delivery.role is _OVERDUE:
-                self._reported(decision)
-                return
-            self._tallies.ended(decision)
+            assert not isinstance(decision, (Wait, Convert))  # a waiting message is not settled
             self._settled_otherwise(delivery, decision, int(latency_seconds * 1e9))
             return
         self._forwarded.n += 1
@@ -130,6 +140,8 @@ class Recorder:
             inbox_vhost = ""
         else:
             converted, inbox_vhost = decision.conversion, decision.vhost
+            if decision.left_out is not None and delivery.unreported is None:
+                self._tallies.told(decision.client)
         if converted:
             self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
@@ -138,7 +150,7 @@ class Recorder:
             self._warned(warning)
             if warning.rule == LEFT_OUT:
                 text = events.LEFT_OUT_TEXT
-        event = events.MessageEvent(
+        event = MessageEvent(
             _utc(delivery.decided_at or self._at_seconds),
             "info",
             text,
@@ -175,14 +187,35 @@ class Recorder:
             _traceparent(delivery),
             decision.expiration_ms or 0,
         )
-        self._write(event)
+        self._write(event if delivery.unreported is None else self._as_record(event, delivery))
 
-    def _reported(self, decision: Decision) -> None:
-        """Log a report that was sent apart from its message. It is no step of that message, whose state stays."""
-        if isinstance(decision, Discard) and decision.report is not None:
-            self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
-            facts = {"distribution_id": decision.facts.distribution_id, "client": cut(decision.client_id)}
-            self.notice("info", decision.reason, "a sender was told that its message has not arrived yet", **facts)
+    def write_records(self) -> None:
+        """Write the log now if it has a recorded report. Call it before each batch of acknowledgements.
+
+        The count that raises the alert goes too, unless it keeps rising: then the worker's next turn sends it."""
+        if not self._untold:
+            return
+        now = time.monotonic()
+        if any(now - self._untold_at.get(cell, -inf) > FLUSH_SECONDS for cell in self._untold):
+            self._send_counts()
+        self._untold_at |= dict.fromkeys(self._untold, now)
+        self._untold.clear()
+        self._log.write_now()
+
+    def _as_record(self, event: MessageEvent, delivery: Delivery) -> MessageEvent:
+        """Count a report that reached nobody, and return its event with all that the client would have been told."""
+        assert delivery.unreported is not None
+        client_id, why = delivery.unreported
+        self._untold.add(self._tallies.unreported(client_id))
+        event.unreported, event.unreported_to = str(why), cut(client_id)
+        event.text = events.UNTOLD_TEXTS.get(event.action, event.text)
+        if event.level == "info":
+            event.level = "warning"
+        if why is not _BUG and (report := report_due(delivery)) is not None:  # making it may be what failed
+            event.status_code, event.cause = int(report.code), _logged(report)
+        elif not event.status_code:  # a client's own report, whose cause is payload
+            event.status_code = delivery.decision.facts.status_code
+        return event
 
     def _warned(self, warning: Fault) -> None:
         """Count a code outside its nomenclature. Both labels come from the pack: the field and the list."""
@@ -194,70 +227,92 @@ class Recorder:
         self, delivery: Delivery, decision: Refuse | Park | Discard | Retry, duration_ns: int
     ) -> None:
         if isinstance(decision, Refuse):
-            action, fields = Action.REFUSED, self._count_refusal(delivery, decision)
+            event = self._refusal(delivery, decision)
         elif isinstance(decision, Park):
             self._counts.cell("hubex_messages_parked_total", self._vhost, decision.reason).n += 1
-            code = int(Code.DEAD_LETTER_QUEUED) if decision.client is not None else 0
-            action, fields = Action.PARKED, {"queue": names.PARKED, "status_code": code, "reason": decision.reason}
+            event = self._event(Action.PARKED, delivery, decision.reason, names.PARKED)
             if decision.refused is not None:
-                fields |= {"status_code": int(decision.refused.code), **self._why_refused(decision.refused)}
-        elif isinstance(decision, Discard):
-            self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
-            action, fields = Action.DISCARDED, {"reason": decision.reason}
-            if decision.reason == names.REASON_PARKED_EXPIRED:
-                action = Action.EXPIRED
-                self._expired.n += 1
-            elif decision.reason == names.REASON_READS_NO_REPORTS:
-                fields |= {"status_code": decision.facts.status_code, "level": "warning", "text": events.UNREAD_TEXT}
-        else:
+                self._add_refusal(event, decision.refused)
+            elif decision.client is not None:
+                event.status_code = int(Code.DEAD_LETTER_QUEUED)
+        elif isinstance(decision, Retry):
             delay = names.RETRY_QUEUES[min(delivery.attempt, len(names.RETRY_QUEUES) - 1)].name
             self._counts.cell("hubex_messages_retried_total", self._vhost, delay).n += 1
-            action, fields = Action.RETRIED, {"queue": delay, "reason": decision.reason}
-        facts = decision.facts
-        self._write(
-            events.message_event(
-                action,
-                at=_utc(delivery.decided_at or self._at_seconds),
-                worker=self._worker,
-                vhost=self._vhost,
-                distribution_id=facts.distribution_id or _reference(decision),
-                message_id=facts.message_id,
-                case_id=facts.case_id,
-                references=facts.references,
-                sender=facts.sender,
-                recipient=facts.recipient,
-                kind=facts.kind,
-                use_case=facts.use_case,
-                client=cut(decision.client_id),
-                body_bytes=len(delivery.body),
-                possible_duplicate=delivery.possible_duplicate,
-                duration_ns=duration_ns,
-                traceparent=_traceparent(delivery),
-                **fields,
-            )
-        )
-
-    def _count_refusal(self, delivery: Delivery, refusal: Refuse) -> dict[str, Any]:
-        """Count a refusal, and return the fields that only its event has."""
-        self._counts.cell("hubex_messages_refused_total", self._vhost, str(int(refusal.code))).n += 1
-        fields = {"status_code": int(refusal.code), "reason": refusal.code.name, **self._why_refused(refusal)}
-        if refusal.reference == names.NO_REFERENCE:  # nothing else tells this message from another
-            fields["body_sha256"] = sha256(delivery.body).hexdigest()
-        if refusal.client is not None and delivery.unreported is None:
-            fields["queue"] = refusal.client.inbox(names.INFO)
+            event = self._event(Action.RETRIED, delivery, decision.reason, delay)
+        elif decision.reason == names.REASON_PARKED_EXPIRED:
+            self._expired.n += 1
+            event = self._discarded(Action.EXPIRED, delivery, decision)
+        elif delivery.role is not _OVERDUE:
+            event = self._discarded(Action.DISCARDED, delivery, decision)
+        elif delivery.unreported is not None:
+            event = self._event(Action.UNREPORTED, delivery, decision.reason)
         else:
-            fields["text"] = events.UNTOLD_TEXT
-        if delivery.role is Role.DEAD_INBOX:
-            reason, inbox = delivery.death()
-            self._tallies.dead_letter(inbox)
-            fields |= {"reason": cut(reason), "dead_in": cut(inbox)}
-        return fields
+            self._noticed(decision)
+            return
+        if delivery.role is not _OVERDUE:
+            self._tallies.ended(decision, is_told=delivery.unreported is None)
+        event.duration_ns = duration_ns
+        self._write(event if delivery.unreported is None else self._as_record(event, delivery))
 
-    def _why_refused(self, refusal: Refuse) -> dict[str, Any]:
-        """Return the cause and the rule of a refusal as fields of an event, and count that rule."""
+    def _event(self, action: str, delivery: Delivery, reason: str, queue: str = "") -> MessageEvent:
+        """Return the event of an outcome other than a forward. By position: a flood has thousands a second."""
+        decision, (level, text, outcome) = delivery.decision, ACTIONS[action]
+        facts = decision.facts
+        event = MessageEvent(
+            _utc(delivery.decided_at or time.time()),
+            level,
+            text,
+            action,
+            MESSAGES,
+            self._worker,
+            self._vhost,
+            facts.distribution_id or _reference(decision),
+            facts.message_id,
+            facts.case_id,
+            facts.references,
+            facts.sender,
+            facts.recipient,
+            facts.kind,
+            facts.use_case,
+            cut(decision.client_id),
+            queue,
+        )
+        event.outcome, event.reason, event.body_bytes = outcome, reason, len(delivery.body)
+        event.possible_duplicate, event.traceparent = delivery.possible_duplicate, _traceparent(delivery)
+        return event
+
+    def _refusal(self, delivery: Delivery, refusal: Refuse) -> MessageEvent:
+        """Count a refusal, and return its event."""
+        self._refused[refusal.code].n += 1
+        inbox = refusal.client.inbox(names.INFO) if refusal.client is not None and delivery.unreported is None else ""
+        event = self._event(Action.REFUSED, delivery, refusal.code.name, inbox)
+        self._add_refusal(event, refusal)
+        if refusal.reference == names.NO_REFERENCE:  # nothing else tells this message from another
+            event.body_sha256 = delivery.body_sha256
+        if delivery.role is _DEAD_INBOX:
+            reason, died_in = delivery.death()
+            self._tallies.dead_letter(died_in)
+            event.reason, event.dead_in = cut(reason), cut(died_in)
+        return event
+
+    def _add_refusal(self, event: MessageEvent, refusal: Refuse) -> None:
+        """Add to an event why its message was refused, and count the sharing rule that did."""
         if refusal.rule:
             self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
-        return {"rule": refusal.rule, "cause": refusal.cause.logged if isinstance(refusal.cause, Cause) else ""}
+        event.status_code, event.cause = int(refusal.code), _logged(refusal)
+        event.rule, event.over_budget = refusal.rule, refusal.is_over_budget
+
+    def _discarded(self, action: str, delivery: Delivery, decision: Discard) -> MessageEvent:
+        self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
+        return self._event(action, delivery, decision.reason)
+
+    def _noticed(self, decision: Discard) -> None:
+        """Log an overdue notice that was sent. It is no step of its message, whose state stays."""
+        if decision.report is not None and decision.report.client is not None:
+            self._tallies.told(decision.report.client)
+            self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
+            facts = {"distribution_id": decision.facts.distribution_id, "client": cut(decision.client_id)}
+            self.notice("info", decision.reason, "a sender was told that its message has not arrived yet", **facts)
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
         """Count the outcome of a publish."""
@@ -319,6 +374,11 @@ def _traceparent(delivery: Delivery) -> str:
     entry = delivery.properties.headers.texts.get("traceparent") if delivery.properties is not None else None
     found = _TRACEPARENT.match(entry) if entry else None
     return found[1].decode() if found else ""
+
+
+def _logged(report: Refuse) -> str:
+    """Return a report's cause without anything that the sender wrote."""
+    return report.cause.logged if isinstance(report.cause, Cause) else ""
 
 
 def _reference(decision: Decision) -> str:

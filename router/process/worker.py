@@ -138,7 +138,7 @@ class Worker:
                 self._counts.cell("hubex_pack_info", vhost, before.name, before.version).n = 0
                 collect_everything()
         for vhost in [name for name in rules if name not in self._sessions]:
-            self._recorders[vhost] = Recorder(self._log, self._counts, self._index, vhost)
+            self._recorders[vhost] = Recorder(self._log, self._counts, self._index, vhost, (), self._send_counts)
             self._why[vhost] = STARTING
             if is_running:
                 self._joining.add(vhost)
@@ -268,15 +268,18 @@ class Worker:
             self._flush()
 
     def _flush(self) -> None:
-        """Send the metrics and flush the log, even if the metrics fail."""
+        self._send_counts()
+        are_ready = [not why for vhost, why in self._why.items() if vhost not in self._joining]
+        self._events.progress.advance(time.time(), are_ready)
+        self._log.flush()
+
+    def _send_counts(self) -> None:
+        """Send the metrics to the supervisor. A failure is logged, and stops neither the log nor a message."""
         try:
             self._count()
             self._link.count(self._counts.changes())
         except Exception as error:
             self._callback_failed(type(error).__name__, traceback_of(error))
-        are_ready = [not why for vhost, why in self._why.items() if vhost not in self._joining]
-        self._events.progress.advance(time.time(), are_ready)
-        self._log.flush()
 
     def _count(self) -> None:
         cell = self._counts.cell

@@ -65,9 +65,10 @@ Request = Probe | AskInboxes | Resubscribe | CatchUp | Broken | Alarm | ReadInpu
 class Outbox:
     """Filled by a flow and its pipelines, emptied by the session."""
 
-    def __init__(self, relay: Callable[[list[Output]], None]) -> None:
-        """Create an empty outbox. `relay` publishes outputs in other vhosts."""
-        self._relay = relay
+    def __init__(self, relay: Callable[[list[Output]], None], write_records: Callable[[], None]) -> None:
+        """Create an empty outbox. `relay` publishes outputs in other vhosts, and `write_records` writes the recorded
+        reports, which must be out of the worker before their inputs are acknowledged."""
+        self._relay, self._write_records = relay, write_records
         self.frames: list[bytes] = []
         """The frames of the publishes to write."""
         self.relayed: list[Output] = []
@@ -93,6 +94,7 @@ class Outbox:
                 relayed, self.relayed = self.relayed, []
                 self._relay(relayed)
         if self.to_acknowledge:
+            self._write_records()
             shared: list[bytes] = []
             for inputs, channel in self.to_acknowledge.items():
                 frames = [writer.requeue(channel, tag) for tag in inputs.to_requeue]

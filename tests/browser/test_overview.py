@@ -20,9 +20,11 @@ from tests.support.browser import SIZES, look, window
 from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
 from tests.support.ihm import Site
 from tests.support.pages import Guest, page
+from tests.support.policies import Policies
 
 PHONE = "02 33 00 00 15"
 CLIENTS = (Client(A, phone=PHONE), Client(B), Client(S, format=Format.JSON, notices=False))
+LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", test=True, budget_bytes=40_000)
 REASONS = {
     "monitor.password is not set": "monitor.password n'est pas renseigné",
     "memory alarm: publishers are blocked; apart from rabbit@b": (
@@ -146,6 +148,39 @@ def test_the_first_screen_names_a_client_that_has_stopped(production: Site, brow
         assert tab.evaluate(script, ["sentence", ["new"]]) == ["Un composant du hub est en défaut (new)."]
         tab.get_by_role("button", name="English").click()
         expect(tab.locator("#calls")).to_contain_text("2 cases wait")
+
+
+def test_the_page_names_a_client_that_floods_and_does_not_listen_and_finds_its_reports(
+    production: Site, browser: Browser
+) -> None:
+    hub = production.hub
+    hub.write_clients((*CLIENTS, LOOPING))
+    hub.apply()
+    looping = hub.party(LOOPING.id)
+    with Policies(hub) as policies, window(browser, bypass_csp=True) as context:
+        policies.change(looping.inbox("info"), "hub-inbox", **{"max-length": 1})
+        tab = context.new_page()
+        tab.goto(production.invite(operator=True))
+        tab.get_by_role("button", name="Entrer").click()
+
+        def is_named_twice() -> bool:
+            looping.send(looping.message("fr.health.nobody"))
+            return tab.locator("#senders li").count() == 2
+
+        wait_until("the page names it for its budget and for its inbox", is_named_twice)
+        for words in ("SAMU 610 a dépassé son budget", "SAMU 610 ne lit plus ses rapports", LOOPING.phone):
+            expect(tab.locator("#senders")).to_contain_text(words)
+        expect(tab.locator("#health")).to_contain_text("ceux de SAMU 610")
+        expect(tab.locator("#clients tr", has_text="610")).to_contain_text("× budget dépassé")
+        tab.locator("#senders").scroll_into_view_if_needed()
+        look(tab, "overview-client-floods", "light")
+        tab.locator("#senders button", has_text="non remis").click()
+        tab.locator("#search tr", has_text="rapport non remis").first.get_by_role("button").click()
+        for words in (f"{LOOPING.id} n'a pas été prévenu (501) : sa boîte info était pleine", "a épuisé son budget"):
+            expect(tab.locator("#search")).to_contain_text(words)
+        look(tab, "overview-recorded-report", "light")
+        tab.get_by_role("button", name="English").click()
+        expect(tab.locator("#senders")).to_contain_text("SAMU 610 is beyond its budget")
 
 
 @pytest.mark.covers("ihm", "router/status")

@@ -20,9 +20,7 @@ def running_hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory)
         assert hub.waiting() == {}, hub.tail()
         assert hub.clear() == {}
         assert hub.events("received", redelivered=True) == []
-        # Whoever is not on the hub has no inbox to be told in.
-        notices = [line for line in hub.events("notice") if line["action"] != "report_undeliverable"]
-        assert [line for line in notices if line.get("level", "info") != "info"] == []
+        assert [line for line in hub.events("notice") if line.get("level", "info") != "info"] == []
         hub.remove()
 
 

@@ -10,7 +10,8 @@ from admin.trace.inboxes import DRAINED, FIGURES_OLD, with_inboxes
 from admin.trace.story import IN_INBOX, describe_messages, find_related_events
 from router.broker.management import Management, Unreachable
 from router.names import DEAD_INBOX
-from tests.unit.admin.trace.making import BEGAN, SAMU, Remembered, acknowledged, passed
+from router.observe.events import message_event
+from tests.unit.admin.trace.making import BEGAN, SAMU, Remembered, acknowledged, at, common, passed
 
 INBOX = f"{SAMU}.in.message"
 LATER = BEGAN + FIGURES_OLD + timedelta(seconds=1)
@@ -64,3 +65,9 @@ def test_the_inbox_of_a_converted_message_is_looked_for_in_its_recipients_vhost(
         find_related_events(Remembered(received, replace(forwarded, inbox_vhost="v")).find, "a_1")
     )
     assert with_inboxes(messages, Api({INBOX: 0, DEAD_INBOX: 0}), LATER)[0].state == DRAINED
+
+
+def test_a_recorded_notice_does_not_hide_that_the_inbox_was_emptied() -> None:
+    notice = message_event("unreported", at=at(10), unreported="inbox_full", **common("a_1"))
+    (message,) = with_inboxes(describe_messages([*passed("a_1"), notice]), Api({INBOX: 0, DEAD_INBOX: 0}), LATER)
+    assert message.state == DRAINED

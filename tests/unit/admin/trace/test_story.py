@@ -236,3 +236,8 @@ def test_a_recorded_notice_hides_no_acknowledgement_and_may_be_all_that_is_known
 def test_each_reason_for_not_telling_has_its_words_in_both_languages() -> None:
     french = (Path(__file__).parents[4] / "ihm" / "pages" / "hub.js").read_text()
     assert [why for why in Untold if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
+
+
+def test_a_message_beyond_the_budget_is_not_called_checked() -> None:
+    received, refused = only(passed("a_1")[0], recorded("refused", 0, status_code=501, over_budget=True)).stages
+    assert received.what == "received" and "beyond its client's budget" in refused.detail

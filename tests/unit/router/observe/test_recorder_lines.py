@@ -3,18 +3,21 @@
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
 from router.cause import Cause
-from router.core.decide import decide, park_refused_report
-from router.core.decisions import Refuse
+from router.core.clients import Format
+from router.core.decide import decide
+from router.core.decisions import Decision, Discard, Facts, Park, Refuse, Relay
+from router.core.delivery import Role, Unreported, Untold
 from router.core.envelope import Unread, read_xml
-from router.core.error_codes import cause, cause_of
+from router.core.error_codes import Code, cause, cause_of
+from router.core.parking import park_refused_report
 from router.names import REASON_UNKNOWN_KEY
-from router.observe.events import UNTOLD_TEXT
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
@@ -46,36 +49,84 @@ def test_a_refused_error_report_is_logged_as_parked_with_its_cause(tmp_path: Pat
     assert counts.cell("hubex_messages_parked_total", "v", "report_refused").n == 1
 
 
-@pytest.mark.parametrize("reports", (True, False))
-def test_a_refusal_is_counted_as_unreported_if_its_sender_reads_no_reports(tmp_path: Path, reports: bool) -> None:
-    sender = replace(SAMU, reports=reports)
+FACTS = Facts(f"{SAMU.id}_1", SAMU.id, SDIS.id)
+REPORT = Refuse(Code.DEAD_LETTER_QUEUED, Cause("Dupont", "why"), FACTS.distribution_id, SAMU, SAMU.id, FACTS)
+WITH_REPORT: dict[str, tuple[Role, Decision]] = {
+    "refused": (Role.SHARD, REPORT),
+    "parked": (Role.SHARD, Park("poison", FACTS.distribution_id, SAMU, SAMU.id, FACTS)),
+    "expired": (Role.DEAD_PARKED, Discard("parked_expired", SAMU.id, FACTS, REPORT)),
+    "unreported": (Role.OVERDUE, Discard("overdue", SAMU.id, FACTS, REPORT)),
+    "forwarded": (Role.SHARD, Relay("w", "q", None, (), Format.JSON, "", (), SAMU, SAMU.id, FACTS, left_out=REPORT)),
+}
+"""Each action of an input that has a report, with its queue's role and its decision."""
 
+
+def settle(recorder: Recorder, action: str, unreported: Unreported | None) -> None:
+    taken = delivery(body())
+    (taken.role, taken.decision), taken.unreported = WITH_REPORT[action], unreported
+    recorder.settled(taken, 0.001)
+
+
+@pytest.mark.parametrize("why", (None, Untold.INBOX_FULL, Untold.READS_NO_REPORTS))
+@pytest.mark.parametrize("action", WITH_REPORT)
+def test_a_report_is_either_counted_in_its_inbox_or_recorded_with_its_code_and_cause(
+    tmp_path: Path, action: str, why: Untold | None
+) -> None:
     def tell(recorder: Recorder) -> None:
-        recorder.know((sender,))
-        taken = delivery(body(dateTimeExpires=when(-1)))
-        taken.decision = decide(taken, rules(EasyPack(), (sender,)), NOW)
-        recorder.settled(taken, 0.001)
+        recorder.know((SAMU,))
+        settle(recorder, action, why and Unreported(SAMU.id, why))
 
     (line,), counts = routes_of(tmp_path, tell)
-    told = ("message refused, its sender told", SAMU.inbox("info"))
-    assert (line["message"], line.get("hubex.queue")) == (told if reports else (UNTOLD_TEXT, None))
-    assert counts.cell("hubex_unreported_total", "v", SAMU.id).n == (not reports)
-    assert counts.cell("hubex_inbox_messages_total", "v", SAMU.inbox("info")).n == reports
+    is_recorded = why is not None
+    assert counts.cell("hubex_unreported_total", "v", SAMU.id).n == is_recorded
+    assert counts.cell("hubex_inbox_messages_total", "v", SAMU.inbox("info")).n == (not is_recorded)
+    assert ("not told" in line["message"], line.get("hubex.unreported")) == (is_recorded, why)
+    if is_recorded:
+        assert (line["event.action"], line["hubex.distribution_id"]) == (action, FACTS.distribution_id)
+        assert (line["hubex.unreported_to"], line["hubex.status_code"]) == (SAMU.id, 500)
+        assert line["hubex.cause"] and "Dupont" not in str(line)
+        assert line["log.level"] != "info" and line.get("hubex.queue") != SAMU.inbox("info")
 
 
-def test_a_report_for_a_client_that_reads_none_is_logged_and_counted_under_that_client(tmp_path: Path) -> None:
+def test_a_clients_own_report_is_recorded_under_the_client_that_missed_it(tmp_path: Path) -> None:
     deaf = replace(SDIS, reports=False)
 
     def tell(recorder: Recorder) -> None:
         recorder.know((SAMU, replace(deaf, vhosts=("elsewhere",))))
         taken = delivery(body(distributionKind="Error", content=[error()]), SAMU.publish_keys[2])
         taken.decision = decide(taken, rules(EasyPack(), (SAMU, deaf)), NOW)
+        taken.unreported = Unreported(SDIS.id, Untold.READS_NO_REPORTS)
         recorder.settled(taken, 0.001)
 
     (line,), counts = routes_of(tmp_path, tell)
     assert (line["event.reason"], line["hubex.status_code"]) == ("reads_no_reports", 300)
-    assert line["hubex.references"] == f"{SDIS.id}_1"
+    assert (line["hubex.references"], line["hubex.unreported_to"]) == (f"{SDIS.id}_1", SDIS.id)
     assert counts.cell("hubex_unreported_total", "v", SDIS.id).n == 1
+
+
+def test_a_refusal_for_the_budget_says_so_in_its_line_and_in_its_clients_counter(tmp_path: Path) -> None:
+    def tell(recorder: Recorder) -> None:
+        recorder.know((SAMU,))
+        taken = delivery(body())
+        taken.decision = replace(REPORT, code=Code.UNROUTABLE_MESSAGE, is_over_budget=True)
+        recorder.settled(taken, 0.001)
+
+    (line,), counts = routes_of(tmp_path, tell)
+    assert line["hubex.over_budget"] is True
+    assert counts.cell("hubex_sender_messages_total", "v", SAMU.id, SAMU.editor or "other", "over_budget").n == 1
+
+
+def test_records_cost_one_write_for_each_batch_and_other_messages_none(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("router.observe.recorder.FLUSH_SECONDS", 3600.0)
+    log, send_counts = Mock(), Mock()
+    recorder = Recorder(log, Counts(), 0, "v", (SAMU, SDIS), send_counts)
+    done = []
+    for client in (None, SAMU, SAMU, None, SDIS):
+        for _ in range(100):
+            settle(recorder, "refused", client and Unreported(client.id, Untold.INBOX_FULL))
+        recorder.write_records()
+        done.append((log.write_now.call_count, send_counts.call_count))
+    assert done == [(0, 0), (1, 1), (2, 1), (2, 1), (3, 2)], "a count goes at once only when its client begins"
 
 
 def test_a_message_that_waits_names_its_client(tmp_path: Path) -> None:

@@ -298,6 +298,8 @@ class Stage:
         self.settlements.append((delivery, latency_seconds))
         self.unreported += [delivery.unreported] if delivery.unreported else []
 
+    def write_records(self) -> None: ...
+
     def parking_full(self, delivery: Delivery) -> None:
         self.without_parking.append(delivery)
 
