@@ -67,9 +67,7 @@ def add(
     ] = None,
     budget_mib: Annotated[
         int | None,
-        typer.Option(
-            metavar="N", min=1, max=1 << 30, help="What the hub may publish because of it in a day; by default 256."
-        ),
+        typer.Option(metavar="N", min=1, help="What the hub may publish because of it in a day; by default 256."),
     ] = None,
     kit: Annotated[Path | None, typer.Option(metavar="DIR", help="Write all that its editor needs there.")] = None,
     config: ConfigFile = None,
@@ -80,8 +78,8 @@ def add(
     private authority (`hubex pki`) makes the certificate. With several vhosts, each has a folder.
 
     It may send as soon as the command ends. Repeated, the command changes nothing. A client that exists gets the
-    editor, the format, the budget, further vhosts and logins; its naming stays, and so do its routes (`hubex clients
-    move`). Of several vhosts of one perimeter, a new client receives on the first.
+    editor, the format, the budget, further vhosts and logins; its naming stays, and so do its routes
+    (`hubex clients move`). Of several vhosts of one perimeter, a new client receives on the first.
     """
     with _failing():
         settings = settings_of(config)
