@@ -1,0 +1,211 @@
+"""What a client can do to the broker by the way it reads: too many consumers, and a message that it never acknowledges
+(deploy/rabbitmq/README.md, "Consumers" and "Pinned logs")."""
+
+import json
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+
+import pytest
+from pamqp import commands
+
+from deploy.local import LocalCluster
+from router.broker.queues import DELIVERY_LIMIT
+from router.core.clients import Client
+from router.core.overdue import Deadline
+from router.names import DEAD_INBOX, INBOX_EXCHANGE, KINDS
+from router.settings.sections import GIB, MIB
+from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
+from tests.support.hub import A, B, Hub, wait_until
+from tests.support.needs import RABBITMQ_4
+from tests.support.watch import Watch
+
+pytestmark = pytest.mark.needs(RABBITMQ_4)
+is_long = pytest.mark.covers("deploy/rabbitmq/hubex_guard.escript", "deploy/rabbitmq/conda.lock")
+
+LEAKS, HOLDS, SLOW, SKIPS, REJECTS = (f"fr.health.{name}" for name in ("leaks", "holds", "slow", "skips", "rejects"))
+INBOX_MAX_CONSUMERS, CHANNEL_MAX_CONSUMERS = 32, 48
+MEGABYTE = bytes(1_000_000)
+PERSISTENT = Properties(delivery_mode=2)
+
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    clients = [Client(each) for each in (A, B, LEAKS, HOLDS, SLOW, SKIPS, REJECTS)]
+    with Hub(
+        cluster,
+        tmp_path_factory.mktemp("hub"),
+        clients,
+        vhost="readers",
+        shards=1,
+        deadlines=[Deadline("RC-EDA", 600)],
+        workers={"count": 1},
+        topology={"inbox_max_bytes": GIB},
+    ) as running:
+        running.apply()
+        running.start()
+        yield running
+        running.remove()
+
+
+# ---- consumers -------------------------------------------------------------------------------------
+
+
+def test_a_client_that_leaks_consumers_is_refused_and_a_neighbour_gets_its_notice(hub: Hub) -> None:
+    leaks, sender, watch = hub.party(LEAKS), hub.party(A), Watch(hub)
+    with ExitStack() as stack:
+        watch.spawn()
+        stack.callback(watch.kill)
+        keeps, asks = (stack.enter_context(leaks.another_connection()) for _ in range(2))
+        with pytest.raises(Closed, match=r"406.*arguments of more than 1024 bytes"):
+            asks.consume(leaks.inbox("ack"), arguments={f"k{number}": number for number in range(2000)})
+        tags = [keeps.consume(leaks.inbox("ack"), arguments={"x-priority": 1}) for _ in range(INBOX_MAX_CONSUMERS)]
+        with pytest.raises(Closed, match=r"406.*has its 32 consumers"):
+            asks.consume(leaks.inbox("ack"))
+        assert asks.consume(leaks.inbox("info")), "the connection and the other inboxes work on"
+
+        wait_until("the watch listens", lambda: not parts(hub, "watch"))
+        sender.send(case := sender.message(B))
+        sender.reported(500, case["distributionID"], "is not connected")
+
+        keeps.cancel(tags[0])
+        wait_until("a cancel makes room", lambda: subscribes(asks, leaks.inbox("ack")))
+
+
+def test_the_broker_limits_the_consumers_of_one_channel(hub: Hub) -> None:
+    party = hub.party(SLOW)
+    with party.another_connection() as amqp:
+        for number in range(CHANNEL_MAX_CONSUMERS):
+            amqp.consume(party.inbox(KINDS[number % 3]))
+        with pytest.raises(Closed, match=r"530.*consumers per channel"):
+            amqp.consume(party.inbox("info"))
+
+
+def test_a_queue_that_is_no_inbox_takes_any_consumers(hub: Hub) -> None:
+    hub.admin.call(commands.Queue.Declare(queue="foreign", exclusive=True))
+    for _ in range(INBOX_MAX_CONSUMERS + 1):
+        hub.admin.consume("foreign", arguments={"large": "x" * 2000})
+    hub.disconnect()
+
+
+def test_the_limit_returns_when_the_broker_has_forgotten_it(hub: Hub) -> None:
+    hub.cluster.ctl("eval", 'rabbit_registry:unregister(channel_interceptor, <<"hubex_consumers">>).')
+    party = hub.party(LEAKS)
+    with party.another_connection() as amqp:
+        wait_until("it refuses again", lambda: not subscribes(amqp, party.inbox("message"), large="x" * 2000))
+
+
+def subscribes(amqp: Amqp, queue: str, **arguments: str) -> bool:
+    try:
+        amqp.cancel(amqp.consume(queue, arguments=arguments))
+    except Closed:
+        return False
+    return True
+
+
+# ---- pinned logs -----------------------------------------------------------------------------------
+
+
+def test_health_names_a_client_that_holds_one_message_and_not_one_that_reads_slowly(hub: Hub) -> None:
+    holds, slow = hub.party(HOLDS), hub.party(SLOW)
+    fill(hub, slow.inbox("message"), 100)
+    for _ in range(30):
+        slow.amqp.ack(get(slow.amqp, slow.inbox("message")))
+    get(slow.amqp, slow.inbox("message"))
+    fill(hub, holds.inbox("message"), 1)
+    held = get(holds.amqp, holds.inbox("message"))
+    pass_through(hub, holds.amqp, holds.inbox("message"), 140)
+
+    (why,) = wait_until("health names the inbox", lambda: parts(hub, "pinned log"))
+    assert why.startswith(f"{HOLDS}.in.message: on readers it keeps 1")
+    assert why.endswith("MiB of the broker's disk behind a message that is not acknowledged")
+    assert disk_bytes(hub, slow.inbox("message")) > 90 * MIB, "its log is as large as one that would be named"
+
+    holds.amqp.ack(held)
+    wait_until("health is calm", lambda: not parts(hub, "pinned log"))
+    wait_until("the disk is free", lambda: disk_bytes(hub, holds.inbox("message")) < 80 * MIB)
+
+
+@is_long
+def test_the_guard_closes_a_reader_that_pins_too_much_until_the_sender_has_the_message_back(hub: Hub) -> None:
+    sender, skips = hub.party(A), hub.party(SKIPS)
+    inbox = skips.inbox("message")
+    sender.send(skipped := sender.message(SKIPS))
+    for _ in range(DELIVERY_LIMIT - 1):  # or the test would wait for 21 closings
+        skips.amqp.reject(get(skips.amqp, inbox), requeue=True)
+    with skips.another_connection() as first, skips.another_connection() as second:
+        # The broker's consumer timeout does not see a message that is acknowledged in an open transaction.
+        first.begin_transactions()
+        first.ack(get(first, inbox))
+        pass_through(hub, skips.amqp, inbox, 500)
+        assert first.depth(inbox) == 0, "below the limit it stays connected"
+        with suppress(Closed, Lost):
+            pass_through(hub, skips.amqp, inbox, 60)
+        roll_over(hub)
+        assert "acknowledge your oldest message" in closing_text(first)
+        # A consumer that is cancelled keeps its message, and the API does not list it.
+        second.cancel(second.consume(inbox))
+        assert "acknowledge your oldest message" in closing_text(second)
+    sender.reported(500, skipped["distributionID"])
+    wait_until("the disk is free", lambda: disk_bytes(hub, inbox) < 200 * MIB)
+    wait_until("the alert has the client", lambda: hub.metric("hubex_guard_closed_seconds", client=SKIPS) > 0)
+    assert hub.metric("hubex_guard_closed_seconds", client=hub.bench.config.broker.user) == 0
+
+
+@is_long
+def test_health_blames_no_reader_for_a_dead_letter_that_cannot_leave(hub: Hub) -> None:
+    sender, rejects = hub.party(A), hub.party(REJECTS)
+    hub.admin.call(commands.Queue.Unbind(queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key=""))
+    try:
+        sender.send(sender.message(REJECTS))
+        rejects.take("message", settle="reject")
+        pass_through(hub, rejects.amqp, rejects.inbox("message"), 80)
+        (why,) = wait_until("health names the inbox", lambda: parts(hub, "pinned log"))
+        assert why.startswith(REJECTS) and why.endswith("behind a dead letter that has not left")
+    finally:
+        hub.admin.call(commands.Queue.Delete(queue=rejects.inbox("message")))
+        hub.apply()
+    wait_until("health is calm", lambda: not parts(hub, "pinned log"))
+
+
+def parts(hub: Hub, kind: str) -> list[str]:
+    """Return name and reason of the parts of a kind that are not UP."""
+    reasons = json.loads(hub.get("/health")[1])["why"]
+    return [why.removeprefix(f"{kind} ") for why in reasons if why.startswith(kind)]
+
+
+def fill(hub: Hub, inbox: str, megabytes: int) -> None:
+    for _ in range(megabytes):
+        hub.admin.publish(INBOX_EXCHANGE, inbox, MEGABYTE, PERSISTENT)
+        assert hub.admin.confirm()
+
+
+def get(amqp: Amqp, inbox: str) -> Arrived:
+    return amqp.get(inbox) or wait_until("a message comes", lambda: amqp.get(inbox))
+
+
+def pass_through(hub: Hub, reader: Amqp, inbox: str, megabytes: int) -> None:
+    for _ in range(megabytes):
+        fill(hub, inbox, 1)
+        reader.ack(get(reader, inbox))
+    roll_over(hub)
+
+
+def roll_over(hub: Hub) -> None:
+    """Move the node's write-ahead log into the queues' files, as the broker does when it is full."""
+    hub.cluster.ctl("eval", "ra_log_wal:force_roll_over(ra_log_wal).")
+
+
+def disk_bytes(hub: Hub, inbox: str) -> int:
+    configs = hub.cluster.folder.glob("node-*/data/**/quorum/*/*/config")
+    (folder,) = (config.parent for config in configs if f'"{inbox}"' in config.read_text())
+    with suppress(FileNotFoundError):
+        return sum(segment.stat().st_size for segment in folder.glob("*.segment"))
+    return disk_bytes(hub, inbox)  # the broker has just deleted a file
+
+
+def closing_text(amqp: Amqp) -> str:
+    """Wait until the broker closes a connection, and return its reason."""
+    with pytest.raises(Closed) as closed:
+        while amqp.next(120):
+            pass
+    return closed.value.text
