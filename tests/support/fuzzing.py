@@ -12,14 +12,14 @@ from router.amqp.properties import parse
 from router.amqp.reader import Content, Event, Inbound
 from router.core import outputs
 from router.core.decide import decide
-from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Wait
+from router.core.decisions import Decision, Forward, Park, Refuse, Wait
 from router.core.delivery import Delivery
 from router.core.envelope import fast_read
 from router.core.outputs import Output
 from router.core.parking import park
 from tests.support.hostile import Hostile
 from tests.support.repeated import judged_by
-from tests.unit.router.core.making import pack, rules
+from tests.unit.router.core.making import pack, report_for, rules
 
 FRAME_BYTES = 4096
 CHANNEL = 1
@@ -61,19 +61,11 @@ def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
     match decision:
         case Forward():
             made = outputs.forward(one, decision, RULES, now)
-        case Refuse():
-            made = outputs.build_refusal(one, decision, RULES, now)
-            assert (made is None) == (decision.client is None)
         case Park():
             made = outputs.build_parked_copy(one, decision, RULES, now)
         case Wait():  # in vain
             made = outputs.build_parked_copy(one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now)
-        case Discard():
-            if decision.report is not None:
-                made = outputs.build_refusal(one, decision.report, RULES, now)
-    if made is None:
-        return decision, ()
-    return decision, (made,) if made.then is None else (made, made.then)
+    return decision, tuple(output for output in (made, report_for(one, decision, RULES, now)) if output is not None)
 
 
 def holds(one: Delivery, decision: Decision, made: tuple[Output, ...], rnd: Random) -> None:

@@ -15,7 +15,7 @@ from router.core.decisions import Decision, Forward, Refuse
 from router.process.machine import YOUNG_OBJECTS
 from tests.support.bombs import TAKEN, Bomb, Room, bombs
 from tests.support.waiting import STALL_CPU_SECONDS, no_stall
-from tests.unit.router.core.making import SAMU, SAMU2, XML, delivery, pack, rules
+from tests.unit.router.core.making import SAMU, SAMU2, XML, delivery, pack, report_for, rules
 from validators import load_pack
 from validators.model import Array, Node, Object, Text
 from validators.patterns import matcher
@@ -47,7 +47,7 @@ def decided(bomb: Bomb, sender: Client) -> tuple[Decision, float]:
     now, begun = time.time(), time.process_time()
     decision = decide(given, RULES, now)
     if isinstance(decision, Refuse):
-        outputs.build_refusal(given, decision, RULES, now)
+        report_for(given, decision, RULES, now)
     elif isinstance(decision, Forward):
         outputs.forward(given, decision, RULES, now)
     return decision, time.process_time() - begun

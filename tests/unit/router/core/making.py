@@ -18,9 +18,11 @@ from router.amqp.properties import parse
 from router.conversions.convert import Side
 from router.core.assignment import shard_of
 from router.core.clients import Client, Format, Naming
-from router.core.decisions import OtherVhost, Rules
+from router.core.decisions import Decision, OtherVhost, Rules
 from router.core.delivery import Delivery, Role
 from router.core.directory import Directory
+from router.core.outputs import Output, build_report
+from router.core.parking import report_due
 from router.core.sharing import OPEN
 from router.core.version import Content, next_version
 from router.core.vhosts import Vhost
@@ -201,3 +203,10 @@ def from_hub(payload: bytes, key: str = SAMU.publish_keys[0], **values: Any) -> 
     shard = shard_of(names.sender_of(key)[0], NUMBER_OF_SHARDS)
     queue = names.shard_queue(shard)
     return delivery(payload, queue, exchange=names.SHARD_EXCHANGE, headers=headers, **values)
+
+
+def report_for(given: Delivery, decision: Decision, in_force: Rules, now: float) -> Output | None:
+    """Return the error report that a decision needs, as the pipeline makes it; None if nobody gets one."""
+    given.decision = decision
+    said = report_due(given)
+    return None if said is None or said.client is None else build_report(given, said, said.client, in_force, now)

@@ -11,10 +11,11 @@ from msgspec.structs import replace
 
 from router import names
 from router.core.clients import Client, Format, Naming
-from router.core.decide import decide, park, unroutable
+from router.core.decide import decide, unroutable
 from router.core.decisions import Decision, Forward, Park, Refuse, Rules, Wait
 from router.core.directory import Directory
 from router.core.error_codes import Code, cause
+from router.core.parking import park
 from tests.support.decisions import KEY, REFERENCE, RULES, decided, forwarded, refused
 from tests.unit.router.core.making import (
     CLIENTS,

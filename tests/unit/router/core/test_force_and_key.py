@@ -9,14 +9,15 @@ from msgspec.structs import replace
 from router import names
 from router.core import outputs
 from router.core.clients import Client, Format, Naming, Ordering, Rule, faults_of
-from router.core.decide import decide, park
+from router.core.decide import decide
 from router.core.decisions import Decision, Forward, Refuse
 from router.core.delivery import Role
 from router.core.directory import Directory
+from router.core.parking import park
 from router.core.sharing import Policy, Sharing, SharingRule
 from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import whole
-from tests.unit.router.core.making import NOW, SAMU, body, decoded, delivery, error, rules
+from tests.unit.router.core.making import NOW, SAMU, body, decoded, delivery, error, report_for, rules
 
 NEXSIS = Client(
     "fr.health.fire",
@@ -90,7 +91,7 @@ def test_a_dead_letter_is_reported_to_the_party_behind_the_key() -> None:
     dead = delivery(body(SDIS, SAMU), "q", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, headers=headers)
     refused = decide(dead, in_use := rules(clients=CLIENTS), NOW)
     assert isinstance(refused, Refuse)
-    report = outputs.build_refusal(dead, refused, in_use, NOW)
+    report = report_for(dead, refused, in_use, NOW)
     assert report is not None and report.queue == "fr.health.fire.info"
     assert orjson.loads(report.body)["descriptor"]["explicitAddress"]["explicitAddressValue"] == SDIS
 

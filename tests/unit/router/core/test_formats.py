@@ -9,10 +9,11 @@ import schemas
 from router import names
 from router.core import outputs
 from router.core.clients import Client, Format
-from router.core.decide import decide, park
+from router.core.decide import decide
 from router.core.decisions import Discard, Forward, Refuse
 from router.core.delivery import Role
 from router.core.error_codes import Code, cause, conversion_code
+from router.core.parking import park
 from router.core.report import Report, report, report_id
 from tests.unit.router.core.making import (
     MAX_MESSAGE_BYTES,
@@ -28,6 +29,7 @@ from tests.unit.router.core.making import (
     pack,
     published_by,
     reference,
+    report_for,
     rules,
     when,
 )
@@ -236,7 +238,7 @@ def test_a_dead_message_in_xml_is_reported_and_a_dead_report_is_not() -> None:
 def test_a_parked_message_in_xml_is_kept_until_it_expires() -> None:
     given = delivery(xml(body(XML, SAMU)), XML.publish_keys[0], content_type="application/xml")
     copy = outputs.build_parked_copy(given, park(given, RULES, "publish_nacked"), RULES, NOW)
-    told = copy.then
+    told = report_for(given, park(given, RULES, "publish_nacked"), RULES, NOW)
     assert told is not None
     assert decoded(copy.first, copy.last).expiration == str(3600 * 1000)
     assert decoded(told.first, told.last).content_type == "application/xml"

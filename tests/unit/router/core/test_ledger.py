@@ -8,7 +8,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from pamqp import frame
 from pamqp.commands import Basic
 
-from router.core.ledger import TARGETS_KEPT, Inputs, UnconfirmedOutputs
+from router.core.delivery import Place
+from router.core.ledger import TARGETS_KEPT, Inputs, Sizes, UnconfirmedOutputs
 from router.core.outcomes import OutputKind
 from router.core.outputs import Output
 from router.errors import FrameError
@@ -16,10 +17,9 @@ from tests.unit.router.core.making import delivery
 
 
 class Thing:
-    """Stands in for a delivery or an output: the ledgers look at nothing else."""
+    """Stands in for an output: the ledgers look at nothing else."""
 
-    def __init__(self, tag: int = 0, published_at: float = 0.0) -> None:
-        self.tag, self.settled = tag, False
+    def __init__(self, published_at: float = 0.0) -> None:
         self.published_at, self.returned = published_at, False
         self.exchange, self.queue, self.first, self.last, self.body = "e", "q", b"", b"", b"x"
 
@@ -39,27 +39,30 @@ class InputsMachine(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self.ledger = Inputs()
+        self.sizes = Sizes()
+        self.ledger = Inputs(self.sizes)
         self.all: list[Any] = []
         self.acknowledged = 0
 
     @rule(gap=st.integers(1, 3))
     def arrive(self, gap: int) -> None:
         """Tags grow, but those of deliveries that were never decided on are missing."""
-        thing = made(tag=(self.all[-1].tag if self.all else 0) + gap)
+        thing = delivery(b"x" * gap)
+        thing.tag = (self.all[-1].tag if self.all else 0) + gap
         self.all.append(thing)
-        self.ledger.add(thing)
+        self.ledger.arrive(thing)
+        self.ledger.move(self.ledger.take(), Place.UNSETTLED)
 
     @precondition(lambda self: self.all)
     @rule(data=st.data())
     def settle(self, data: st.DataObject) -> None:
-        data.draw(st.sampled_from(self.all)).settled = True
+        self.ledger.move(data.draw(st.sampled_from(self.all)), Place.SETTLED)
 
     @rule()
     def acknowledge(self) -> None:
         prefix = []
         for thing in self.all:
-            if not thing.settled:
+            if thing.place is not Place.SETTLED:
                 break
             prefix.append(thing.tag)
         expected = prefix[-1] if prefix and prefix[-1] > self.acknowledged else 0
@@ -69,6 +72,8 @@ class InputsMachine(RuleBasedStateMachine):
     @invariant()
     def what_is_open_is_counted(self) -> None:
         assert len(self.ledger) == sum(thing.tag > self.acknowledged for thing in self.all)
+        unsettled_bytes = sum(len(thing.body) for thing in self.all if thing.place is Place.UNSETTLED)
+        assert (self.sizes.pending_bytes, self.sizes.unsettled_bytes) == (0, unsettled_bytes)
 
 
 class Outputs(RuleBasedStateMachine):

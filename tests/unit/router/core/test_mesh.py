@@ -5,15 +5,15 @@ from typing import Any
 import orjson
 import pytest
 
-from router.core import outputs
 from router.core.clients import Client, Format
-from router.core.decide import decide, park
+from router.core.decide import decide
 from router.core.decisions import Decision, Forward, Refuse, Rules
 from router.core.directory import Directory
 from router.core.error_codes import Code
+from router.core.parking import park
 from router.core.sharing import Policy, Sharing, SharingRule
 from router.names import INFO
-from tests.unit.router.core.making import NOW, EasyPack, body, delivery, error, pack, rules
+from tests.unit.router.core.making import NOW, EasyPack, body, delivery, error, pack, report_for, rules
 
 SAMU, SDIS = Client("fr.health.hub.samu050"), Client("fr.fire.sdis-50", format=Format.JSON)
 TO_FIRE = Client("fr.fire.hub", format=Format.JSON, speaks_for=("fr.fire",))
@@ -75,8 +75,8 @@ def test_a_report_goes_to_the_sender_behind_the_hub_that_its_message_came_throug
         given = delivery(payload, TO_FIRE.publish_keys[0])
         refused = decide(given, HEALTH, NOW)
         assert isinstance(refused, Refuse)
-        copy = outputs.build_parked_copy(given, park(given, HEALTH, "reason"), HEALTH, NOW)
-        for report in (outputs.build_refusal(given, refused, HEALTH, NOW), copy.then):
+        for decision in (refused, park(given, HEALTH, "reason")):
+            report = report_for(given, decision, HEALTH, NOW)
             assert report is not None and report.queue == TO_FIRE.inbox(INFO)
             told = orjson.loads(report.body)
             assert told["descriptor"]["explicitAddress"]["explicitAddressValue"] == addressed
@@ -88,7 +88,7 @@ def test_a_report_in_xml_finds_the_sender_too() -> None:
     by = hub("fr.health.hub", SAMU, reads_xml, pack_in_use=pack())
     payload = pack().xml.write_message(body(SDIS, "fr.health.nobody"))
     given = delivery(payload, reads_xml.publish_keys[0], content_type="application/xml")
-    report = outputs.build_parked_copy(given, park(given, by, "reason"), by, NOW).then
+    report = report_for(given, park(given, by, "reason"), by, NOW)
     assert report is not None and b"<explicitAddressValue>fr.fire.sdis-50</" in report.body
 
 

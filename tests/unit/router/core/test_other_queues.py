@@ -10,12 +10,13 @@ from pamqp.commands import Basic
 from pamqp.header import ContentHeader
 
 from router import names
-from router.core import outputs
+from router.core import dead_letters, outputs
 from router.core.clients import Client, Naming
-from router.core.decide import decide, park
+from router.core.decide import decide
 from router.core.decisions import Discard, Forward, Park, Refuse, Wait
 from router.core.delivery import Delivery, Role
 from router.core.error_codes import Code
+from router.core.parking import park
 from router.core.report import report_body, report_id
 from tests.unit.router.core.making import (
     FLAT,
@@ -30,6 +31,7 @@ from tests.unit.router.core.making import (
     from_hub,
     pack,
     raw_properties,
+    report_for,
     rules,
 )
 
@@ -124,7 +126,7 @@ def test_a_dead_message_of_an_unknown_client_is_reported_to_the_inbox_that_its_k
     given = dead(body(), headers={"x-hub-client": "fr.gone", "x-hub-published": "message"})
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Refuse) and decision.client_id == "fr.gone"
-    report = outputs.build_refusal(given, decision, RULES, NOW)
+    report = report_for(given, decision, RULES, NOW)
     assert report is not None and report.queue == "fr.gone.in.info"
 
 
@@ -133,9 +135,6 @@ def test_a_dead_message_that_cannot_be_read_is_reported_with_what_is_found() -> 
     assert isinstance(decision, Refuse) and decision.reference == REFERENCE
     decision = decide(dead(b"[" * 50_000), RULES, NOW)
     assert isinstance(decision, Refuse) and decision.reference == names.NO_REFERENCE
-
-
-# ---- what an older release left: its headers name the key, and no client --------------------------
 
 
 # ---- unknown keys, the delivery limit, what expired while parked ---------------------------------
@@ -163,8 +162,8 @@ def test_30_an_unknown_key_is_parked_as_such_and_reported_where_it_says(
         decision = decide(given, RULES, NOW)
         client_id = names.sender_of(key)[0]
         assert decision == Park(names.REASON_UNKNOWN_KEY, reference, client, client_id, decision.facts)
-        copy = outputs.build_parked_copy(given, decision, RULES, NOW)
-        assert (copy.then.queue if copy.then else None) == (client and client.inbox("info"))
+        notice = report_for(given, decision, RULES, NOW)
+        assert (notice and notice.queue) == (client and client.inbox("info"))
 
 
 def test_what_a_known_client_sent_while_it_had_no_shard_is_decided_on_like_any_other() -> None:
@@ -186,7 +185,8 @@ def test_what_the_brokers_limit_struck_is_parked_as_poison_undecoded(
 
 
 def at_its_end(payload: bytes = b"anything", **headers: Any) -> Delivery:
-    headers = {"x-hub-client": SAMU.id, "x-hub-reference": REFERENCE, **headers}
+    death = {"reason": "expired", "queue": names.PARKED}
+    headers = {"x-hub-client": SAMU.id, "x-hub-reference": REFERENCE, "x-death": [death], **headers}
     return given_from(Role.DEAD_PARKED, payload, names.PARKED, names.DEAD_PARKED, headers=headers)
 
 
@@ -197,6 +197,13 @@ def test_what_expired_while_parked_is_gone_and_its_sender_told() -> None:
     assert decision.facts.distribution_id == REFERENCE
     assert decision.report is not None
     assert (decision.report.code, decision.report.client, decision.report.reference) == (500, SAMU, REFERENCE)
+    assert "before it expired" in decision.report.cause
+
+
+def test_a_parked_message_that_a_foreign_policy_ended_is_not_said_to_have_expired() -> None:
+    decision = decide(at_its_end(**{"x-death": [{"reason": "delivery_limit", "queue": names.PARKED}]}), RULES, NOW)
+    assert isinstance(decision, Discard) and decision.report is not None
+    assert "delivery_limit in the queue hub.parked" in decision.report.cause
 
 
 def test_after_a_retry_the_reference_of_what_was_parked_is_found_in_its_bytes() -> None:
@@ -210,9 +217,9 @@ def test_after_a_retry_the_reference_of_what_was_parked_is_found_in_its_bytes() 
         at_its_end(**{"x-hub-client": "x" * 255}),
         at_its_end(**{"x-hub-client": None}),
         at_its_end(body(distributionKind="Error", content=[error()])),
-        at_its_end(**{"x-hub-first-seen": int((NOW - 2 * 86_400 - 1) * 1000)}),
+        at_its_end(**{"x-death": [{"reason": "expired", "queue": "hub.retry.60s"}]}),
     ),
-    ids=("no inbox can be called so", "nobody", "an error report", "an info inbox that takes nothing for a day"),
+    ids=("no inbox can be called so", "nobody", "an error report", "a copy by which 1.0 retried a report"),
 )
 def test_of_what_expired_while_parked_nobody_is_told(given: Delivery) -> None:
     decision = decide(given, RULES, NOW)
@@ -268,8 +275,10 @@ def forbid_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
     from router.core import decide as decide_module
     from router.core import envelope as envelope_module
 
-    for name in ("read_json", "read_xml", "read_envelope", "reference_id"):
+    for name in ("read_json", "read_xml", "reference_id"):
         monkeypatch.setattr(decide_module, name, decoded_all_the_same)
+    for name in ("read_envelope", "reference_id"):
+        monkeypatch.setattr(dead_letters, name, decoded_all_the_same)
     monkeypatch.setattr(envelope_module, "_decode", decoded_all_the_same)
     monkeypatch.setattr(outputs, "read_envelope", decoded_all_the_same)
 
@@ -285,7 +294,8 @@ def test_poison_is_parked_from_the_eighth_return_on_without_decoding(monkeypatch
             decision = decide(given, RULES, NOW)
             assert decision == Park(names.REASON_POISON, reference, SAMU, SAMU.id, decision.facts)
             copy = outputs.build_parked_copy(given, decision, RULES, NOW)
-            assert copy.body is payload and copy.then is not None and copy.then.queue == SAMU.inbox("info")
+            notice = report_for(given, decision, RULES, NOW)
+            assert copy.body is payload and notice is not None and notice.queue == SAMU.inbox("info")
 
 
 @pytest.mark.parametrize("count", (None, "8", True, [8], -1, 8.0))
@@ -301,12 +311,19 @@ def test_poison_is_not_what_a_client_says_of_a_first_delivery() -> None:
     assert isinstance(decide(given, RULES, NOW), Forward)
 
 
-@pytest.mark.parametrize("role", [role for role in Role if role is not Role.DEAD_PARKED])
+@pytest.mark.parametrize("role", (Role.SHARD, Role.UNKNOWN, Role.DEAD_SHARD))
 def test_poison_is_parked_wherever_it_comes_from(role: Role) -> None:
     headers = {"x-hub-client": SAMU.id, "x-delivery-count": 8}
     given = given_from(role, body(), QUEUES[role], names.SHARD_EXCHANGE, redelivered=True, headers=headers)
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Park) and (decision.reason, decision.client) == (names.REASON_POISON, SAMU)
+
+
+def test_a_dead_letter_that_is_poison_is_reported_without_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
+    forbid_decoding(monkeypatch)
+    decision = decide(dead(body(), "rejected", redelivered=True, headers={"x-delivery-count": 8}), RULES, NOW)
+    assert isinstance(decision, Refuse) and (decision.client, decision.reference) == (SAMU, REFERENCE)
+    assert "rejected" in decision.cause
 
 
 # ---- whose headers are believed ------------------------------------------------------------------
@@ -407,7 +424,7 @@ def _writable(value: Any) -> bool:
 moments = st.floats(1.7e9, 1.8e9)
 
 
-@given(st.sampled_from(Role), exchanges, keys, raws, payloads, st.booleans(), moments)
+@given(st.sampled_from(list(QUEUES)), exchanges, keys, raws, payloads, st.booleans(), moments)
 def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
     role: Role, exchange: str, key: str, raw: bytes, payload: bytes, redelivered: bool, now: float
 ) -> None:
@@ -420,12 +437,11 @@ def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
         made.append(outputs.forward(given, decision, RULES, now))
     elif isinstance(decision, Refuse):
         assert decision.cause.count(" / ") >= 1 and decision.reference
-        made.append(outputs.build_refusal(given, decision, RULES, now))
     elif isinstance(decision, Park):
         made.append(outputs.build_parked_copy(given, decision, RULES, now))
     else:
         assert isinstance(decision, Wait | Discard)
-    for output in (*made, *(one.then for one in made if one is not None)):
+    for output in (*made, report_for(given, decision, RULES, now)):
         if output is not None:
             read = ContentHeader()
             read.unmarshal(b"\x00\x3c\x00\x00" + bytes(8) + output.first + b"\x00" * 7 + b"\x01" + output.last)
@@ -437,6 +453,6 @@ def test_a_forward_is_the_only_way_to_an_inbox_of_another() -> None:
     """Reports go to the client of the key, whoever the envelope names."""
     decision = decide(delivery(body(SAMU2, SDIS)), RULES, NOW)
     assert isinstance(decision, Refuse)
-    report = outputs.build_refusal(delivery(body(SAMU2, SDIS)), decision, RULES, NOW)
+    report = report_for(delivery(body(SAMU2, SDIS)), decision, RULES, NOW)
     assert report is not None and report.queue == SAMU.inbox("info")
     assert decoded(report.first, report.last).headers == {"x-hub-publish": 1}

@@ -16,7 +16,7 @@ from router.core.outcomes import (
 )
 
 OF_THE_INPUT = (OutputKind.RETRY, OutputKind.PARK)
-ON_OTHER_CONNECTIONS = (OutputKind.HALF_OPEN_PROBE, OutputKind.RELAY)
+REPORTS = (OutputKind.REPORT, OutputKind.NOTICE)
 
 
 def test_no_cell_is_empty() -> None:
@@ -31,30 +31,21 @@ def test_only_a_confirm_is_done_but_for_reports_that_nobody_can_get(kind: Output
     for outcome in set(Outcome) - {Outcome.CONFIRMED}:
         step = TABLE[kind, outcome]
         assert step is not Step.DONE
-        if step is Step.DONE_UNREPORTED:
-            assert kind in (OutputKind.REPORT, OutputKind.PARKED_REPORT, OutputKind.REPORT_RETRY)
-            assert outcome is (Outcome.NACKED if kind is OutputKind.REPORT_RETRY else Outcome.RETURNED)
+        is_for_nobody = kind in REPORTS and outcome in (Outcome.NACKED, Outcome.RETURNED)
+        assert (step in (Step.RECORD_FULL, Step.RECORD_MISSING)) is is_for_nobody
 
 
-@pytest.mark.parametrize("kind", [kind for kind in OutputKind if kind not in ON_OTHER_CONNECTIONS])
-def test_a_lost_connection_leaves_the_input_to_the_broker(kind: OutputKind) -> None:
-    assert TABLE[kind, Outcome.FAILED] is Step.LEAVE
-
-
-@pytest.mark.parametrize("kind", ON_OTHER_CONNECTIONS)
-def test_silence_or_loss_on_another_connection_counts_as_nacked(kind: OutputKind) -> None:
-    """It is not the data path's."""
-    for outcome in (Outcome.SILENT, Outcome.FAILED, Outcome.NACKED):
-        assert TABLE[kind, outcome] is Step.RETRY
+def test_a_report_that_fails_for_the_brokers_reasons_is_tried_again() -> None:
+    assert [TABLE[kind, Outcome.FAILED] for kind in REPORTS] == [Step.RETRY, Step.HOLD]
 
 
 def test_a_returned_message_is_refused_501_and_a_nacked_one_is_retried() -> None:
-    for kind in (OutputKind.FORWARD, *ON_OTHER_CONNECTIONS):
+    for kind in (OutputKind.FORWARD, OutputKind.RELAY):
         assert TABLE[kind, Outcome.RETURNED] is Step.REFUSE
         assert TABLE[kind, Outcome.NACKED] is Step.RETRY
 
 
-@pytest.mark.parametrize("kind", (OutputKind.FORWARD, OutputKind.REPORT, OutputKind.PARKED_REPORT))
+@pytest.mark.parametrize("kind", (OutputKind.FORWARD, *REPORTS))
 def test_a_silent_inbox_opens_its_circuit_breaker(kind: OutputKind) -> None:
     assert TABLE[kind, Outcome.SILENT] is Step.OPEN_BREAKER
 
@@ -96,9 +87,9 @@ def test_only_a_confirmed_or_returned_probe_closes_the_breaker_of_its_inbox(fail
     breaker = CircuitBreaker()
     breaker.open |= {"a", "b"}
     assert breaker.may_probe()
-    breaker.probed("a", failure)
+    breaker.probed("a", failure, 0.0)
     assert breaker.open == {"a", "b"} and breaker.may_probe()
-    breaker.probed("a", success)
+    breaker.probed("a", success, 0.0)
     assert breaker.open == {"b"}
 
 
@@ -106,5 +97,15 @@ def test_one_half_open_probe_at_a_time_over_all_inboxes() -> None:
     breaker = CircuitBreaker()
     breaker.open |= {"a", "b"}
     assert breaker.may_probe() and not breaker.may_probe()
-    breaker.probed("a", Outcome.CONFIRMED)
+    breaker.probed("a", Outcome.CONFIRMED, 0.0)
     assert breaker.may_probe()
+
+
+@pytest.mark.parametrize(
+    "outcome, seconds, meaning",
+    ((Outcome.NACKED, 0.1, Outcome.NACKED), (Outcome.NACKED, 15, Outcome.FAILED), (Outcome.SILENT, 30, Outcome.FAILED)),
+)
+def test_only_a_prompt_nack_of_a_probe_may_mean_a_full_inbox(
+    outcome: Outcome, seconds: float, meaning: Outcome
+) -> None:
+    assert CircuitBreaker().probed("a", outcome, seconds) is meaning

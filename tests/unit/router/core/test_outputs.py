@@ -13,12 +13,13 @@ from router.amqp.properties import RECIPIENT_FRAME_BYTES
 from router.conversions.convert import Side
 from router.core import outputs
 from router.core.clients import Client, Format
-from router.core.decide import decide, park
+from router.core.decide import decide
 from router.core.decisions import Facts, Forward, Refuse, Relay
 from router.core.delivery import Delivery, Role
 from router.core.error_codes import Code
 from router.core.outcomes import OutputKind
 from router.core.outputs import MAX_HISTORY_CHARACTERS, Output
+from router.core.parking import park
 from tests.unit.router.core.making import (
     DAY_SECONDS,
     FLAT,
@@ -33,6 +34,7 @@ from tests.unit.router.core.making import (
     from_hub,
     pack,
     raw_properties,
+    report_for,
     rules,
     rules_between,
     when,
@@ -111,7 +113,7 @@ def test_first_seen_is_kept_from_the_hubs_own_header_only() -> None:
 
 def test_a_refusal_is_a_report_to_the_info_inbox_of_the_client_of_the_key() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", FLAT, FLAT.id, Facts())
-    output = outputs.build_refusal(delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW)
+    output = report_for(delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW)
     assert output is not None
     assert (output.kind, output.exchange, output.queue) == (
         OutputKind.REPORT,
@@ -127,20 +129,20 @@ def test_a_refusal_is_a_report_to_the_info_inbox_of_the_client_of_the_key() -> N
 
 def test_a_refusal_with_nobody_to_report_to_publishes_nothing() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", None, "k", Facts())
-    assert outputs.build_refusal(delivery(b"x"), decision, RULES, NOW) is None
+    assert report_for(delivery(b"x"), decision, RULES, NOW) is None
 
 
 def test_the_report_about_a_possible_duplicate_is_marked() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
     given = delivery(b"x", redelivered=True)
-    output = outputs.build_refusal(given, decision, RULES, NOW)
+    output = report_for(given, decision, RULES, NOW)
     assert output is not None
     assert headers(output)["x-hub-possible-duplicate"] is True
 
 
 def test_two_reports_about_one_message_have_ids_of_their_own() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
-    reports = [outputs.build_refusal(delivery(b"x"), decision, RULES, NOW + at / 1000) for at in range(100)]
+    reports = [report_for(delivery(b"x"), decision, RULES, NOW + at / 1000) for at in range(100)]
     assert len({orjson.loads(report.body)["distributionID"] for report in reports if report is not None}) == 100
 
 
@@ -149,7 +151,7 @@ def test_a_report_to_another_vhost_names_the_id_that_its_client_gave() -> None:
     between = rules_between(Side("v3"), Side("v3"), (), (SAMU,))
     given, refused = delivery(body()), Refuse(Code.DEAD_LETTER_QUEUED, "rejected", "a_1:hub-2", SAMU, SAMU.id, Facts())
     given.home = "there"
-    made = outputs.build_refusal(given, refused, between, NOW)
+    made = report_for(given, refused, between, NOW)
     assert made is not None and made.vhost == "there"
     (element,) = orjson.loads(made.body)["content"]
     error = element["jsonContent"]["embeddedJsonContent"]["message"]["error"]
@@ -162,7 +164,8 @@ def test_a_report_to_another_vhost_names_the_id_that_its_client_gave() -> None:
 def parked(given: Delivery, reason: str = "poison") -> tuple[Output, ...]:
     """The copy, and the report that follows its confirm."""
     copy = outputs.build_parked_copy(given, park(given, RULES, reason), RULES, NOW)
-    return (copy,) if copy.then is None else (copy, copy.then)
+    notice = report_for(given, park(given, RULES, reason), RULES, NOW)
+    return (copy,) if notice is None else (copy, notice)
 
 
 def test_what_is_parked_is_the_input_as_it_came_and_the_report_goes_with_it() -> None:
@@ -186,7 +189,7 @@ def test_what_is_parked_is_the_input_as_it_came_and_the_report_goes_with_it() ->
         "x-hub-parked-at": NOW_MS,
         "x-hub-publish": 1,
     }
-    assert (report.kind, report.queue) == (OutputKind.PARKED_REPORT, SAMU.inbox("info"))
+    assert (report.kind, report.queue) == (OutputKind.NOTICE, SAMU.inbox("info"))
     error = orjson.loads(report.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
     assert error["errorCode"]["statusCode"] == 500
     assert error["referencedDistributionID"] == "fr.health.hub.samu050_1"

@@ -25,7 +25,7 @@ from router.core.overdue import (
 )
 from tests.support.party import error_of
 from tests.unit.router.conversions.making import pack
-from tests.unit.router.core.making import NOW, decoded, delivery, rules
+from tests.unit.router.core.making import NOW, decoded, delivery, report_for, rules
 
 SENDER, RECIPIENT = "fr.fire.sdis", "fr.health.samu"
 
@@ -71,11 +71,11 @@ def notice(reason: Reason, version: str, form: Format, now: float = NOW, sender:
     clients = (Client(SENDER, format=form, speaks_for=("fr.fire",)), Client(RECIPIENT, phone="02 33 00 00 15"))
     in_force = rules(pack(version), clients)
     body = msgspec.json.encode(Overdue("its-id", sender, RECIPIENT, reason, int(NOW)))
-    headers = {names.HEADER_CLIENT: SENDER, names.HEADER_UNREPORTED: names.REASON_OVERDUE}
-    given = delivery(body, "", role=Role.DEAD_PARKED, exchange=names.OVERDUE, headers=headers)
+    headers = {names.HEADER_CLIENT: SENDER}
+    given = delivery(body, "", role=Role.OVERDUE, exchange=names.OVERDUE, headers=headers)
     decision = decide(given, in_force, now)
     assert isinstance(decision, Discard) and decision.report is not None
-    made = outputs.build_refusal(given, decision.report, in_force, now)
+    made = report_for(given, decision, in_force, now)
     assert made is not None
     return made
 
@@ -124,5 +124,5 @@ def test_a_notice_describes_a_message_whose_id_the_watch_does_not_know(case_id: 
 
 def test_a_client_cannot_ask_for_a_notice() -> None:
     body = msgspec.json.encode(Overdue("its-id", SENDER, RECIPIENT, Reason.TAKEN))
-    given = delivery(body, headers={names.HEADER_CLIENT: SENDER, names.HEADER_UNREPORTED: names.REASON_OVERDUE})
-    assert not given.only_asks_for_a_report and not isinstance(decide(given, rules(), NOW), Discard)
+    given = delivery(body, headers={names.HEADER_CLIENT: SENDER})
+    assert not isinstance(decide(given, rules(), NOW), Discard)

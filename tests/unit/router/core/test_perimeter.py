@@ -14,7 +14,6 @@ from router.core.decide import decide
 from router.core.decisions import Convert, Decision, Forward, Refuse, Relay
 from router.core.directory import Directory
 from router.core.error_codes import Code
-from router.core.outputs import build_refusal
 from router.core.perimeter import HEALTH_ROOTS, MAY_LEAVE, PATIENT_FIELDS
 from router.core.relay import convert_for_reader
 from router.core.sharing import Policy, Sharing, SharingRule
@@ -31,6 +30,7 @@ from tests.unit.router.core.making import (
     delivery,
     error,
     reference,
+    report_for,
     rules,
     rules_between,
 )
@@ -70,7 +70,7 @@ def decided(parts: list[Any], recipient: Client | str = SDIS, name: str = "v3", 
 def refused(decision: Decision, name: str = "v3") -> str:
     """The cause; nothing of the message is in it or in the report."""
     assert isinstance(decision, Refuse) and decision.code == Code.UNROUTABLE_MESSAGE, decision
-    told = build_refusal(delivery(b"{}"), decision, rules(pack(name)), NOW)
+    told = report_for(delivery(b"{}"), decision, rules(pack(name)), NOW)
     assert told is None or CANARY.encode() not in told.body
     return decision.cause
 

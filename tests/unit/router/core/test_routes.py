@@ -10,8 +10,8 @@ from router import names
 from router.cause import Cause
 from router.core import outputs
 from router.core.clients import Client, Format
-from router.core.decide import decide, park
-from router.core.decisions import Convert, Decision, Discard, Forward, Refuse, Relay, Retry, Rules
+from router.core.decide import decide
+from router.core.decisions import Convert, Decision, Forward, Refuse, Relay, Retry, Rules
 from router.core.delivery import Role
 from router.core.relay import convert_for_reader
 from router.core.routes import changed_routes
@@ -23,7 +23,7 @@ from router.settings.config import Config
 from router.settings.pack_folders import shipped_packs
 from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import whole
-from tests.unit.router.core.making import NOW, body, decoded, delivery
+from tests.unit.router.core.making import NOW, body, decoded, delivery, report_for
 from validators import Pack, load_pack
 
 VHOSTS = (
@@ -159,7 +159,7 @@ def test_a_report_follows_its_sender(vhosts: tuple[str, ...], expected: str) -> 
     rules, given = rules_in("v2", now), delivery(b"rubbish", f"{A}.out.message")
     refused = decide(given, rules, NOW)
     assert isinstance(refused, Refuse)
-    report = outputs.build_refusal(given, refused, rules, NOW)
+    report = report_for(given, refused, rules, NOW)
     assert report is not None and (report.vhost, report.queue) == (expected, f"{A}.in.info")
 
 
@@ -197,28 +197,24 @@ def test_changed_routes_names_each_route_and_no_new_client() -> None:
     ]
 
 
-@pytest.mark.parametrize("is_dead_letter", (False, True))
-def test_a_retried_report_says_what_the_first_one_would_have(is_dead_letter: bool) -> None:
+@pytest.mark.parametrize(
+    "role, queue, died_in, said",
+    (
+        (Role.DEAD_INBOX, names.DEAD_INBOX, f"{B}.in.message", f"expired in the queue {B}"),
+        (Role.DEAD_PARKED, names.DEAD_PARKED, names.PARKED, "was not delivered before it expired"),
+    ),
+)
+def test_a_retried_report_says_what_the_first_one_would_have(role: Role, queue: str, died_in: str, said: str) -> None:
     rules = rules_in("v3", version(on(A, "v3"), on(B, "v3")))
-    given = delivery(body(A, B), f"{A}.out.message")
-    if is_dead_letter:
-        headers = {"x-hub-client": A, "x-death": [{"reason": "rejected", "queue": f"{B}.in.message"}]}
-        given = delivery(body(A, B), "q", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, headers=headers)
-    given.decision = parked = park(given, rules, "publish_nacked")
-    copy = outputs.report_retry(given, NOW)
+    headers = {"x-hub-client": A, "x-death": [{"reason": "expired", "queue": died_in}]}
+    given = delivery(body(A, B), died_in, role=role, queue=queue, exchange=queue, headers=headers)
     for _ in range(6):
-        headers = decoded(copy.first, copy.last).headers
-        assert copy.queue == names.DEAD_PARKED and parked.client is not None
-        back = delivery(copy.body, copy.queue, role=Role.DEAD_PARKED, exchange=names.SHARD_EXCHANGE, headers=headers)
-        back.queue, back.only_here = copy.queue, True
-        decision = decide(back, rules, NOW)
-        assert isinstance(decision, Discard) and decision.report is not None and decision.report.reference == f"{A}_1"
-        assert (
-            f"rejected in the queue {B}" if is_dead_letter else "is parked (publish_nacked)"
-        ) in decision.report.cause
-        again = outputs.retry(back, "publish_nacked", NOW)
-        assert again is not None
-        copy = again
+        report = report_for(given, decide(given, rules, NOW), rules, NOW)
+        assert report is not None and said.encode() in report.body and f"{A}_1".encode() in report.body
+        copy = outputs.retry(given, names.REASON_REPORT_FAILED, NOW)
+        assert copy is not None and copy.queue == queue
+        headers = decoded(copy.first, copy.last).headers | {"x-death": [{"reason": "expired", "queue": copy.exchange}]}
+        given = delivery(copy.body, queue, role=role, queue=queue, exchange=names.SHARD_EXCHANGE, headers=headers)
 
 
 def test_a_field_name_that_the_sender_made_up_is_not_told_as_lost() -> None:

@@ -249,9 +249,13 @@ class Stage:
     # ---- what the session does -------------------------------------------------------------------
 
     def finish(self, output: Output, outcome: Outcome) -> None:
-        """As at the end of a half-open probe, or after the confirm timeout."""
+        """As after the confirm timeout, or when an `info` inbox was asked."""
         self.flow.finish(output, outcome, self.now)
         self.proceed()
+
+    def end_probe(self, output: Output, outcome: Outcome) -> None:
+        """As when the probe's own connection has this outcome."""
+        self.answer(output, self.breaker.probed(output.queue, outcome, 0.0))
 
     def answer(self, output: Output, outcome: Outcome) -> None:
         """Of a publish in another vhost."""

@@ -137,7 +137,7 @@ def test_every_body_is_counted_once_while_it_is_open_and_not_after(stage: Stage)
 
 def in_hand(stage: Stage) -> int:
     """Bytes of all the different bodies that the flow still refers to."""
-    deliveries = [one for pipeline in stage.pipelines for one in (*pipeline.inputs.pending, *pipeline.inputs._waiting)]
+    deliveries = [one for pipeline in stage.pipelines for one in (*pipeline.inputs.pending, *pipeline.inputs._taken)]
     outputs_of = [one for each in stage.pipelines for one in each.outputs._open.values()]
     decided = [one.decision.body for one in deliveries if isinstance(one.decision, Forward)]
     bodies = [one.body for one in (*deliveries, *outputs_of)] + decided

@@ -3,7 +3,8 @@
 import pytest
 
 from router.core.clients import Client
-from router.core.outcomes import Failure, Outcome, OutputKind, Step
+from router.core.delivery import Untold
+from router.core.outcomes import Failure, Outcome, OutputKind
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
@@ -15,15 +16,13 @@ def test_an_open_breaker_lets_one_half_open_probe_through_and_the_rest_is_retrie
     stage.breaker.open.add(INBOX)
     stage.deliver(stage.pipelines[0], message("a"), message("b"), message("c", recipient=SAMU2))
     (probe,) = stage.probes
-    assert probe.kind is OutputKind.HALF_OPEN_PROBE and probe.delivery.possible_duplicate and probe.queue == INBOX
+    assert probe.delivery.possible_duplicate and probe.queue == INBOX
     assert stage.kinds == ["retry", "forward"]
     assert stage.published[0].headers["x-hub-history"].endswith(" inbox_silent;")
     assert not stage.published[1].possible_duplicate
     stage.confirm(2, multiple=True)
     assert stage.acked == []
-    stage.breaker.probed(INBOX, Outcome.CONFIRMED)
-    stage.finish(probe, Outcome.CONFIRMED)
-    stage.proceed()
+    stage.end_probe(probe, Outcome.CONFIRMED)
     assert stage.acked == [(1, 3, True)]
     stage.deliver(stage.pipelines[0], message("d"))
     assert stage.last.kind == "forward" and not stage.last.possible_duplicate
@@ -33,8 +32,8 @@ def test_a_half_open_probe_is_timed_from_its_start(stage: Stage) -> None:
     stage.breaker.open.add(INBOX)
     stage.deliver(stage.pipelines[0], message("a"))
     stage.now += 3.0
-    stage.finish(stage.probes[0], Outcome.CONFIRMED)
-    assert stage.outcomes == [(OutputKind.HALF_OPEN_PROBE, Outcome.CONFIRMED, 3.0)]
+    stage.end_probe(stage.probes[0], Outcome.CONFIRMED)
+    assert stage.outcomes == [(OutputKind.FORWARD, Outcome.CONFIRMED, 3.0)]
 
 
 def test_the_half_open_probe_of_a_pipeline_that_is_gone_settles_nothing(stage: Stage) -> None:
@@ -43,8 +42,7 @@ def test_the_half_open_probe_of_a_pipeline_that_is_gone_settles_nothing(stage: S
     stage.deliver(pipeline, message("a"))
     stage.abandon(pipeline)
     stage.reopen(pipeline)
-    stage.finish(stage.probes[0], Outcome.CONFIRMED)
-    stage.proceed()
+    stage.end_probe(stage.probes[0], Outcome.CONFIRMED)
     assert stage.acked == []
 
 
@@ -69,21 +67,20 @@ def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_the_r
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], *(message(name, dateTimeExpires=when(-1)) for name in "abc"))
     (probe,) = stage.probes
-    assert probe.kind is OutputKind.HALF_OPEN_PROBE and probe.queue == INFO and probe.delivery.possible_duplicate
+    assert probe.queue == INFO and probe.delivery.possible_duplicate
     assert stage.kinds == ["retry", "retry"] and identifiers(stage.published) == ["b", "c"]
     stage.confirm(2, multiple=True)
     assert stage.acked == []
-    stage.finish(probe, Outcome.CONFIRMED)
-    stage.proceed()
+    stage.end_probe(probe, Outcome.CONFIRMED)
     assert stage.acked == [(1, 3, True)]
 
 
 @pytest.mark.parametrize("outcome", (Outcome.NACKED, Outcome.SILENT, Outcome.FAILED))
 def test_a_report_whose_half_open_probe_fails_makes_the_input_be_retried(stage: Stage, outcome: Outcome) -> None:
     stage.breaker.open.add(INFO)
+    stage.not_running.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
-    stage.finish(stage.probes[0], outcome)
-    stage.proceed()
+    stage.end_probe(stage.probes[0], outcome)
     assert stage.kinds == ["retry"] and stage.acked == []
     stage.confirm(1)
     assert stage.acked == [(1, 1, True)]
@@ -92,10 +89,9 @@ def test_a_report_whose_half_open_probe_fails_makes_the_input_be_retried(stage: 
 def test_a_report_that_was_a_half_open_probe_and_comes_back_has_nobody_to_go_to(stage: Stage) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
-    stage.finish(stage.probes[0], Outcome.RETURNED)
-    stage.proceed()
+    stage.end_probe(stage.probes[0], Outcome.RETURNED)
     assert stage.published == [] and stage.acked == [(1, 1, True)]
-    assert stage.replacements[-1][2] is Step.DONE_UNREPORTED
+    assert stage.unreported == [(SAMU.id, Untold.NO_INBOX)]
 
 
 def test_a_501_report_to_an_open_breaker_is_a_half_open_probe_too(stage: Stage) -> None:
@@ -104,24 +100,8 @@ def test_a_501_report_to_an_open_breaker_is_a_half_open_probe_too(stage: Stage) 
     stage.give_back(stage.last)
     (probe,) = stage.probes
     assert probe.queue == INFO and stage.kinds == ["forward"] and stage.acked == []
-    stage.finish(probe, Outcome.CONFIRMED)
-    stage.proceed()
+    stage.end_probe(probe, Outcome.CONFIRMED)
     assert stage.acked == [(1, 1, True)]
-
-
-def test_the_report_about_a_parked_message_is_retried_while_its_breaker_is_open(stage: Stage) -> None:
-    stage.breaker.open.add(INFO)
-    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
-    stage.consumed([stage.from_hub(stage.pipelines[0], message("b"), headers={"x-hub-attempt": 3})])
-    stage.confirm(2, stored=False)
-    assert stage.kinds == ["park", "forward", "park"] and stage.acked == []
-    stage.confirm(1)
-    stage.confirm(3)
-    assert [(one.kind, one.key) for one in stage.published[3:]] == [("retry", "hub.dead.parked")] * 2
-    assert stage.acked == []
-    stage.confirm(4)
-    stage.confirm(5)
-    assert stage.acked_tags() == [1, 2]
 
 
 def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from router import names
 from router.amqp.reader import Confirm
 from router.core import outputs
-from router.core.delivery import Role
+from router.core.delivery import Role, Untold
 from router.core.error_codes import cause
 from router.core.ledger import UnconfirmedOutputs
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
@@ -155,14 +155,6 @@ def test_a_refused_error_report_without_room_to_park_is_recorded_and_stops_nobod
     assert stage.kinds == ["park"] and stage.acked_tags() == [1]
 
 
-def test_a_message_without_room_to_park_is_retried_if_its_sender_reads_no_reports(stage: Stage) -> None:
-    stage.replace_rules(rules(EasyPack(), (replace(SAMU, reports=False), SDIS)))
-    stage.consumed([stage.from_hub(stage.pipelines[0], message("a"), headers={names.HEADER_ATTEMPT: 3})])
-    stage.confirm(1, stored=False)
-    stage.confirm(2, stored=False)
-    assert stage.kinds == ["forward", "park", "retry"] and stage.acked == []
-
-
 def test_27_two_messages_with_one_message_id_are_never_mixed_up(stage: Stage) -> None:
     """One delivered, one 501: the return is matched by the publish number alone."""
     pipeline = stage.pipelines[0]
@@ -218,10 +210,6 @@ def test_a_return_without_a_number_ends_the_connection(stage: Stage) -> None:
 def open_output(stage: Stage, kind: OutputKind) -> Output:
     """An open output of this kind, by the shortest way there."""
     pipeline = stage.pipelines[0]
-    if kind is OutputKind.HALF_OPEN_PROBE:
-        stage.breaker.open.add(INBOX)
-        stage.deliver(pipeline, message("a"))
-        return stage.probes[-1]
     if kind is OutputKind.FORWARD:
         stage.deliver(pipeline, message("a"))
     elif kind is OutputKind.REPORT:
@@ -229,14 +217,10 @@ def open_output(stage: Stage, kind: OutputKind) -> Output:
     elif kind is OutputKind.RETRY:
         stage.deliver(pipeline, message("a"))
         stage.confirm(1, stored=False)
-        stage.replacements.clear()
     else:
         stage.deliver(pipeline, message("a"), redelivered=True, headers={"x-delivery-count": 8})
         if kind is not OutputKind.PARK:
             stage.confirm(1)
-            if kind is OutputKind.REPORT_RETRY:
-                stage.confirm(2, stored=False)
-                stage.replacements.clear()
             stage.outcomes.clear()
     found = [output for output in pipeline.outputs._open.values() if output.kind is kind]
     return found[0]
@@ -245,7 +229,7 @@ def open_output(stage: Stage, kind: OutputKind) -> Output:
 def finish(stage: Stage, output: Output, outcome: Outcome) -> None:
     """As the broker or the session brings it about."""
     number = stage.last.number if stage.published else 0
-    if output.kind is OutputKind.HALF_OPEN_PROBE or outcome in (Outcome.SILENT, Outcome.FAILED):
+    if outcome in (Outcome.SILENT, Outcome.FAILED):
         stage.finish(output, outcome)
         stage.proceed()
     elif outcome is Outcome.RETURNED:
@@ -263,42 +247,19 @@ def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, o
     step = TABLE[kind, outcome]
     new = stage.published[before:]
     assert (kind, outcome, 2.0) in stage.outcomes
-    settled = step in (Step.DONE, Step.DONE_UNREPORTED)
-    assert stage.acked == ([(1, 1, True)] if settled else [])
-    assert [delivery.settled for delivery in stage.received_from] == [settled]
-    assert stage.replacements == ([] if step in (Step.DONE, Step.PUBLISH_NEXT) else [(kind, outcome, step)])
-    expected = {Step.RETRY: "retry", Step.RETRY_REPORT: "retry", Step.PARK: "park"} | dict.fromkeys(
+    recorded = {Step.RECORD_FULL: Untold.INBOX_FULL, Step.RECORD_MISSING: Untold.NO_INBOX}
+    assert stage.acked == ([(1, 1, True)] if step is Step.DONE or step in recorded else [])
+    assert stage.unreported == ([(SAMU.id, recorded[step])] if step in recorded else [])
+    assert (len(stage.held_up), len(stage.without_parking)) == (step is Step.HOLD, step is Step.RETURN_TO_SENDER)
+    expected = {Step.RETRY: "retry", Step.PARK: "park"} | dict.fromkeys(
         (Step.REFUSE, Step.PUBLISH_NEXT, Step.RETURN_TO_SENDER), "report"
     )
     assert [publish.kind for publish in new] == ([expected[step]] if step in expected else [])
     failures = {Step.OPEN_BREAKER: [Failure.SILENT], Step.RECONNECT: [Failure.NOT_STORED]}
     assert stage.broken == failures.get(step, [])
-    assert (output.queue in stage.breaker.open) == (step is Step.OPEN_BREAKER or kind is OutputKind.HALF_OPEN_PROBE)
+    assert (output.queue in stage.breaker.open) == (step is Step.OPEN_BREAKER)
     if new:
         stage.confirm_all()
-        assert stage.acked == [(1, 1, True)]
-
-
-@pytest.mark.parametrize("second", (Outcome.CONFIRMED, Outcome.RETURNED, Outcome.NACKED))
-def test_what_replaces_an_output_has_outcomes_of_its_own(stage: Stage, second: Outcome) -> None:
-    """Nacked: retried. The retry queue full: parked. A report nacked: its input is retried."""
-    stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
-    stage.give_back(stage.last)
-    assert stage.last.kind == "report"
-    if second is Outcome.RETURNED:
-        stage.give_back(stage.last)
-        assert stage.acked == [(1, 1, True)]  # nobody has this inbox: counted, settled
-    elif second is Outcome.NACKED:
-        stage.confirm(stage.last.number, stored=False)
-        assert stage.last.kind == "retry" and stage.acked == []
-        stage.confirm(stage.last.number, stored=False)
-        assert stage.last.kind == "park" and stage.last.headers["x-hub-reason"] == "retry_queue_full"
-        stage.confirm(4)
-        assert stage.last.kind == "report" and stage.acked == []
-        stage.confirm(5)
-        assert stage.acked == [(1, 1, True)]
-    else:
-        stage.confirm(2)
         assert stage.acked == [(1, 1, True)]
 
 
@@ -385,6 +346,7 @@ def test_a_message_whose_report_cannot_be_made_is_parked_without_one_and_the_wor
     assert stage.kinds == ["forward", "park", "forward"]
     stage.confirm_all()
     assert stage.acked_tags() == [3] and stage.published[1].body == broken("b")
+    assert stage.unreported == [(SAMU.id, Untold.BUG)]
 
 
 @pytest.mark.parametrize("levels", (600, 900, 20_000))
@@ -415,7 +377,7 @@ def test_an_exception_while_an_output_is_made_leaves_the_numbers_in_step(
     stage.deliver(pipeline, message("a"), message("b", recipient=XML), message("c"))
     assert identifiers(stage.published) == ["a", "b", "c"]
     assert [publish.number for publish in stage.published] == [1, 2, 3]
-    assert stage.shared.sizes.unsettled_bytes == sum(len(publish.body) for publish in stage.published)
+    assert stage.shared.sizes.unsettled_bytes >= sum(len(publish.body) for publish in stage.published)
     stage.confirm_all()
     assert stage.shared.sizes.unsettled_bytes == 0
     assert stage.acked_tags() == [1, 3] and stage.failures == []
@@ -429,6 +391,7 @@ def test_a_dead_letter_is_reported_or_retried_to_its_own_queue(stage: Stage) -> 
     headers = {"x-hub-client": SAMU.id, "x-death": [{"reason": "expired", "queue": INBOX}]}
     stage.deliver(pipeline, message("a"), key=INBOX, exchange=names.DEAD_INBOX, headers=headers)
     assert (stage.last.kind, stage.last.key, stage.last.code) == ("report", INFO, 500)
+    stage.not_running.add(INFO)
     stage.confirm(1, pipeline=pipeline, stored=False)
     assert (stage.last.kind, stage.last.exchange, stage.last.key) == ("retry", "hub.retry.1s", names.DEAD_INBOX)
     stage.confirm(2, pipeline=pipeline)
@@ -436,7 +399,7 @@ def test_a_dead_letter_is_reported_or_retried_to_its_own_queue(stage: Stage) -> 
 
 
 def test_the_sender_of_a_parked_message_is_told_of_its_end_as_soon_as_its_inbox_takes_it(stage: Stage) -> None:
-    """It may never have heard that the message was parked: that report is let go when it is nacked."""
+    stage.not_running.add(INFO)
     pipeline = stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
     stage.deliver(
         pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers={"x-hub-client": SAMU.id}

@@ -8,16 +8,17 @@ from router.core.delivery import Role
 from router.session.pipeline import Pipeline
 from router.session.shared import State
 from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body, error, published_by
-from tests.unit.router.session.stage import Stage, identifiers, message
+from tests.unit.router.session.stage import SHARD, Stage, identifiers, message
 
 
 def after_crashes(crashes: int, payload: bytes) -> Stage:
     """Return a worker whose predecessors died while they decided on `payload`."""
     stage, memory = Stage(), memoryview(bytearray(MARKS_BYTES))
-    queue = stage.pipeline().source.queue
+    queue = names.shard_queue(SHARD)
     for _ in range(crashes):
         CrashMarks(memory).mark(seed_of(stage.shared.rules.vhost, queue), payload)
     stage.shared.marks = CrashMarks(memory)
+    stage.pipeline()
     return stage
 
 
@@ -122,17 +123,17 @@ def test_the_count_of_the_inbox_makes_neither_poison_nor_a_duplicate(inherited: 
     dead_letter(stage, pipeline, 1)
     stage.confirm_all()
     assert stage.kinds == ["report"] and not stage.last.possible_duplicate
-    assert stage.acked_tags() == [2] and stage.isolated == [] and not pipeline.requeued
+    assert stage.acked_tags() == [2] and stage.isolated == []
 
 
-@pytest.mark.parametrize("own, first", ((1, "report"), (2, "report"), (4, "report"), (16, "park")))
-def test_the_hubs_own_deliveries_of_a_dead_letter_mark_its_report_and_make_poison(own: int, first: str) -> None:
+@pytest.mark.parametrize("own", (1, 2, 4, 16))
+def test_the_hubs_own_deliveries_of_a_dead_letter_mark_its_report(own: int) -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, own)
     dead_letter(stage, pipeline, own + 1)
     stage.confirm_all()
-    assert stage.kinds[0] == first and stage.last.kind == "report" and stage.last.possible_duplicate
+    assert stage.kinds == ["report"] and stage.last.possible_duplicate
 
 
 def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:

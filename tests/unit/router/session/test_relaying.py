@@ -14,11 +14,12 @@ from router.conversions.convert import PERIMETERS, Side
 from router.core.assignment import shard_of
 from router.core.clients import Client, Ordering
 from router.core.decisions import Relay, Rules
-from router.core.delivery import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS, Role
+from router.core.delivery import Role
 from router.core.directory import Directory
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.core.sharing import Policy, Sharing, SharingRule
+from router.core.waiting import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS
 from tests.unit.router.conversions.making import use_case_in, whole
 from tests.unit.router.core import making
 from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2
@@ -253,14 +254,28 @@ def test_a_vehicle_that_is_left_out_is_reported_before_the_input_is_settled(
     assert stage.acked_tags() == [1] and settled(stage)
 
 
-def test_a_report_that_finds_no_room_does_not_hold_its_case(stage: Stage) -> None:
+@pytest.mark.parametrize("is_full", (True, False))
+def test_a_nacked_notice_about_left_out_vehicles_does_not_hold_its_case(stage: Stage, is_full: bool) -> None:
     first = vehicle("a", "DEPART")
+    stage.not_running = set() if is_full else {SAMU.inbox("info")}
     sent(stage, listed("1", AMBULANCE, first))
     stage.confirm(1)
     stage.confirm(2, stored=False)
-    assert stage.last.kind == "retry"
-    stage.confirm(3)
+    assert (len(stage.unreported), stage.pipelines[0].inputs.held) == ((1, 0) if is_full else (0, 1))
     assert len(sent(stage, changed("2", first, "ARRIVEE", 1))) == 1
+
+
+@pytest.mark.parametrize("last", (Outcome.CONFIRMED, Outcome.NACKED))
+def test_converted_copies_count_as_unsettled_until_their_input_moves_on(last: Outcome) -> None:
+    stage = Stage(rules_between(THERE, HERE))
+    stage.deliver(stage.pipeline(), payload := engine_leaves("1"))
+    first, second = stage.relayed
+    sizes, all_bytes = stage.shared.sizes, len(payload) + len(first.body) + len(second.body)
+    assert sizes.unsettled_bytes == all_bytes
+    stage.answer(first, Outcome.CONFIRMED)
+    assert sizes.unsettled_bytes == all_bytes
+    stage.answer(second, last)
+    assert (sizes.unsettled_bytes, sizes.pending_bytes) == (0, 0 if last is Outcome.CONFIRMED else len(payload))
 
 
 def ids(outputs: list[Output]) -> list[str]:

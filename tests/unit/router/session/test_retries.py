@@ -1,11 +1,13 @@
 """What an inbox does not take: retried, then parked and reported, and what happens when nothing has room."""
 
 import pytest
+from msgspec.structs import replace
 
 from router import names
+from router.conversions.convert import Side
 from router.core import decide as decide_module
-from router.core.delivery import AGAIN_SECONDS, Role
-from tests.unit.router.core.making import SAMU, SAMU2, SDIS
+from router.core.waiting import AGAIN_SECONDS
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS, rules_between
 from tests.unit.router.session.stage import SHARD, Stage, identifiers, message
 
 INBOX = SDIS.inboxes[0]
@@ -59,12 +61,24 @@ def test_a_sender_is_told_that_its_message_is_parked_when_it_is(stage: Stage) ->
     assert stage.acked == [(1, 1, True)]
 
 
+def test_a_decision_to_retry_publishes_the_input_to_a_retry_queue(stage: Stage) -> None:
+    """This worker lacks the pack of the recipient's vhost."""
+    stage.replace_rules(replace(rules_between(Side("v3"), Side("v3"), (SAMU,), (SAMU2,)), other_vhosts={}))
+    stage.deliver(stage.pipelines[0], message("a", recipient=SAMU2))
+    assert (stage.last.exchange, stage.acked) == ("hub.retry.1s", [])
+    assert stage.last.headers["x-hub-history"].endswith(" pack_missing;")
+    stage.confirm(1)
+    assert stage.acked_tags() == [1]
+
+
 # ---- no room to park -----------------------------------------------------------------------------
 
 
 def without_room(stage: Stage, *names_of: str) -> None:
-    """Messages after their last retry whose recipient and the parking queue take nothing."""
+    """Messages after their last retry whose recipient and the parking queue take nothing. A nack of their
+    sender's `info` inbox is the broker's fault."""
     pipeline = stage.pipelines[0]
+    stage.not_running.add(SAMU.inbox("info"))
     stage.consumed([stage.from_hub(pipeline, message(name), headers={"x-hub-attempt": 3}) for name in names_of])
     refuse_all(stage, "forward", "park")
 
@@ -102,12 +116,6 @@ def test_what_can_neither_be_parked_nor_reported_is_tried_again_each_minute(stag
     assert stage.acked_tags() == [1, 2]
 
 
-def test_a_message_that_is_kept_nowhere_is_not_settled_by_a_report_without_an_inbox(stage: Stage) -> None:
-    without_room(stage, "a")
-    stage.give_back(stage.last)
-    assert stage.last.kind == "retry" and stage.acked == []
-
-
 def test_where_nothing_takes_a_message_it_waits_in_its_place_and_others_pass(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     without_room(stage, "a")
@@ -140,6 +148,7 @@ def test_poison_that_nothing_takes_waits_in_its_place_and_is_never_decoded(
 ) -> None:
     """Back from a retry queue it would have no count, and end the workers anew."""
     monkeypatch.setattr(decide_module, "read_json", lambda *_: pytest.fail("decoded"))
+    stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
     for _ in range(100):
         refuse_all(stage, "park", "report")
@@ -156,13 +165,3 @@ def test_many_that_nothing_takes_are_tried_once_a_second_however_crowded() -> No
     without_room(stage, *"abcd")
     refuse_all(stage, "report", "retry")
     assert stage.pipelines[0].inputs.held == 4 and stage.acked == []
-
-
-def test_an_unknown_key_that_can_neither_be_parked_nor_reported_is_retried(stage: Stage) -> None:
-    pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
-    stage.deliver(pipeline, message("a"), key="who.knows")
-    stage.confirm(1, pipeline=pipeline, stored=False)
-    assert (stage.last.kind, stage.last.key) == ("report", "who.knows.info")
-    stage.give_back(stage.last)
-    assert (stage.last.exchange, stage.last.key) == ("hub.retry.1s", names.UNKNOWN_QUEUE)
-    assert stage.acked == []

@@ -17,7 +17,7 @@ from router import names
 from router.amqp.reader import Confirm, Content
 from router.core.clients import Client, Ordering
 from router.core.decisions import Rules
-from router.core.delivery import Delivery, Role
+from router.core.delivery import Delivery, Place, Role, Unreported, Untold
 from router.core.outcomes import Outcome, OutputKind
 from router.core.outputs import Output
 from router.session.flow import TURN_SECONDS
@@ -40,6 +40,7 @@ class Input:
         self.name, self.kind, self.pipeline = name, kind, pipeline
         self.deliveries = 0
         self.done = False
+        self.unreported: Unreported | None = None
         self.tag = 0
         self.channel = 0
         self.publishes: list[Publish] = []
@@ -65,7 +66,7 @@ class Books(RuleBasedStateMachine):
         )
         self.inputs: dict[str, Input] = {}
         self.state: dict[tuple[int, int], str] = {}
-        self.seen_publishes = self.seen_acks = self.seen_trials = 0
+        self.seen_publishes = self.seen_acks = self.seen_trials = self.seen_settlements = 0
         self.orphans: list[Output] = []
         """Trials whose pipeline lost its channels meanwhile: they go on, on a connection of their own."""
         self.made = 0
@@ -222,14 +223,17 @@ class Books(RuleBasedStateMachine):
     def suspect(self, queue: str) -> None:
         self.stage.breaker.open.add(queue)
 
+    @rule(is_running=st.booleans())
+    def the_info_inboxes_stop_or_start(self, is_running: bool) -> None:
+        """One that runs nacks only when it is full."""
+        self.stage.not_running = set() if is_running else {SAMU.inbox("info"), NEW.inbox("info")}
+
     @precondition(lambda self: self.open_trials())
     @rule(outcome=st.sampled_from(Outcome))
     def end_the_trial(self, outcome: Outcome) -> None:
         found, output = self.open_trials()[-1]
         found.trials = [(one, outcome.name if one is output else state) for one, state in found.trials]
-        self.stage.breaker.probed(output.queue, outcome)
-        self.stage.finish(output, outcome)
-        self.stage.proceed()
+        self.stage.end_probe(output, outcome)
         self.look()
 
     @precondition(lambda self: self.orphans)
@@ -238,9 +242,7 @@ class Books(RuleBasedStateMachine):
         """Its input was given back to the broker: whatever became of it settles and publishes nothing."""
         output = self.orphans.pop()
         published, settled = len(self.stage.published), len(self.stage.settlements)
-        self.stage.breaker.probed(output.queue, outcome)
-        self.stage.finish(output, outcome)
-        self.stage.proceed()
+        self.stage.end_probe(output, outcome)
         self.look()
         assert (len(self.stage.published), len(self.stage.settlements)) == (published, settled)
 
@@ -256,8 +258,11 @@ class Books(RuleBasedStateMachine):
             self.state[one.channel, one.number] = OPEN
             self.input_of(one.body if one.kind != "report" else one.about.encode()).publishes.append(one)
         for output in self.stage.probes[self.seen_trials :]:
-            self.inputs[self.name_of(output)].trials.append((output, OPEN))
+            self.inputs[self.name_of(output.delivery)].trials.append((output, OPEN))
         self.seen_publishes, self.seen_trials = len(self.stage.published), len(self.stage.probes)
+        for delivery, _ in self.stage.settlements[self.seen_settlements :]:
+            self.inputs[self.name_of(delivery)].unreported = delivery.unreported
+        self.seen_settlements = len(self.stage.settlements)
         requeued = [one for one in self.inputs.values() if (one.channel, one.tag) in self.stage.requeued]
         self.stage.requeued.clear()
         contents = []
@@ -282,9 +287,7 @@ class Books(RuleBasedStateMachine):
             for pipeline in self.stage.pipelines:
                 self.lose(pipeline)
 
-    def name_of(self, output: Output) -> str:
-        """Of the input that a trial comes from; a report's body names it last."""
-        delivery = output.delivery
+    def name_of(self, delivery: Delivery) -> str:
         here = next(each for each in self.stage.pipelines if each.inputs is delivery.ledger)
         place = (here.consume_number, delivery.tag)
         return next(name for name, found in self.inputs.items() if (found.channel, found.tag) == place)
@@ -302,15 +305,11 @@ class Books(RuleBasedStateMachine):
         assert OPEN not in [state for _, state in states] + trials, story
         assert RETURNED not in [state for _, state in states], story  # its confirm has not come yet
         stored = {kind for kind, state in states if state == STORED}
-        if any(kind == "park" for kind, _ in states):
-            # Kept nowhere, it goes by a report that is stored, or is retried; never by one that has no inbox.
-            assert stored or "CONFIRMED" in trials, story
         if not stored and "CONFIRMED" not in trials:
-            # Only a report with no inbox to go to is let go: the last word was a report, and it was returned.
-            assert [*states, *(("report", state.lower()) for state in trials)][-1] in (
-                ("report", "returned and closed"),
-                ("report", "returned"),
-            ), story
+            # Only a report that nobody can get is let go, and it is recorded with what the broker said.
+            said = {state for kind, state in states if kind == "report"} | {state.lower() for state in trials}
+            proofs = {Untold.INBOX_FULL: {NACKED}, Untold.NO_INBOX: {"returned and closed", RETURNED}}
+            assert found.unreported is not None and said & proofs[found.unreported.why], story
         for at, (kind, state) in enumerate(states):
             if kind != "report" and state in ("returned and closed", NACKED):
                 assert len(states) > at + 1 or trials, story  # something took its place
@@ -326,19 +325,16 @@ class Books(RuleBasedStateMachine):
     @invariant()
     def bytes_are_counted(self) -> None:
         shared, pipelines = self.stage.shared, self.stage.pipelines
-        in_line = [one for pipeline in pipelines for one in (*waiting_in_line(pipeline), *pipeline.waiting.ready)]
+        in_line = [one for pipeline in pipelines for one in waiting_in_line(pipeline)]
         undecided = [one for pipeline in pipelines for one in pipeline.inputs.pending] + in_line
         assert shared.sizes.pending_bytes == sum(len(one.body) for one in undecided)
-        decided = {id(one): one for pipeline in pipelines for one in pipeline.inputs._waiting if not one.settled}
-        for one in in_line:
-            decided.pop(id(one))
-        reports = [
-            one
-            for pipeline in pipelines
-            for one in pipeline.outputs.older_than(float("inf"))
-            if one.kind in (OutputKind.REPORT, OutputKind.PARKED_REPORT)
-        ]
-        assert shared.sizes.unsettled_bytes == sum(len(one.body) for one in (*decided.values(), *reports))
+        taken = [one for pipeline in pipelines for one in pipeline.inputs._taken]
+        decided = [one for one in taken if one.place is not Place.SETTLED and one not in in_line]
+        open_outputs = [one for pipeline in pipelines for one in pipeline.outputs.older_than(float("inf"))]
+        reports = [one for one in open_outputs if one.kind in (OutputKind.REPORT, OutputKind.NOTICE)]
+        least_bytes = sum(len(one.body) for one in (*decided, *reports))
+        # A report that has failed counts until its input moves on.
+        assert least_bytes <= shared.sizes.unsettled_bytes <= least_bytes + 2_000 * len(decided)
         assert shared.sizes.unsettled_bytes <= 20_000 + 20 * 2_000
 
     @invariant()
@@ -365,9 +361,7 @@ class Books(RuleBasedStateMachine):
             self.look()
             for found, output in self.open_trials():
                 found.trials = [(one, "CONFIRMED" if one is output else state) for one, state in found.trials]
-                self.stage.breaker.probed(output.queue, Outcome.CONFIRMED)
-                self.stage.finish(output, Outcome.CONFIRMED)
-                self.stage.proceed()
+                self.stage.end_probe(output, Outcome.CONFIRMED)
             self.stage.now += 10.0
             self.stage.try_held()
             self.stage.resume()
@@ -397,6 +391,7 @@ class StrictBooks(Books):
                 found.tag
                 for one in self.stage.published
                 if one.channel == pipeline.outputs.channel and one.kind != "retry"
+                if names.HEADER_NOT_FINAL not in one.headers  # its message is parked, so the next one may go
                 for found in [self.input_of(one.body if one.kind != "report" else one.about.encode())]
                 if found.channel == pipeline.consume_number and found.kind not in ("unknown", ENDED)
             ]
@@ -414,9 +409,10 @@ class ChangingBooks(Books):
 
 
 def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
-    """Followers, and heads that wait for another attempt."""
+    """Followers, heads that wait for another attempt, and those whose turn it is."""
     lines = pipeline.waiting.sequences.values()
-    return [one for line in lines for one in (*line.followers, *([line.head] if line.held else []))]
+    waiting = [one for line in lines for one in list(line.messages)[0 if line.again_at is not None else 1 :]]
+    return [*waiting, *pipeline.waiting.ready]
 
 
 TestBooks = Books.TestCase

@@ -7,8 +7,8 @@ from router import names
 from router.amqp.reader import Confirm
 from router.core.clients import Client, Ordering
 from router.core.decisions import Rules
-from router.core.delivery import AGAIN_SECONDS, HELD_MAX_SECONDS
 from router.core.outcomes import Outcome
+from router.core.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
 from tests.unit.router.core.making import FLAT, SAMU, SAMU2, SDIS, EasyPack, body, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
@@ -90,8 +90,7 @@ def test_after_a_half_open_probe_the_followers_go_out(stage: Stage) -> None:
     """Its confirm comes by another connection: nothing else may happen in the queue for a long time."""
     stage.breaker.open.add(SDIS.inboxes[0])
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
-    stage.breaker.probed(SDIS.inboxes[0], Outcome.CONFIRMED)
-    stage.finish(stage.probes[0], Outcome.CONFIRMED)
+    stage.end_probe(stage.probes[0], Outcome.CONFIRMED)
     assert identifiers(stage.published) == ["b"]
 
 
@@ -148,7 +147,8 @@ def test_those_held_leave_half_of_the_prefetch_to_the_others(stage: Stage) -> No
     assert stage.acked_tags()[-1] == 9
 
 
-def test_a_refusal_whose_report_finds_no_room_holds_too(stage: Stage) -> None:
+def test_a_refusal_whose_report_the_broker_fails_holds_too(stage: Stage) -> None:
+    stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("b"))
     nack(stage)
     wait(stage, AGAIN_SECONDS)
@@ -265,7 +265,7 @@ def test_who_waits_in_line_goes_first_when_its_client_comes_into_relaxed_order(s
     relax(stage)
     stage.deliver(stage.pipelines[0], message("d"))
     assert story(stage) == ["forward a", "forward b", "forward c", "forward d"]
-    assert len(stage.pipelines[0].order.sequences) == 0 and stage.shared.sizes.pending_bytes == 0
+    assert len(stage.pipelines[0].waiting.sequences) == 0 and stage.shared.sizes.pending_bytes == 0
     stage.confirm(1, stored=False)
     assert stage.last.kind == "retry", "from now on what fails leaves its place"
     stage.confirm_all()
@@ -328,6 +328,7 @@ def test_a_client_that_comes_into_strict_order_has_it_from_its_next_message_on(s
 
 def test_nobody_is_parked_behind_a_head_that_could_not_be(stage: Stage) -> None:
     """Nothing took it, and its recipient takes it again before parking has room: they are delivered, all of them."""
+    stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):
         nack(stage)

@@ -8,7 +8,8 @@ from msgspec import structs
 from router import names
 from router.core.clients import Client, Naming, Ordering
 from router.core.decisions import Rules
-from router.core.delivery import AGAIN_SECONDS, HELD_MAX_SECONDS, Role
+from router.core.delivery import Role
+from router.core.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
 from router.session.flow import TURN_SECONDS
 from tests.unit.router.core.making import CLIENTS, SDIS, EasyPack, body, rules
 from tests.unit.router.session.stage import Stage, identifiers, message

@@ -1,6 +1,7 @@
 """What a session makes of its flow's requests, without a connection. (The rest is for the tests on a broker.)"""
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from types import SimpleNamespace
 from typing import Any
@@ -12,8 +13,10 @@ from router import names
 from router.broker.queue_consumers import read_nothing
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.crash_marks import CrashMarks
-from router.core.delivery import Role
+from router.core.delivery import Place, Role
+from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Scope
+from router.core.poison import DEAD_LETTERS_LATER_SECONDS
 from router.errors import BrokerError
 from router.session import vhost
 from router.session.channels import Channels
@@ -244,7 +247,9 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
 
         consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
-        pipeline = stage.flow.pipelines[QUEUE] = Pipeline(Source(QUEUE, Role.SHARD), stage.shared, 16)
+        pipeline = stage.flow.pipelines[QUEUE] = Pipeline(
+            Source(QUEUE, Role.SHARD), stage.shared, 16, DuplicateWindow(), False
+        )
         scope.spawn(channels.open(pipeline))
         await soon(lambda: order == ["asked"])
         leaving = scope.spawn(channels.leave(pipeline))
@@ -252,6 +257,22 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
         answer.set()
         await leaving
         assert order == ["asked", "answered", "closed"] and stage.flow.pipelines == {}
+
+    run(play)
+
+
+def test_dead_letters_are_subscribed_to_only_after_the_worker_has_survived_its_dispatch_queues() -> None:
+    async def play(scope: ConnectionScope) -> None:
+        stage, consuming, both = Stage(), Slow(1), (names.DEAD_INBOX, QUEUE)
+        sources = [Source(names.DEAD_INBOX, Role.DEAD_INBOX), Source(QUEUE, Role.SHARD)]
+        queues = Queues(sources, Assignment("me", {"me"}, (both,), "v"), read_nothing, 256)
+        queues.assignment.begin(time.monotonic())
+        channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
+        following = scope.spawn(queues.follow(scope, stage.flow, channels))
+        await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS / 2)
+        assert consuming.subscribed in ([], [QUEUE])
+        await following
+        assert consuming.subscribed == [QUEUE, names.DEAD_INBOX]
 
     run(play)
 
@@ -279,13 +300,13 @@ def test_a_configured_prefetch_of_one_is_not_a_poison_for_ever() -> None:
 
 def test_messages_held_in_strict_order_put_a_hand_over_off_for_a_minute() -> None:
     pipeline, held = Stage().pipeline(), delivery(b"{}")
-    pipeline.inputs.add(held)
+    pipeline.inputs.arrive(held)
     assert may_hand_over(pipeline, 100.0)
-    pipeline.inputs.hold(held)
+    pipeline.inputs.move(held, Place.HELD)
     assert [may_hand_over(pipeline, now) for now in (100.0, 159.9, 160.0)] == [False, False, True]
-    pipeline.inputs.release(held)
+    pipeline.inputs.move(held, Place.UNSETTLED)
     assert may_hand_over(pipeline, 160.0)
-    pipeline.inputs.hold(held)
+    pipeline.inputs.move(held, Place.HELD)
     assert not may_hand_over(pipeline, 170.0), "the minute counts from the next time"
 
 
@@ -300,7 +321,7 @@ def session(status: Callable[[bool, str], None], assignment: Assignment, read: A
         assignment,
         read,
         Settings("me", 256, 30.0, 1000, 1000, 1000),
-        None,  # type: ignore[arg-type]
+        Stage(),
         CrashMarks(),
         status,
         lambda: None,
@@ -368,8 +389,8 @@ def test_a_queue_that_is_full_of_held_messages_is_told() -> None:
     for count in (2, 1):
         pipeline = stage.pipeline(prefetch=2)
         for _ in range(count):
-            pipeline.inputs.add(one := delivery(b"", "a.out.message"))
-            pipeline.inputs.hold(one)
+            pipeline.inputs.arrive(delivery(b"", "a.out.message"))
+            pipeline.inputs.move(pipeline.inputs.take(), Place.HELD)
     made._connections = stage.connections
     assert (made.gauges()["held_messages"], made.gauges()["stalled_queues"]) == (3, 1)
 

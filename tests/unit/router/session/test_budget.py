@@ -1,0 +1,149 @@
+"""Each client pays for what the hub publishes because of it. Beyond its budget it is refused, and nobody else is."""
+
+import pytest
+from msgspec.structs import replace
+
+from router import names
+from router.core import decide as decide_module
+from router.core.budget import BUSY_SECONDS, BUSY_SHARE, LEAST_BYTES, REFILL_SECONDS, SLOW_SECONDS
+from router.core.clients import BUDGET_BYTES
+from router.core.delivery import Role, Untold
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, error, published_by, rules, when
+from tests.unit.router.session.stage import Stage, message
+
+
+def with_budget(messages: int, stage: Stage | None = None) -> Stage:
+    """Return a stage on which SAMU can pay for so many small messages."""
+    stage = stage or Stage()
+    stage.replace_rules(rules(EasyPack(), (replace(SAMU, budget_bytes=messages * LEAST_BYTES), SAMU2, SDIS)))
+    if not stage.pipelines:
+        stage.pipeline()
+    return stage
+
+
+def passes(stage: Stage, count: int = 50) -> int:
+    """Send so many small messages, and return how many were forwarded."""
+    before = len(stage.published)
+    stage.deliver(stage.pipelines[0], *(message(f"{before}-{at}") for at in range(count)))
+    stage.confirm_all()
+    return stage.kinds[before:].count("forward")
+
+
+def test_a_client_beyond_its_budget_is_refused_unchecked_and_its_neighbour_is_served(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    stage = with_budget(10)
+    assert passes(stage, 10) == 10
+    with monkeypatch.context() as patched:
+        patched.setattr(decide_module, "read_json", lambda *_: pytest.fail("checked"))
+        stage.deliver(stage.pipelines[0], message("more"))
+    assert (stage.last.key, stage.last.code, stage.last.about) == (SAMU.inbox("info"), 501, f"{SAMU.id}_more")
+    assert "has spent its budget (40960 bytes a day)" in stage.last.error["errorCause"]
+    stage.deliver(stage.pipelines[0], body(SAMU2, SDIS), key=SAMU2.publish_keys[0])
+    assert stage.last.kind == "forward"
+
+
+def test_a_budget_comes_back_evenly_whatever_is_refused_meanwhile_and_never_above_itself() -> None:
+    stage = with_budget(10)
+    assert passes(stage) == 10
+    for _ in range(3):
+        stage.now += REFILL_SECONDS * 0.101
+        assert passes(stage) == 1
+    stage.now += 7 * REFILL_SECONDS
+    assert passes(stage) == 10
+
+
+def decided(stage: Stage, count: int) -> list[str]:
+    """Send so many messages at once, and return the kinds of their outputs."""
+    before = len(stage.published)
+    stage.deliver(stage.pipelines[0], *(message(f"{before}-{at}") for at in range(count)))
+    while stage.flow.must_read:
+        stage.resume()
+    stage.confirm_all()
+    return stage.kinds[before:]
+
+
+@pytest.mark.parametrize("budgets", (1, 3))
+def test_a_client_whose_messages_are_slow_to_check_is_refused_for_some_seconds(budgets: int) -> None:
+    stage = with_budget(budgets * BUDGET_BYTES // LEAST_BYTES, Stage(decision_seconds=BUSY_SECONDS * 0.35))
+    assert decided(stage, 3 * budgets + 1) == ["forward"] * 3 * budgets + ["report"]
+    assert stage.last.code == 501 and "take longer to check than its budget" in stage.last.error["errorCause"]
+    stage.deliver(stage.pipelines[0], body(SAMU2, SDIS), key=SAMU2.publish_keys[0])
+    assert stage.last.kind == "forward"
+    stage.now += 2 * budgets * BUSY_SECONDS / BUSY_SHARE
+    assert decided(stage, 3 * budgets + 1) == ["forward"] * 3 * budgets + ["report"]
+
+
+@pytest.mark.parametrize(("seconds", "without_processor"), [(0.9 * SLOW_SECONDS, False), (0.01, True)])
+def test_quick_decisions_and_the_wait_for_a_processor_cost_no_time(seconds: float, without_processor: bool) -> None:
+    stage = with_budget(2000, Stage(decision_seconds=seconds, without_processor=without_processor))
+    assert set(decided(stage, 1000)) == {"forward"}
+
+
+def test_a_higher_budget_counts_at_once() -> None:
+    stage = with_budget(10)
+    assert passes(stage) == 10 and passes(with_budget(15, stage)) == 5
+
+
+def test_a_large_message_costs_its_size_and_needs_all_of_it() -> None:
+    stage, large = with_budget(10), message("x" * 5 * LEAST_BYTES)
+    stage.deliver(stage.pipelines[0], large, large)
+    assert stage.kinds == ["forward", "report"] and passes(stage) == 4
+
+
+def test_invalid_messages_spend_the_budget() -> None:
+    stage = with_budget(10)
+    stage.deliver(stage.pipelines[0], *[b"x"] * 7)
+    stage.confirm_all()
+    assert passes(stage) == 3
+
+
+def test_an_acknowledgement_costs_only_its_size() -> None:
+    """Or a flood would spend the budget of the recipient that acknowledges it."""
+    stage, ack = with_budget(10), message("a", distributionKind="Ack")
+    stage.deliver(stage.pipelines[0], *[ack] * 20, key=SAMU.publish_keys[1])
+    assert stage.kinds == ["forward"] * 20
+
+
+def test_retries_and_parked_copies_spend_the_budget() -> None:
+    stage, large = with_budget(40), message("x" * 2 * LEAST_BYTES)
+    stage.consumed([stage.from_hub(stage.pipelines[0], large, headers={names.HEADER_ATTEMPT: 2})])
+    stage.confirm(1, stored=False)
+    stage.confirm(2, stored=False)
+    assert stage.kinds == ["forward", "retry", "park"]
+    assert passes(stage) == 40 - -(-6 * len(large) // LEAST_BYTES)
+
+
+def test_what_was_under_way_when_the_budget_ended_leaves_no_debt() -> None:
+    stage = with_budget(10)
+    stage.deliver(stage.pipelines[0], message("x" * 9 * LEAST_BYTES))
+    stage.confirm(1, stored=False)
+    stage.confirm(2, stored=False)
+    assert passes(stage) == 0
+    stage.now += REFILL_SECONDS * 0.101
+    assert passes(stage) == 1
+
+
+@pytest.mark.parametrize("origin, kind", ((names.ORIGIN_CLIENT, "report"), (names.ORIGIN_REPLAY, "forward")))
+def test_beyond_the_budget_a_retry_is_refused_and_an_operators_replay_passes(origin: str, kind: str) -> None:
+    stage = with_budget(1)
+    passes(stage)
+    stage.consumed([stage.from_hub(stage.pipelines[0], message("a"), headers={names.HEADER_ORIGIN: origin})])
+    assert stage.last.kind == kind
+
+
+def test_refused_error_reports_are_parked_only_within_the_budget() -> None:
+    stage, late = with_budget(10), message("r", distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
+    stage.deliver(stage.pipelines[0], *[late] * 100, key=SAMU.publish_keys[2])
+    stage.confirm_all()
+    assert 0 < sum(len(publish.body) for publish in stage.published) <= 10 * LEAST_BYTES / 4
+    assert stage.unreported == [(SAMU.id, Untold.NOBODY)] * (100 - len(stage.published))
+
+
+def test_a_recipient_that_rejects_messages_does_not_spend_their_senders_budget() -> None:
+    stage = with_budget(10)
+    assert passes(stage, 1) == 1
+    dead = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
+    stage.deliver(dead, *[message("a")] * 20, exchange=names.DEAD_INBOX, headers=published_by())
+    stage.confirm_all()
+    assert {publish.code for publish in stage.published[1:]} == {500} and passes(stage) == 9

@@ -1,0 +1,170 @@
+"""A report is sent, tried again if the broker failed, or recorded if its client does not listen. It never waits for
+room."""
+
+from collections.abc import Callable
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from router import names
+from router.core.clients import Ordering
+from router.core.delivery import Role, Untold
+from router.core.outcomes import Outcome
+from router.core.overdue import Overdue, Reason
+from router.core.waiting import AGAIN_SECONDS, NOTICE_MAX_SECONDS
+from router.session.pipeline import Pipeline
+from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, error, rules, when
+from tests.unit.router.session.stage import Stage, message
+
+INFO = SAMU.inbox("info")
+HEADERS = {names.HEADER_CLIENT: SAMU.id}
+
+
+def refused(stage: Stage) -> Pipeline:
+    stage.deliver(pipeline := stage.pipeline(), message("a", dateTimeExpires=when(-1)))
+    return pipeline
+
+
+def parked(stage: Stage, is_stored: bool = True) -> Pipeline:
+    stage.deliver(pipeline := stage.pipeline(), message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    stage.confirm(1, stored=is_stored)
+    return pipeline
+
+
+def not_parked(stage: Stage) -> Pipeline:
+    return parked(stage, is_stored=False)
+
+
+def dead(stage: Stage) -> Pipeline:
+    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
+    stage.deliver(pipeline, message("a"), key=SDIS.inboxes[0], exchange=names.DEAD_INBOX, headers=HEADERS)
+    return pipeline
+
+
+def ended(stage: Stage) -> Pipeline:
+    pipeline = stage.pipeline(role=Role.DEAD_PARKED, queue=names.DEAD_PARKED)
+    stage.deliver(pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers=HEADERS)
+    return pipeline
+
+
+def overdue(stage: Stage) -> Pipeline:
+    pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
+    request = msgspec.json.encode(Overdue(f"{SAMU.id}_a", SAMU.id, SDIS.id, Reason.TAKEN))
+    stage.deliver(pipeline, request, key="", exchange=names.OVERDUE, headers=HEADERS)
+    return pipeline
+
+
+FINAL, NOTICES = (refused, dead, ended), (parked, overdue)
+Begin = Callable[[Stage], Pipeline]
+
+
+def nack_last(stage: Stage) -> None:
+    stage.confirm(stage.last.number, stored=False)
+
+
+@pytest.mark.parametrize("begin", (*FINAL, *NOTICES, not_parked))
+def test_a_report_to_a_full_inbox_is_recorded_and_its_input_settled(begin: Begin) -> None:
+    begin(stage := Stage())
+    published = len(stage.published)
+    assert (stage.last.key, stage.acked) == (INFO, [])
+    nack_last(stage)
+    assert stage.unreported == [(SAMU.id, Untold.INBOX_FULL)] and stage.acked_tags() == [1]
+    assert len(stage.published) == published and stage.shared.sizes.unsettled_bytes == 0
+
+
+@pytest.mark.parametrize("begin", (*FINAL, *NOTICES, not_parked))
+def test_a_report_to_a_client_that_reads_none_is_recorded_and_never_published(begin: Begin) -> None:
+    begin(stage := Stage(rules(EasyPack(), (replace(SAMU, reports=False), SDIS))))
+    assert stage.unreported == [(SAMU.id, Untold.READS_NO_REPORTS)] and stage.acked_tags() == [1]
+    assert "report" not in stage.kinds
+
+
+@pytest.mark.parametrize("begin", FINAL)
+@pytest.mark.parametrize("is_late", (False, True))
+def test_a_final_report_that_the_broker_fails_sends_its_input_to_a_retry_queue(begin: Begin, is_late: bool) -> None:
+    """A nack that is late, or whose inbox counts no message, is not that of a full inbox."""
+    begin(stage := Stage())
+    if is_late:
+        stage.now += 15.0
+    else:
+        stage.not_running.add(INFO)
+    nack_last(stage)
+    assert (stage.last.exchange, stage.acked) == ("hub.retry.1s", [])
+    stage.confirm_all()
+    assert stage.acked_tags() == [1] and stage.unreported == []
+
+
+def test_an_input_whose_report_keeps_failing_repeats_the_longest_delay_and_is_never_parked(stage: Stage) -> None:
+    stage.not_running.add(INFO)
+    late = message("a", dateTimeExpires=when(-1))
+    stage.consumed([stage.from_hub(stage.pipelines[0], late, headers={names.HEADER_ATTEMPT: 7})])
+    nack_last(stage)
+    assert (stage.last.exchange, stage.last.headers[names.HEADER_ATTEMPT]) == ("hub.retry.60s", 8)
+    nack_last(stage)
+    assert stage.kinds == ["report", "retry"] and stage.pipelines[0].inputs.held == 1 and stage.acked == []
+
+
+@pytest.mark.parametrize("begin", NOTICES)
+def test_a_notice_that_the_broker_fails_is_sent_again_each_second_and_enters_no_queue(begin: Begin) -> None:
+    begin(stage := Stage())
+    stage.not_running.add(INFO)
+    before = stage.kinds
+    for _ in range(100):
+        nack_last(stage)
+        stage.now += AGAIN_SECONDS
+        stage.try_held()
+    assert stage.kinds == [*before, *["report"] * 100] and stage.last.possible_duplicate and stage.acked == []
+    stage.confirm_all()
+    assert stage.acked_tags() == [1] and stage.unreported == []
+
+
+def test_a_notice_is_recorded_before_the_broker_would_end_its_channel() -> None:
+    parked(stage := Stage())
+    stage.not_running.add(INFO)
+    nack_last(stage)
+    stage.now += NOTICE_MAX_SECONDS
+    stage.try_held()
+    nack_last(stage)
+    assert stage.unreported == [(SAMU.id, Untold.INBOX_SILENT)] and stage.acked_tags() == [1]
+
+
+def test_held_notices_leave_half_of_the_prefetch_to_other_clients() -> None:
+    stage = Stage()
+    pipeline = stage.pipeline(prefetch=8)
+    stage.breaker.open.add(INFO)
+    stage.breaker.probing = True
+    stage.deliver(pipeline, *map(message, "abcdefgh"), redelivered=True, headers={"x-delivery-count": 8})
+    stage.confirm_all()
+    assert stage.kinds == ["park"] * 8 and pipeline.inputs.held == 4 and len(stage.acked_tags()) == 4
+
+
+def test_a_strict_clients_next_message_does_not_wait_for_the_notice_about_a_parked_one() -> None:
+    pipeline = parked(stage := Stage(rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS))))
+    stage.deliver(pipeline, message("b"))
+    stage.not_running.add(INFO)
+    nack_last(stage)
+    assert stage.kinds == ["park", "report", "forward"] and pipeline.inputs.held == 1
+
+
+def test_a_clients_own_report_to_a_full_inbox_is_recorded_in_its_readers_name(stage: Stage) -> None:
+    report = message("r", recipient=SAMU2, distributionKind="Error", content=[error()])
+    stage.deliver(stage.pipelines[0], report, key=SAMU.publish_keys[2])
+    nack_last(stage)
+    assert stage.unreported == [(SAMU2.id, Untold.INBOX_FULL)] and stage.kinds == ["forward"]
+    assert stage.acked_tags() == [1]
+
+
+def test_a_probe_that_a_full_inbox_nacks_is_recorded(stage: Stage) -> None:
+    stage.breaker.open.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
+    stage.end_probe(stage.probes[0], Outcome.NACKED)
+    assert stage.unreported == [(SAMU.id, Untold.INBOX_FULL)] and stage.acked_tags() == [1]
+
+
+def test_an_unknown_key_without_parking_or_inbox_is_recorded(stage: Stage) -> None:
+    pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
+    stage.deliver(pipeline, message("a"), key="who.knows")
+    stage.confirm(1, pipeline=pipeline, stored=False)
+    stage.give_back(stage.last)
+    assert stage.unreported == [("who.knows", Untold.NO_INBOX)] and stage.acked_tags(pipeline) == [1]
