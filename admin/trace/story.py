@@ -90,7 +90,6 @@ def describe(status: Status) -> Message:
     subject, last = status.subject, status.last
     since_last = (*status.events[status.events.index(last) :], status.answer or last)
     recorded = next((event for event in reversed(since_last) if event.unreported), None)
-    unchecked = {event.at for event in status.events if event.over_budget}  # an outcome has the time of its `received`
     return Message(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
@@ -107,7 +106,7 @@ def describe(status: Status) -> Message:
         message_id=subject.message_id,
         case_id=subject.case_id,
         about=subject.references,
-        stages=[stage_of(event, is_checked=event.at not in unchecked) for event in status.events],
+        stages=[stage_of(event) for event in status.events],
     )
 
 
@@ -160,11 +159,12 @@ _BECAME: Final = {
 }
 
 
-def stage_of(event: MessageEvent, *, is_checked: bool = True) -> Stage:
+def stage_of(event: MessageEvent) -> Stage:
     replica = f"{event.host}/worker-{event.worker}" if event.worker is not None else event.host
     if event.action == Action.RECEIVED:
-        what = _received(event) if is_checked or event.attempt else "received"
-        return Stage(at=event.at, what=what, queue=event.queue, replica=replica, detail=_received_how(event))
+        return Stage(
+            at=event.at, what=_received(event), queue=event.queue, replica=replica, detail=_received_how(event)
+        )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
     is_untold = event.action == Action.REFUSED and not event.queue
     return Stage(

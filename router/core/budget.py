@@ -1,13 +1,15 @@
 """What the hub may still publish because of each client (docs/delivery.md#budget).
 
 One worker reads all messages of a client in a vhost, so it counts alone. What a client has spent comes back evenly
-within a day.
+within a day. Bytes do not tell what a message costs to check, so the time of slow decisions is bounded too.
 """
 
 from typing import Final
 
+from msgspec import Struct
+
 from router import names
-from router.core.clients import Client
+from router.core.clients import BUDGET_BYTES, Client
 from router.core.decisions import NO_FACTS, Refuse
 from router.core.delivery import Delivery, Role
 from router.core.directory import Directory
@@ -20,6 +22,12 @@ REFILL_SECONDS: Final = 24 * 3600.0
 LEAST_BYTES: Final = 4096
 """What a message costs at least. An answer costs only its size, a fraction of that: so a flood of small messages spends
 its sender's budget, and not that of a recipient that acknowledges them."""
+SLOW_SECONDS: Final = 0.005
+"""Of CPU. A case takes a fiftieth of it, a message made to cost sixty times as much."""
+BUSY_SECONDS: Final = 4.0
+"""For so long a client's slow decisions may hold up its dispatch queue; longer in proportion with a larger budget."""
+BUSY_SHARE: Final = 0.25
+"""Of a worker's time: at this rate those seconds come back."""
 _TIMES: Final = dict.fromkeys(OutputKind, 1) | {OutputKind.PARK: 4, OutputKind.REPORT: 0, OutputKind.NOTICE: 0}
 """How often an output's bytes count. Parking is a quarter of an inbox, and all clients share it. A report goes to the
 client's own inbox."""
@@ -27,45 +35,71 @@ _FROM_CLIENTS: Final = (Role.SHARD, Role.UNKNOWN)
 _MESSAGE_INBOX: Final = f".{names.MESSAGE}"
 
 
+class _Account(Struct, gc=False):
+    """What a client has spent, as of `refilled_at` (monotonic seconds)."""
+
+    refilled_at: float
+    spent_bytes: float = 0.0
+    busy_seconds: float = 0.0
+
+
 class Budgets:
     """The clients of one vhost in one worker. It outlives connections."""
 
     def __init__(self) -> None:
-        self._spent: dict[str, list[float]] = {}
-        """By client: the bytes that it has spent, and when they were last refilled, in monotonic seconds."""
+        self._accounts: dict[str, _Account] = {}
+        self._deciding: _Account | None = None
+        """The account of the message that `refuse` saw last, if it let it pass."""
 
     def refuse(self, delivery: Delivery, directory: Directory) -> Refuse | None:
         """Refuse a client's message, unchecked, if less than its size is left. An operator's replay always passes."""
+        self._deciding = None
         owner = directory.owners.get(delivery.publish_key) if delivery.role in _FROM_CLIENTS else None
-        if owner is None or self._has(owner.client, len(delivery.body), delivery.received_at) or delivery.replayed:
+        if owner is None:
             return None
         client, body = owner.client, delivery.body
+        account = self._refilled(client, delivery.received_at)
+        if delivery.replayed:
+            return None
+        if account.spent_bytes + (len(body) if len(body) > LEAST_BYTES else LEAST_BYTES) > client.budget_bytes:
+            text = cause("over_budget", client=client.id, limit=client.budget_bytes)
+        elif account.busy_seconds and account.busy_seconds > BUSY_SECONDS * max(1, client.budget_bytes / BUDGET_BYTES):
+            text = cause("over_time", client=client.id)
+        else:
+            self._deciding = account
+            return None
         reference = scan_reference(body) if delivery.redelivered else reference_id(body)  # it may be poison
-        text = cause("over_budget", client=client.id, limit=client.budget_bytes)
         reported_to = None if is_error_report(body) else client
         return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, reported_to, client.id, NO_FACTS, is_over_budget=True)
 
-    def _has(self, client: Client, size_bytes: int, now: float) -> bool:
-        budget_bytes, account = client.budget_bytes, self._spent.get(client.id)
+    def _refilled(self, client: Client, now: float) -> _Account:
+        budget_bytes, account = client.budget_bytes, self._accounts.get(client.id)
         if account is None:
-            account = self._spent[client.id] = [0.0, now]
+            account = self._accounts[client.id] = _Account(now)
         # No debt: what was under way when the budget ended must not silence the client for hours.
-        spent_bytes = account[0] if account[0] < budget_bytes else budget_bytes
-        if now > account[1]:  # not for a message that was held: its time is that of its arrival
-            spent_bytes -= (now - account[1]) * budget_bytes / REFILL_SECONDS
-            account[1] = now
-        account[0] = spent_bytes if spent_bytes > 0.0 else 0.0
-        return account[0] + (size_bytes if size_bytes > LEAST_BYTES else LEAST_BYTES) <= budget_bytes
+        spent_bytes = account.spent_bytes if account.spent_bytes < budget_bytes else budget_bytes
+        if (seconds := now - account.refilled_at) > 0.0:  # not for a held message: its time is that of its arrival
+            spent_bytes -= seconds * budget_bytes / REFILL_SECONDS
+            account.refilled_at = now
+            if account.busy_seconds:
+                account.busy_seconds = max(0.0, account.busy_seconds - seconds * BUSY_SHARE)
+        account.spent_bytes = spent_bytes if spent_bytes > 0.0 else 0.0
+        return account
 
     def charge(self, output: Output) -> None:
         """Charge a publish to the client whose message caused it."""
-        if (account := self._spent.get(output.delivery.decision.client_id)) is not None:
+        if (account := self._accounts.get(output.delivery.decision.client_id)) is not None:
             size_bytes = len(output.body)
             is_small_message = size_bytes < LEAST_BYTES and output.queue.endswith(_MESSAGE_INBOX)
-            account[0] += LEAST_BYTES if is_small_message else size_bytes * _TIMES[output.kind]
+            account.spent_bytes += LEAST_BYTES if is_small_message else size_bytes * _TIMES[output.kind]
 
     def charge_refused(self, delivery: Delivery, refused: Refuse) -> None:
         """Charge a client's message that failed a check: checking it cost as much as delivering it."""
-        account = self._spent.get(refused.client_id)
+        account = self._accounts.get(refused.client_id)
         if account is not None and delivery.role in _FROM_CLIENTS and not refused.is_over_budget:
-            account[0] += max(len(delivery.body), LEAST_BYTES)
+            account.spent_bytes += max(len(delivery.body), LEAST_BYTES)
+
+    def charge_time(self, cpu_seconds: float) -> None:
+        """Charge the decision that was just made, if it was slow."""
+        if self._deciding is not None and cpu_seconds > SLOW_SECONDS:
+            self._deciding.busy_seconds += cpu_seconds

@@ -8,7 +8,7 @@ The checks of what the envelope says (sender, recipient, `distributionID`, expir
 
 import re
 from collections.abc import Callable, Sequence
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 import orjson
@@ -147,17 +147,20 @@ def slow_read(body: bytes) -> tuple[Envelope, float] | None:
     return (envelope, expires) if envelope.distributionKind in KIND_OF_DISTRIBUTION else None
 
 
+class _Identified(Struct):
+    distributionID: str
+
+
+_decode_id = msgspec.json.Decoder(_Identified).decode
+"""Builds no other value: a message beyond its client's budget must cost next to nothing, whatever it holds."""
+
+
 def reference_id(body: bytes) -> str:
     """Return the id to quote in an error report: from the parsed body, else from its bytes, else a placeholder."""
     try:
-        whole: Any = orjson.loads(body)
-    except ValueError:
-        whole = None
-    if isinstance(whole, dict):
-        found = whole.get("distributionID")
-        if isinstance(found, str) and found:
-            return cut(found)
-    return scan_reference(body)
+        return cut(_decode_id(body).distributionID) or scan_reference(body)
+    except (ValueError, RecursionError):  # msgspec's errors too
+        return scan_reference(body)
 
 
 def scan_reference(body: bytes) -> str:

@@ -123,6 +123,12 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "{client} has spent its budget ({limit} bytes a day): the message is not routed. Check that your software does"
         " not send in a loop, and call the operator.",
     ),
+    "over_time": (
+        "Les messages de {client} sont trop longs à vérifier pour son budget : celui-ci n'est pas routé. Renvoyez-le"
+        " dans quelques secondes, et espacez les gros messages.",
+        "The messages of {client} take longer to check than its budget allows: this one is not routed. Send it again in"
+        " a few seconds, and send large messages less often.",
+    ),
     "health_only": (
         "{use_case} est réservé aux acteurs de santé : à une autre force, envoyez {instead}.",
         "{use_case} is for health actors only: send {instead} to another force.",

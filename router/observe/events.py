@@ -182,7 +182,7 @@ class MessageEvent(Event):
     dead_in: str = ""
     """The inbox in which it expired or was rejected."""
     over_budget: bool = False
-    """It was refused because its client has spent its budget."""
+    """It was refused because its client has spent its budget. It has no `received` event."""
     unreported: str = ""
     """Why the error report about it, or the one that it is, was recorded instead of sent: a value of `Untold`."""
     unreported_to: str = ""

@@ -96,6 +96,8 @@ class Recorder:
         facts = delivery.decision.facts
         body = delivery.body
         delivery.body_sha256 = digest = sha256(body).hexdigest()
+        if type(delivery.decision) is Refuse and delivery.decision.is_over_budget:
+            return  # nothing was checked, and nothing bounds these messages: their refusal is their only line
         self._write(
             MessageEvent(
                 _utc(self._at_seconds),

@@ -186,7 +186,9 @@ class Flow:
                 is_costly = now - before >= COSTLY_SECONDS
                 if is_costly:
                     away, away_before = now - shared.processor(), away
-                    is_costly = now - before - (away - away_before) >= COSTLY_SECONDS
+                    cpu_seconds = now - before - (away - away_before)
+                    shared.budgets.charge_time(cpu_seconds)
+                    is_costly = cpu_seconds >= COSTLY_SECONDS
                 if is_costly or now >= ends_at:
                     self.must_read, may_decide = True, False
                     outbox.gathering = not first and now < self._batch_began_at + self._batch_seconds

@@ -238,6 +238,6 @@ def test_each_reason_for_not_telling_has_its_words_in_both_languages() -> None:
     assert [why for why in Untold if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
 
 
-def test_a_message_beyond_the_budget_is_not_called_checked() -> None:
-    received, refused = only(passed("a_1")[0], recorded("refused", 0, status_code=501, over_budget=True)).stages
-    assert received.what == "received" and "beyond its client's budget" in refused.detail
+def test_a_message_beyond_the_budget_has_its_refusal_as_its_only_stage() -> None:
+    (refused,) = only(recorded("refused", 0, status_code=501, over_budget=True)).stages
+    assert "beyond its client's budget" in refused.detail

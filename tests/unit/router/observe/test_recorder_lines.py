@@ -109,6 +109,7 @@ def test_a_refusal_for_the_budget_says_so_in_its_line_and_in_its_clients_counter
         recorder.know((SAMU,))
         taken = delivery(body())
         taken.decision = replace(REPORT, code=Code.UNROUTABLE_MESSAGE, is_over_budget=True)
+        recorder.received(taken, 1.0)
         recorder.settled(taken, 0.001)
 
     (line,), counts = routes_of(tmp_path, tell)
