@@ -90,6 +90,7 @@ services:
       - ./rabbitmq/rabbitmq-env.conf:/etc/rabbitmq/rabbitmq-env.conf:ro
       - ./rabbitmq/hubex_guard.escript:/etc/rabbitmq/hubex_guard.escript:ro
       - ./rabbitmq/hubex_consumers.erl:/etc/rabbitmq/hubex_consumers.erl:ro
+      - ./rabbitmq/hubex_pace.erl:/etc/rabbitmq/hubex_pace.erl:ro
       - ./rabbitmq/advanced.config:/etc/rabbitmq/advanced.config:ro
       - ./rabbitmq/enabled_plugins:/etc/rabbitmq/enabled_plugins:ro
       - ./rabbitmq/containers.conf:/etc/rabbitmq/conf.d/20-containers.conf:ro

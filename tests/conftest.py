@@ -27,6 +27,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--install", action="store_true", help="install what a test needs and the machine lacks")
     parser.addoption("--model-minutes", type=float, help="how long the model test tries new seeds")
     parser.addoption("--model-seed", type=int, help="the one seed that it tries instead")
+    parser.addoption("--flood-seconds", type=float, default=120.0, help="how long a client floods its neighbours")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -18,7 +18,7 @@ MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
 COMMON: Final = (
     "rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex_check.erl", "hubex_members.erl",
-    "hubex_consumers.erl", "hubex_guard.escript",
+    "hubex_consumers.erl", "hubex_pace.erl", "hubex_guard.escript",
 )  # fmt: skip
 
 PLUGINS: Final = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel", "rabbitmq_shovel_management")

@@ -279,8 +279,9 @@ Facts = fun(Closed) ->
     % 3.x has no such setting, and no AMQP 1.0 without a plugin.
     AcceptsAmqp10 = application:get_env(rabbit, session_max_per_connection, 0) =/= 0,
     Recent = maps:filter(fun(_, At) -> os:system_time(second) - At < 300 end, Closed),
-    LimitsConsumers = (catch rabbit_registry:lookup_module(channel_interceptor, hubex_consumers)) =:= {ok, hubex_consumers},
-    #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes()), limits_consumers => LimitsConsumers,
+    Intercepts = fun(Module) -> (catch rabbit_registry:lookup_module(channel_interceptor, Module)) =:= {ok, Module} end,
+    #{closed => Recent, accepts_amqp10 => AcceptsAmqp10, peers => lists:sort(nodes()),
+      limits_consumers => Intercepts(hubex_consumers), paces_floods => Intercepts(hubex_pace),
       has_check => erlang:module_loaded(hubex_check), lacks => persistent_term:get(hubex_members, null),
       revocations => persistent_term:get(hubex_revocations, null), pinned => persistent_term:get(hubex_pinned, [])}
 end.

@@ -2,4 +2,4 @@
 configMapGenerator:
   - name: rabbitmq
     files: [rabbitmq.conf, rabbitmq-env.conf, advanced.config, hubex_check.erl, hubex_guard.escript,
-            hubex_consumers.erl, hubex_members.erl, enabled_plugins, containers.conf]
+            hubex_consumers.erl, hubex_members.erl, hubex_pace.erl, enabled_plugins, containers.conf]

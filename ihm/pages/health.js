@@ -73,6 +73,7 @@ const REASONS = [
   [/^it has no guard, [^;]*$/, "il n'a pas de garde, un client peut donc arrêter le hub : installez les fichiers de deploy/rabbitmq et redémarrez-le"],
   [/^it accepts AMQP 1\.0: [^;]*$/, "il accepte AMQP 1.0 : installez deploy/rabbitmq/advanced.config et redémarrez-le"],
   [/^it has disconnected (\S+), which held too much of its memory or disk$/, "il a déconnecté $1, qui occupait trop de sa mémoire ou de son disque"],
+  [/^it does not slow floods: [^;]*$/, "il ne ralentit pas les envois en boucle : installez deploy/rabbitmq/hubex_pace.erl et redémarrez-le"],
   [/^it does not limit consumers: [^;]*$/, "il ne limite pas les consommateurs : installez deploy/rabbitmq/hubex_consumers.erl et redémarrez-le"],
   [/^on (\S+) it keeps (\d+) MiB of the broker's disk behind a message that is not acknowledged$/, "sur $1, elle garde $2 Mio du disque du broker derrière un message non acquitté"],
   [/^on (\S+) it keeps (\d+) MiB of the broker's disk behind a dead letter that has not left$/, "sur $1, elle garde $2 Mio du disque du broker derrière un message abandonné qui n'est pas sorti"],

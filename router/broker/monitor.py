@@ -65,6 +65,8 @@ class Guard(Struct, frozen=True):
     """Whether the node has started the balancer's check."""
     limits_consumers: bool = True
     """Whether the node runs deploy/rabbitmq/hubex_consumers.erl."""
+    paces_floods: bool = True
+    """The same for hubex_pace.erl."""
     lacks: dict[str, Lack] | None = None
     """By vhost. None from a single node, and from one that has not looked (deploy/rabbitmq/hubex_members.erl)."""
     revocations: Revocations | None = None

@@ -19,6 +19,7 @@ NO_GUARD: Final = (
 ACCEPTS_AMQP10: Final = "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
 NO_CHECK: Final = "it does not answer the balancer's check: install deploy/rabbitmq/hubex_check.erl and restart it"
 NO_CONSUMER_LIMIT: Final = "it does not limit consumers: install deploy/rabbitmq/hubex_consumers.erl and restart it"
+NO_PACE: Final = "it does not slow floods: install deploy/rabbitmq/hubex_pace.erl and restart it"
 
 Link = frozenset[str]
 
@@ -97,5 +98,7 @@ def _faults(node: Node, cluster: Sequence[Node]) -> Iterable[str]:
         yield ACCEPTS_AMQP10
     if not guard.limits_consumers:
         yield NO_CONSUMER_LIMIT
+    if not guard.paces_floods:
+        yield NO_PACE
     if len(cluster) > 1 and not guard.has_check:
         yield NO_CHECK

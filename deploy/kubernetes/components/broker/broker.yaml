@@ -112,6 +112,7 @@ spec:
             - {name: configuration, mountPath: /etc/rabbitmq/rabbitmq-env.conf, subPath: rabbitmq-env.conf}
             - {name: configuration, mountPath: /etc/rabbitmq/hubex_guard.escript, subPath: hubex_guard.escript}
             - {name: configuration, mountPath: /etc/rabbitmq/hubex_consumers.erl, subPath: hubex_consumers.erl}
+            - {name: configuration, mountPath: /etc/rabbitmq/hubex_pace.erl, subPath: hubex_pace.erl}
             - {name: configuration, mountPath: /etc/rabbitmq/advanced.config, subPath: advanced.config}
             - {name: configuration, mountPath: /etc/rabbitmq/hubex_check.erl, subPath: hubex_check.erl}
             - {name: configuration, mountPath: /etc/rabbitmq/hubex_members.erl, subPath: hubex_members.erl}

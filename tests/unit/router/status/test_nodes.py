@@ -7,7 +7,16 @@ import pytest
 
 from router.broker.monitor import GUARD, Application, Node
 from router.status.health import Health
-from router.status.nodes import CUT_SECONDS, NO_CHECK, NO_CONSUMER_LIMIT, NO_GUARD, UNREACHED, Nodes, pinned_parts
+from router.status.nodes import (
+    CUT_SECONDS,
+    NO_CHECK,
+    NO_CONSUMER_LIMIT,
+    NO_GUARD,
+    NO_PACE,
+    UNREACHED,
+    Nodes,
+    pinned_parts,
+)
 
 
 def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> Node:
@@ -72,6 +81,7 @@ def guarded(running: bool = True, **facts: Any) -> Node:
 
 def test_a_node_that_does_not_limit_consumers_is_named() -> None:
     assert said([guarded(limits_consumers=False)]) == [(Health.DEGRADED, NO_CONSUMER_LIMIT)]
+    assert said([guarded(paces_floods=False)]) == [(Health.DEGRADED, NO_PACE)]
 
 
 def test_health_names_the_pinned_logs_of_its_own_vhosts_on_running_nodes() -> None:
