@@ -181,8 +181,8 @@ METRICS: Final = (
     ),
     Metric(
         "hubex_guard_closed_seconds", _G, ("node", "client"),
-        "When the guard last disconnected a client that held too much memory or disk, seconds since 1970; for 5 minutes",
-        _SUPERVISOR,
+        "When the guard last disconnected a client that held too much memory or disk, seconds since 1970;"
+        " for 5 minutes", _SUPERVISOR,
     ),
     Metric(
         "hubex_stuck_dead_letters", _G, ("vhost",),
