@@ -93,7 +93,7 @@ def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output |
         return "its properties cannot be read"
     client_id = delivery.publisher
     if delivery.died_in_inbox:
-        queue = names.DEAD_INBOX  # it was parked because its report found no room, so only the report is retried
+        queue = names.DEAD_INBOX  # its recipient has had it, so only its report is due
     elif directory.owners.get(client_id) is None:
         return f"{client_id} is no client of the hub: `hubex clients add`, then replay"
     else:

@@ -1,6 +1,6 @@
 """Replay: publish a parked message to its client's dispatch queue again, so that the hub decides on it anew.
 
-The parked message is deleted only after its publish was confirmed (docs/delivery.md#dead-letters-and-parking). After a
+The parked message is deleted only after its publish was confirmed (docs/delivery.md#parking). After a
 crash in between there are two, and the replayed one is marked as a possible duplicate.
 """
 

@@ -82,6 +82,10 @@ STEPS: Final = (
                 "Read your three queues, with a prefetch limit of 100 to 300 and manual acknowledgement.",
             ),
             (
+                "Tant que votre file info est pleine, vous ne recevez aucun rapport d'erreur, même plus tard.",
+                "While your info queue is full you get no error report, not even later.",
+            ),
+            (
                 "basic.ack quand votre logiciel a enregistré le message, pas avant : jusque-là, le broker le redonne. "
                 "basic.reject sans requeue le renvoie à son expéditeur (500).",
                 "basic.ack when your software has stored the message, not before: until then the broker gives it "

@@ -56,6 +56,7 @@ INPUT_QUEUES = (
     "hub.dead.inbox",
     "hub.dead.shard",
     "hub.dead.parked",
+    "hub.overdue",
 )
 """Whatever the hub must settle: empty when it has."""
 MIB = 1024 * 1024
