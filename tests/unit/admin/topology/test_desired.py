@@ -129,7 +129,7 @@ def test_the_entrance_sends_what_it_does_not_know_to_the_unknown_queue(desired: 
 
 def test_only_what_never_changes_is_an_argument(desired: DesiredVhost) -> None:
     single = {queue.name for queue in desired.queues if queue.single_active}
-    assert single == {f"dispatch.{n:02d}" for n in range(8)} | set(names.DEAD_QUEUES)
+    assert single == {f"dispatch.{n:02d}" for n in range(8)} | {*names.DEAD_QUEUES, names.OVERDUE}
     for queue in queues_of(desired):
         assert set(queue.arguments) <= {"x-queue-type", "x-single-active-consumer"}
         assert queue.arguments["x-queue-type"] == "quorum"
@@ -187,7 +187,7 @@ def test_the_router_reads_what_it_consumes_and_writes_to_what_clients_cannot(des
     (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
     readable = {queue.name for queue in desired.queues if re.search(rights.read, queue.name)}
     shards = {f"dispatch.{n:02d}" for n in range(8)}
-    assert readable == {*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.PARKED, names.CASES}
+    assert readable == {*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE, names.PARKED, names.CASES}
     writable = {exchange.name for exchange in desired.exchanges if re.search(rights.write, exchange.name)}
     assert writable == {exchange.name for exchange in desired.exchanges} - {names.ENTRANCE}
     assert rights.configure == "^$"

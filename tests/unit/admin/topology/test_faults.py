@@ -14,7 +14,7 @@ LIMITS = {
     "unknown_max_bytes": 4 * MIB,
     "inbox_max_bytes": 300 * MIB,
 }
-ONE_VHOST = (4 * 100 + 3 * 10 + 4 * 5 + 20 + 4 + 1 + 16) * MIB
+ONE_VHOST = (4 * 100 + 3 * 10 + 4 * 5 + 20 + 4 + 16 + 1 + 16) * MIB
 DIRECTORY = 16 * MIB
 WHOLE = ONE_VHOST + DIRECTORY
 
@@ -44,9 +44,9 @@ def test_what_already_lies_in_them_counts_as_free() -> None:
 
 
 def test_one_full_inbox_fits_too_though_all_together_need_not() -> None:
-    config = config_in(**{**LIMITS, "inbox_max_bytes": 510 * MIB})
-    assert refusals(config, 1020 * MIB) == []
-    assert refusals(config, 1019 * MIB) == ["topology.inbox_max_bytes"]
+    config = config_in(**{**LIMITS, "inbox_max_bytes": 530 * MIB})
+    assert refusals(config, 1060 * MIB) == []
+    assert refusals(config, 1059 * MIB) == ["topology.inbox_max_bytes"]
 
 
 def test_a_budget_of_ones_own_wins_over_the_disk() -> None:

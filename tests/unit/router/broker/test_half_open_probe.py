@@ -54,7 +54,7 @@ class FakeLink:
 def output(name: str = "a") -> Output:
     given: Delivery = delivery(name.encode())
     halves = encode_halves(own("application/json"), b"", None)
-    return Output(OutputKind.HALF_OPEN_PROBE, given, "hub.inbox", "x.in.message", *halves, name.encode())
+    return Output(OutputKind.FORWARD, given, "hub.inbox", "x.in.message", *halves, name.encode())
 
 
 def confirm(number: int = 1, stored: bool = True) -> Confirm:
