@@ -9,7 +9,7 @@ from typing import Final
 
 from router import names
 from router.core.crash_marks import POISON_CRASHES, CrashMarks
-from router.core.delivery import Delivery
+from router.core.delivery import Delivery, Role
 
 ALONE_COUNT: Final = 3
 """From this delivery count on a message is decided alone, with a prefetch of 1."""
@@ -65,7 +65,10 @@ class Suspects:
         marks = self._marks
         delivery.crashes = marks.mark(self._seed, delivery.body)
         if delivery.delivery_count and not delivery.crashes and marks.has_seen_a_kill:
-            delivery.delivery_count = 0  # crashes on other messages raised it
+            # Crashes on other messages raised it. A dead letter keeps it: undecoded it gets the same report, and a
+            # row of poisonous ones would take all others to the delivery limit.
+            if delivery.role is not Role.DEAD_INBOX:
+                delivery.delivery_count = 0
 
 
 def _fingerprint(dead_letter: Delivery) -> int:

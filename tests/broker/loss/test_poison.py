@@ -11,6 +11,7 @@ from router.broker.management import Management
 from router.broker.queues import DEAD_LETTER_DELIVERY_LIMIT
 from router.core.clients import Client
 from router.core.crash_marks import POISON_CRASHES
+from router.core.poison import POISON_COUNT
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import A, B, Hub
 from tests.support.messages import Body, encoded, inner, message
@@ -112,5 +113,6 @@ def test_dead_letters_are_reported_after_a_long_run_of_crashes(make_hub: Callabl
     hub.start(ready=False, sabotage="poisoned")
     wait_until("each message is reported", is_over, 4 * PATIENCE_SECONDS)
     assert hub.admin.depth(names.UNREADABLE) == 0
-    assert count_crashes() >= CRASHES
+    # Dead letters that came so often are no longer decoded, which ends their run early.
+    assert count_crashes() >= (CRASHES if killers == "inputs" else POISON_COUNT)
     assert all(words[identifier] in cause for identifier, cause in causes.items()), causes

@@ -1,8 +1,11 @@
 """Messages that crashed workers are parked, and those that may have are decided on one at a time."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from router import names
+from router.core import dead_letters
 from router.core.crash_marks import MARKS_BYTES, CrashMarks, seed_of
 from router.core.delivery import Role
 from router.session.pipeline import Pipeline
@@ -134,6 +137,19 @@ def test_the_hubs_own_deliveries_of_a_dead_letter_mark_its_report(own: int) -> N
     dead_letter(stage, pipeline, own + 1)
     stage.confirm_all()
     assert stage.kinds == ["report"] and stage.last.possible_duplicate
+
+
+@pytest.mark.parametrize("own, is_decoded", ((7, True), (8, False)))
+def test_a_dead_letter_that_met_eight_crashes_on_others_is_reported_undecoded(
+    monkeypatch: pytest.MonkeyPatch, own: int, is_decoded: bool
+) -> None:
+    monkeypatch.setattr(dead_letters, "read_envelope", read := Mock(return_value=None))
+    stage = Stage()
+    stage.shared.marks.note_kill()
+    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
+    dead_letter(stage, pipeline, 2 * own)
+    dead_letter(stage, pipeline, 2 * own + 1)
+    assert stage.kinds == ["report"] and read.called is is_decoded
 
 
 def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
