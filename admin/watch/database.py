@@ -22,6 +22,7 @@ def open_database(file: Path, key: str, schema: str) -> sqlite3.Connection:
         database = sqlite3.connect(file, timeout=BUSY_SECONDS, isolation_level=None)
         database.execute("PRAGMA journal_mode = WAL")
         database.execute("PRAGMA synchronous = NORMAL")  # a power cut may cost the last rows, no more
+        database.execute("PRAGMA cache_size = -32768")  # KiB at most; ids are random, so a flood needs all pages
         database.executescript(schema)
     except (OSError, sqlite3.Error) as error:
         why = getattr(error, "strerror", None) or error

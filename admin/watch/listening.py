@@ -13,9 +13,13 @@ from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, Login, connected,
 from router.broker.backoff import Backoff
 from router.names import EVENTS
 from router.observe.events import MessageEvent, decode_events
+from router.observe.stream import BATCH_MAX_BYTES
 
 PREFETCH: Final = 16
 """Batches of up to 512 KiB each."""
+PAUSE_SHARE: Final = 0.05
+"""Storing blocks the event loop, and a notice needs some twenty turns of it. So in a flood the listener stores one full
+batch at a time, and then pauses for this share of the time that it took."""
 BLIND_SECONDS: Final = 60.0
 """Workers send a batch every 10 s at least. After so long without one, the figures are too old to be shown."""
 
@@ -87,13 +91,16 @@ class Listener:
         await channel.basic_consume(EVENTS, arrived.put, timeout=RPC_TIMEOUT_SECONDS)
         self._set_why("")
         while True:
-            found = [await arrived.get(), *(arrived.get_nowait() for _ in range(arrived.qsize()))]
-            messages = [message for message in found if message is not None]
-            if len(messages) < len(found):
-                return
+            messages, size_bytes = list[DeliveredMessage](), 0
+            while not messages or (size_bytes < BATCH_MAX_BYTES and not arrived.empty()):
+                if (message := await arrived.get()) is None:
+                    return
+                messages.append(message)
+                size_bytes += len(message.body)
             self.heard_at = time.monotonic()
             self._take([batch for batch in map(self._decode, messages) if batch is not None])
             await channel.basic_ack(messages[-1].delivery_tag or 0, multiple=True)
+            await asyncio.sleep(PAUSE_SHARE * (time.monotonic() - self.heard_at))
 
     def _decode(self, message: DeliveredMessage) -> Batch | None:
         try:

@@ -60,18 +60,14 @@ count(User, Bytes) ->
 %% when this process ends, however that happens. A channel that slept instead would collect 400 bodies in memory.
 hold(Channel, Bytes) ->
     Names = ets:match(channel_queue_exchange_metrics, {{Channel, {'$1', '_'}}, '_', '_'}),
-    Queues = [Queue || [Name] <- Names, {ok, Queue} <- [rabbit_amqqueue:lookup(Name)],
-                       rabbit_policy:name(Queue) =:= ?DISPATCH_POLICY],
-    has_backlog(Queues, Bytes) andalso begin
-        erlang:suspend_process(proplists:get_value(connection, ets:lookup_element(channel_created, Channel, 2))),
-        wait(Queues, Bytes)
-    end.
-
-wait(Queues, Bytes) ->
-    timer:sleep(?LOOK_MS),
-    has_backlog(Queues, Bytes) andalso wait(Queues, Bytes).
+    Leaders = [amqqueue:get_pid(Queue) || [Name] <- Names, {ok, Queue} <- [rabbit_amqqueue:lookup(Name)],
+                                          rabbit_policy:name(Queue) =:= ?DISPATCH_POLICY],
+    % Before the first look: a queue that is flooded answers late.
+    erlang:suspend_process(proplists:get_value(connection, ets:lookup_element(channel_created, Channel, 2))),
+    wait(Leaders, Bytes).
 
 %% While no worker reads a queue, waiting would not shorten it.
-has_backlog(Queues, Bytes) ->
-    [] =/= [Queue || Queue <- Queues, {ok, Ready, Workers} <- [rabbit_quorum_queue:stat(Queue)],
-                     Workers > 0, Ready * Bytes > ?BACKLOG_BYTES].
+wait(Leaders, Bytes) ->
+    Behind = [Leader || Leader <- Leaders, {ok, Ready, Workers} <- [rabbit_fifo_client:stat(Leader, ?STEP_MS)],
+                        Workers > 0, Ready * Bytes > ?BACKLOG_BYTES],
+    Behind =/= [] andalso begin timer:sleep(?LOOK_MS), wait(Behind, Bytes) end.

@@ -37,6 +37,7 @@ class _Batch(Struct, gc=False):
     number: int
     body: bytes
     events: int
+    complete_until: float
 
 
 class Progress:
@@ -73,7 +74,9 @@ class EventStream:
         self.progress = Progress()
         self._write: Write | None = None
         self._lines: deque[bytes] = deque()
-        self._buffered_bytes = 0
+        self._buffered_bytes = self._offered = 0
+        self._marks: deque[tuple[int, float]] = deque()
+        """For each offer that still waits: how many lines were offered up to its end, and up to when these complete."""
         self._number = 0
         self._has_gap = False
         self._batch: _Batch | None = None
@@ -88,8 +91,8 @@ class EventStream:
 
     @property
     def complete_until(self) -> float:
-        """The time up to which the batch that is being sent completes the events; 0 if more wait behind it."""
-        return 0.0 if self._lines else self.progress.complete_until
+        """The time up to which the batch that is being sent completes the events; 0 if that is not known."""
+        return self._batch.complete_until if self._batch and self._lines else self.progress.complete_until
 
     def opened(self, write: Write) -> None:
         """Go on with a new channel in confirm mode."""
@@ -103,12 +106,16 @@ class EventStream:
         """Queue log lines. Never blocks."""
         self._lines += lines
         self._buffered_bytes += sum(map(len, lines))
+        if lines:
+            self._offered += len(lines)
+            self._marks.append((self._offered, self.progress.complete_until))
         if self._batch is None and self._lines:
             self._send()
         while self._buffered_bytes > BUFFER_MAX_BYTES:
             self._buffered_bytes -= len(self._lines.popleft())
             self.dropped += 1
             self._has_gap = True
+            self._pass_marks()
 
     def answered(self, stored: bool) -> None:
         """Take the broker's answer to the batch in flight. If it was not stored, `tick` sends it again."""
@@ -147,4 +154,13 @@ class EventStream:
         self._buffered_bytes -= size_bytes
         self._number += 2 if self._has_gap else 1
         self._has_gap = False
-        return _Batch(self._number, b"".join(lines), len(lines))
+        return _Batch(self._number, b"".join(lines), len(lines), self._pass_marks())
+
+    def _pass_marks(self) -> float:
+        """Forget the offers of which no line waits any more. Return the time of the last one; 0 if there is none.
+
+        In a flood more lines always wait. Without this time the watch would judge no message until the flood ends."""
+        complete_until = 0.0
+        while self._marks and self._marks[0][0] <= self._offered - len(self._lines):
+            _, complete_until = self._marks.popleft()
+        return complete_until

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from importlib import import_module
 from multiprocessing import get_context
 from threading import Event
 from typing import NamedTuple
@@ -128,7 +129,7 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
         "to the same recipient, and back": Errand(hub, SAME_RECIPIENT, RECIPIENT, SAME_RECIPIENT, ACK),
         "for a notice that is due": Errand(hub, TOLD, ABSENT, TOLD, INFO, UNREAD_SECONDS),
     }
-    with Watch(hub) as watch, get_context("spawn").Pool(3) as processes:
+    with Watch(hub) as watch, get_context("spawn").Pool(3, import_module, [flood.__module__]) as processes:
         watch.start()
         delivered = processes.apply_async(read, (login_of(hub, RECIPIENT), MESSAGE, stop))
         reading = read, (login_of(hub, FLOODER), INFO, stop)

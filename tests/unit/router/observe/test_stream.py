@@ -62,6 +62,18 @@ def test_a_silent_broker_costs_the_oldest_events_and_the_numbers_show_it(monkeyp
     assert written == [(1, b""), (3, b"de")] and stream.dropped == 3
 
 
+def test_a_batch_says_up_to_when_it_completes_the_events_although_more_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(stream_module, "BATCH_MAX_BYTES", 2)
+    stream, written = EventStream(), []
+    for at, lines in ((10, b"abc"), (11, b"d"), (12, b"efg"), (13, b"hi"), (14, b"")):
+        stream.progress.complete_until = at
+        stream.offer([bytes([each]) for each in lines])
+    stream.opened(lambda _, body: written.append((body, stream.complete_until)))
+    for _ in range(4):
+        stream.answered(True)
+    assert written == [(b"ab", 0), (b"cd", 11), (b"ef", 0), (b"gh", 12), (b"i", 14)]
+
+
 def test_an_idle_worker_sends_a_heartbeat() -> None:
     stream = EventStream()
     written = opened(stream)
