@@ -6,7 +6,7 @@ from router.core.budget import Budgets
 
 from tests.support.sabotage.poisoned import main
 
-Budgets.allows = lambda self, client, size_bytes, now: True  # type: ignore[method-assign]
+Budgets.refuse = lambda self, delivery, directory: None  # type: ignore[method-assign]
 
 if __name__ == "__main__":
     sys.exit(main())
