@@ -3,7 +3,6 @@
 import sys
 
 from router.core.budget import Budgets
-
 from tests.support.sabotage.poisoned import main
 
 Budgets.refuse = lambda self, delivery, directory: None  # type: ignore[method-assign]
