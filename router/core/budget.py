@@ -31,6 +31,7 @@ BUSY_SHARE: Final = 0.25
 _TIMES: Final = dict.fromkeys(OutputKind, 1) | {OutputKind.PARK: 4, OutputKind.REPORT: 0, OutputKind.NOTICE: 0}
 """How often an output's bytes count. Parking is a quarter of an inbox, and all clients share it. A report goes to the
 client's own inbox."""
+_COPIES: Final = (OutputKind.RETRY, OutputKind.PARK)
 _FROM_CLIENTS: Final = (Role.SHARD, Role.UNKNOWN)
 _MESSAGE_INBOX: Final = f".{names.MESSAGE}"
 
@@ -87,7 +88,10 @@ class Budgets:
         return account
 
     def charge(self, output: Output) -> None:
-        """Charge a publish to the client whose message caused it."""
+        """Charge a publish to the client whose message caused it. A held message pays for one delivery: it is tried
+        each second, so a recipient that does not read would spend its sender's budget."""
+        if output.delivery.has_failed and output.kind not in _COPIES:
+            return
         if (account := self._accounts.get(output.delivery.decision.client_id)) is not None:
             size_bytes = len(output.body)
             is_small_message = size_bytes < LEAST_BYTES and output.queue.endswith(_MESSAGE_INBOX)

@@ -132,6 +132,8 @@ class Delivery(Struct, eq=False):
     """The name of the messages that go out one at a time, if it is one of them (`waiting`)."""
     exit: Exit | None = None
     """Set when it, or an earlier message of its sequence, was given up."""
+    has_failed: bool = False
+    """Whether an attempt failed and it was held: its client has paid for that one (docs/delivery.md#budget)."""
     has_met_parking: bool = False
     """Whether parking has answered its copy, with an ack or a nack: it is not offered again after a later failure."""
     unreported: Unreported | None = None

@@ -303,7 +303,8 @@ class Pipeline:
 
     def _hold(self, delivery: Delivery, reason: str) -> None:
         """Keep a message unacknowledged until its next attempt. A pipeline that closes leaves it to the broker."""
-        delivery.possible_duplicate |= type(delivery.decision) is not Wait  # what failed may have been stored
+        if type(delivery.decision) is not Wait:
+            delivery.has_failed = delivery.possible_duplicate = True  # what failed may have been stored
         delivery.has_met_parking = False
         if self.state is not State.OPEN:
             self.inputs.move(delivery, Place.HELD)

@@ -6,8 +6,9 @@ from msgspec.structs import replace
 from router import names
 from router.core import decide as decide_module
 from router.core.budget import BUSY_SECONDS, BUSY_SHARE, LEAST_BYTES, REFILL_SECONDS, SLOW_SECONDS
-from router.core.clients import BUDGET_BYTES
+from router.core.clients import BUDGET_BYTES, Ordering
 from router.core.delivery import Role, Untold
+from router.core.waiting import AGAIN_SECONDS
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, error, published_by, rules, when
 from tests.unit.router.session.stage import Stage, message
 
@@ -112,6 +113,19 @@ def test_retries_and_parked_copies_spend_the_budget() -> None:
     stage.confirm(2, stored=False)
     assert stage.kinds == ["forward", "retry", "park"]
     assert passes(stage) == 40 - -(-6 * len(large) // LEAST_BYTES)
+
+
+def test_a_held_message_costs_its_sender_one_delivery_however_often_a_full_inbox_refuses_it() -> None:
+    stage = Stage()
+    strict = replace(SAMU, ordering=Ordering.STRICT, budget_bytes=10 * LEAST_BYTES)
+    stage.replace_rules(rules(EasyPack(), (strict, SAMU2, SDIS)))
+    stage.deliver(stage.pipeline(), message("held"))
+    for _ in range(30):
+        stage.confirm(stage.last.number, stored=False)
+        stage.now += AGAIN_SECONDS
+        stage.try_held()
+    stage.confirm_all()
+    assert stage.kinds == ["forward"] * 31 and passes(stage) == 9
 
 
 def test_what_was_under_way_when_the_budget_ended_leaves_no_debt() -> None:
