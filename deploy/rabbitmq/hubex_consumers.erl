@@ -4,7 +4,8 @@
 %% RabbitMQ limits the consumers of one channel only, and their arguments only to a frame. It copies all of them for
 %% each reading of a vhost's consumers, which every worker asks for each second.
 %%
-%% Law: it closes the channel that asks (406) and nothing else. Queues that are no inbox of a hub are left alone.
+%% Law: it closes the channel that asks (406) and nothing else; RabbitMQ 3.10 closes its connection (541, measured).
+%% Queues that are no inbox of a hub are left alone.
 -module(hubex_consumers).
 -behaviour(rabbit_channel_interceptor).
 -export([start/0, description/0, init/1, applies_to/0, intercept/3]).

@@ -28,6 +28,11 @@ class Sizes:
         return self.by_place[_PENDING] + self.by_place[_HELD]
 
     @property
+    def held_bytes(self) -> int:
+        """Those of them that others pass."""
+        return self.by_place[_HELD]
+
+    @property
     def unsettled_bytes(self) -> int:
         """The inputs that are decided on but not settled, and their outputs that have a body of their own."""
         return self.by_place[_UNSETTLED]

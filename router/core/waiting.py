@@ -101,12 +101,13 @@ class Waiting:
 
     # ---- it has failed ---------------------------------------------------------------------------
 
-    def keeps_order(self, delivery: Delivery, directory: Directory) -> bool:
-        """Return whether a message that failed must be held, because others would pass it in a retry queue."""
+    def keeps_order(self, delivery: Delivery, reason: str, directory: Directory) -> bool:
+        """Return whether a message that failed must be held, because others would pass it in a retry queue. A case
+        does not wait for the report about a refused message."""
         sequence = self.sequences.get(delivery.sequence)
         if sequence is None or not sequence.is_case:
             return delivery.sequence in directory.strict_ids
-        return delivery.exit is None and isinstance(delivery.decision, Convert | Relay)
+        return delivery.exit is None and reason != names.REASON_REPORT_FAILED
 
     def hold(self, delivery: Delivery, reason: str, now: float) -> bool:
         """Hold a message and its followers until its next attempt. Return whether this is its first failure."""
@@ -131,7 +132,7 @@ class Waiting:
         if sequence.again_at is None or sequence.failing_since is None:
             return
         inputs = self._inputs
-        is_crowded = 2 * inputs.held > self._prefetch or 2 * inputs.sizes.pending_bytes > self._pending_max_bytes
+        is_crowded = 2 * inputs.held > self._prefetch or 2 * inputs.sizes.held_bytes > self._pending_max_bytes
         if (way_out := _exit_of(sequence, now - sequence.failing_since, is_crowded)) is not None:
             for each in sequence.messages:
                 each.exit = way_out

@@ -344,7 +344,7 @@ class Recorder:
         self.notice(
             "error",
             "internal_error",
-            "a decision failed: the message is parked",
+            "a decision failed: the message is parked if it can be, and else recorded",
             error=type(error).__name__,
             place=traceback_of(error).partition(" < ")[0],
             body_sha256=sha256(delivery.body).hexdigest(),

@@ -105,18 +105,18 @@ class Pipeline:
     def _decide(self, delivery: Delivery) -> None:
         shared, way_out = self._shared, delivery.exit
         rules, wall = shared.rules, shared.wall()
-        if way_out is not None and way_out.way is Way.PARK:
-            self._carry_out(delivery, parking.park(delivery, rules, way_out.reason, delivery.decision.facts), wall)
-        elif way_out is not None and way_out.way is Way.RETRY:
-            self._retry(delivery, way_out.reason)
-        elif way_out is not None:
+        if way_out is not None and way_out.way is Way.RECORD:
             self._record(delivery, Untold.INBOX_SILENT)
         elif delivery.sequence and self.waiting.holds_notice(delivery):
             self._report(delivery)
         elif (refused := shared.budgets.refuse(delivery, rules.directory)) is not None:
             self._carry_out(delivery, refused, wall)
-        else:
+        elif way_out is None:
             self._carry_out(delivery, decide(delivery, rules, wall), wall)
+        elif way_out.way is Way.RETRY:
+            self._retry(delivery, way_out.reason)
+        else:
+            self._carry_out(delivery, parking.park(delivery, rules, way_out.reason, delivery.decision.facts), wall)
 
     def _carry_out(self, delivery: Delivery, decision: Decision, wall: float) -> None:
         shared, is_first = self._shared, type(delivery.decision) is Wait
@@ -213,7 +213,7 @@ class Pipeline:
     def _retry(self, delivery: Delivery, reason: str) -> None:
         """Publish the input to its next retry queue, unless it must keep its place or no retry queue can take it."""
         shared, decision = self._shared, delivery.decision
-        if self.waiting.keeps_order(delivery, shared.rules.directory):
+        if self.waiting.keeps_order(delivery, reason, shared.rules.directory):
             self._hold(delivery, reason)
         elif (output := outputs.retry(delivery, reason, shared.wall())) is None:
             self._park(delivery, reason, reason)

@@ -442,3 +442,11 @@ def test_a_vhost_that_is_away_for_seconds_changes_no_order_however_many_wait() -
         stage.now += AGAIN_SECONDS
         stage.try_held()
     assert [each.kind for each in stage.published] == ["retry"]
+
+
+def test_a_list_that_becomes_only_a_record_keeps_its_place_when_that_is_nacked(stage: Stage) -> None:
+    """From a retry queue it would come back behind a newer list, and replace that one's vehicles."""
+    sent(stage, listed("1", AMBULANCE))
+    stage.confirm(1, stored=False)
+    assert sent(stage, listed("2", vehicle("a", "DEPART"))) == []
+    assert [each.exchange for each in stage.published] == [names.CASES] and stage.pipelines[0].inputs.held == 2

@@ -343,3 +343,23 @@ def test_nobody_is_parked_behind_a_head_that_could_not_be(stage: Stage) -> None:
     stage.confirm_all()
     assert story(stage)[seen:] == ["forward a+", "forward b", "forward c"]
     assert stage.acked_tags() == [1, 2, 3]
+
+
+def test_the_backlog_of_another_client_parks_no_held_message() -> None:
+    stage = Stage(strict_rules(), pending_max_bytes=10 * len(message("a")))
+    stage.deliver(stage.pipeline(0), message("a"))
+    stage.flow.writable = False
+    others(stage, *"stuvwxyz")
+    nack(stage)
+    stage.flow.writable = True
+    stage.proceed()
+    assert stage.kinds == ["forward"] * 9 and stage.pipelines[0].inputs.held == 1
+
+
+def test_held_messages_leave_half_of_the_memory_to_the_others() -> None:
+    stage = Stage(strict_rules(), pending_max_bytes=10 * len(message("a")))
+    stage.deliver(stage.pipeline(0), *map(message, "abcde"))
+    nack(stage)
+    assert stage.kinds == ["forward"]
+    stage.deliver(stage.pipelines[0], message("f"))
+    assert stage.kinds == ["forward", "park"]
