@@ -32,7 +32,8 @@ _TIMES: Final = dict.fromkeys(OutputKind, 1) | {OutputKind.PARK: 4, OutputKind.R
 """How often an output's bytes count. Parking is a quarter of an inbox, and all clients share it. A report goes to the
 client's own inbox."""
 _COPIES: Final = (OutputKind.RETRY, OutputKind.PARK)
-_FROM_CLIENTS: Final = (Role.SHARD, Role.UNKNOWN)
+_FROM_CLIENTS: Final = (Role.SHARD, Role.UNKNOWN, Role.DEAD_SHARD)
+"""With an AMQP expiration a client sends its own messages to `hub.dead.shard`."""
 _MESSAGE_INBOX: Final = f".{names.MESSAGE}"
 
 
@@ -69,7 +70,8 @@ class Budgets:
         else:
             self._deciding = account
             return None
-        reference = scan_reference(body) if delivery.redelivered else reference_id(body)  # it may be poison
+        may_be_poison = delivery.redelivered or delivery.role is Role.DEAD_SHARD
+        reference = scan_reference(body) if may_be_poison else reference_id(body)
         reported_to = None if is_error_report(body) else client
         return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, reported_to, client.id, NO_FACTS, is_over_budget=True)
 

@@ -154,6 +154,16 @@ def test_refused_error_reports_are_parked_only_within_the_budget() -> None:
     assert stage.unreported == [(SAMU.id, Untold.NOBODY)] * (100 - len(stage.published))
 
 
+def test_error_reports_that_expire_in_their_dispatch_queue_are_parked_only_within_the_budget() -> None:
+    stage, report = with_budget(10), message("r", distributionKind="Error", content=[error()])
+    dead = stage.pipeline(role=Role.DEAD_SHARD, queue=names.DEAD_SHARD)
+    headers = {"x-death": [{"reason": "expired", "queue": "dispatch.00"}]}
+    stage.deliver(dead, *[report] * 100, key=SAMU.publish_keys[2], exchange=names.DEAD_SHARD, headers=headers)
+    stage.confirm_all()
+    assert 0 < sum(len(publish.body) for publish in stage.published) <= 10 * LEAST_BYTES / 4
+    assert stage.unreported == [(SAMU.id, Untold.NOBODY)] * (100 - len(stage.published))
+
+
 def test_a_recipient_that_rejects_messages_does_not_spend_their_senders_budget() -> None:
     stage = with_budget(10)
     assert passes(stage, 1) == 1
@@ -161,3 +171,16 @@ def test_a_recipient_that_rejects_messages_does_not_spend_their_senders_budget()
     stage.deliver(dead, *[message("a")] * 20, exchange=names.DEAD_INBOX, headers=published_by())
     stage.confirm_all()
     assert {publish.code for publish in stage.published[1:]} == {500} and passes(stage) == 9
+
+
+def test_followers_of_a_strict_client_are_parked_only_within_its_budget() -> None:
+    """Or each head that the budget lets pass would take half a prefetch of messages into parking."""
+    strict = replace(SAMU, ordering=Ordering.STRICT, budget_bytes=10 * LEAST_BYTES)
+    stage = Stage(rules(EasyPack(), (strict, SDIS)))
+    pipeline = stage.pipeline(prefetch=64)
+    stage.deliver(pipeline, *(message(f"{at}") for at in range(40)))
+    stage.confirm(1, stored=False)
+    stage.confirm_all()
+    parked_bytes = sum(len(publish.body) for publish in stage.published if publish.kind == "park")
+    assert 0 < 4 * parked_bytes <= strict.budget_bytes
+    assert (stage.last.code, stage.acked_tags()[-1]) == (501, 40)
