@@ -96,6 +96,7 @@ HEADER_CONVERSION: Final = "x-hub-conversion"  # str: converted to what, fields 
 HEADER_VHOST: Final = "x-hub-vhost"  # str: the vhost that its sender published it in; absent: this one
 HEADER_REASON: Final = "x-hub-reason"  # str: why it is parked
 HEADER_DEATH: Final = "x-hub-death"  # str: why and in which queue it was dead-lettered
+HEADER_NOTICE_1_0: Final = "x-hub-unreported"  # str, only read: "overdue", or why a message was parked
 HEADER_NOT_FINAL: Final = "x-hub-not-final"  # bool, always true: a report about a message that may still arrive
 HEADER_HISTORY: Final = "x-hub-history"  # str: short, without payload
 HEADER_REFERENCE: Final = "x-hub-reference"  # str: distributionID, or its placeholder

@@ -22,9 +22,6 @@ from router.core.poison import is_poison
 
 _EXPIRED: Final = "expired"
 """The broker's reason for a message whose time to live is over."""
-_FROM_1_0: Final = ("", *(delay.name for delay in names.RETRY_QUEUES))
-"""Hubex 1.0 sent copies through these queues to try a report again, and its watch asked for notices with an empty
-routing key. Neither says anything about a message's end."""
 
 
 def from_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
@@ -69,17 +66,19 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
     reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
     facts = Facts(distribution_id=redact(reference))
     reason, queue = delivery.death()
-    if queue in _FROM_1_0:
-        return Discard(names.REASON_DEAD_REPORT, client_id, facts)
     if client is None:
         return Discard(names.REASON_PARKED_EXPIRED, client_id, facts)
-    text = cause("parked_expired") if (reason, queue) == (_EXPIRED, names.PARKED) else death_cause(delivery)
+    has_expired = reason == _EXPIRED and not delivery.died_in_inbox  # in parking; after 1.0, a retry queue may say so
+    text = cause("parked_expired") if has_expired else death_cause(delivery)
     report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts)
     return Discard(names.REASON_PARKED_EXPIRED, client_id, facts, report)
 
 
 def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Make the notice that the watch asks for (docs/delivery.md#overdue)."""
+    asked = delivery.properties.text(names.HEADER_NOTICE_1_0) if delivery.properties is not None else ""
+    if asked not in ("", names.REASON_OVERDUE):
+        return _from_1_0(delivery, rules, asked)
     overdue, clients = msgspec.json.decode(delivery.body, type=Overdue), rules.directory.routes.clients
     client, client_id = reported_to(delivery, rules)
     reference = overdue.distributionID
@@ -90,3 +89,12 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     text, identity = overdue_cause(overdue, phone), f"{reference} {overdue.recipient}"
     notice = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", False, identity)
     return Discard(names.REASON_OVERDUE, client_id, facts, notice)
+
+
+def _from_1_0(delivery: Delivery, rules: Rules, parked_for: str) -> Decision:
+    """Make the report about a parked message that hubex 1.0 was still retrying when it was replaced."""
+    (client, client_id), reference = reported_to(delivery, rules), scan_reference(delivery.body)
+    facts, is_dead = Facts(redact(reference)), delivery.death()[1].endswith(names.KINDS)
+    text = death_cause(delivery) if is_dead else cause("parked", reason=parked_for)
+    notice = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, is_final=is_dead)
+    return Discard(names.REASON_OVERDUE, client_id, facts, None if client is None else notice)

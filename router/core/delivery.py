@@ -186,6 +186,8 @@ class Delivery(Struct, eq=False):
         self.replayed = properties.text(names.HEADER_ORIGIN) == names.ORIGIN_REPLAY
         self.attempt = max(0, properties.number(names.HEADER_ATTEMPT))
         self.first_seen_ms = properties.number(names.HEADER_FIRST_SEEN)
+        if self.role is Role.DEAD_PARKED and properties.text(names.HEADER_NOTICE_1_0):
+            self.role = Role.OVERDUE  # hubex 1.0 asked for notices here; they are no message's end
 
     @property
     def publisher(self) -> str:

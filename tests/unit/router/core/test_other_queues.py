@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import msgspec
 import orjson
 import pytest
 from hypothesis import given
@@ -16,6 +17,7 @@ from router.core.decide import decide
 from router.core.decisions import Discard, Forward, Park, Refuse, Wait
 from router.core.delivery import Delivery, Role
 from router.core.error_codes import Code
+from router.core.overdue import Overdue, Reason
 from router.core.parking import park
 from router.core.report import report_body, report_id
 from tests.unit.router.core.making import (
@@ -217,13 +219,36 @@ def test_after_a_retry_the_reference_of_what_was_parked_is_found_in_its_bytes() 
         at_its_end(**{"x-hub-client": "x" * 255}),
         at_its_end(**{"x-hub-client": None}),
         at_its_end(body(distributionKind="Error", content=[error()])),
-        at_its_end(**{"x-death": [{"reason": "expired", "queue": "hub.retry.60s"}]}),
     ),
-    ids=("no inbox can be called so", "nobody", "an error report", "a copy by which 1.0 retried a report"),
+    ids=("no inbox can be called so", "nobody", "an error report"),
 )
 def test_of_what_expired_while_parked_nobody_is_told(given: Delivery) -> None:
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Discard) and decision.report is None
+
+
+OVERDUE_REQUEST = msgspec.json.encode(Overdue(REFERENCE, SAMU.id, SDIS.id, Reason.TAKEN))
+
+
+@pytest.mark.parametrize(
+    "payload, headers, words, is_final, role",
+    (
+        (body(), {}, "before it expired", True, Role.DEAD_PARKED),
+        (body(), {"x-hub-unreported": "poison"}, "is parked (poison)", False, Role.OVERDUE),
+        (body(), {"x-hub-unreported": "x", "x-hub-death": "rejected a.in.message"}, "rejected in", True, Role.OVERDUE),
+        (OVERDUE_REQUEST, {"x-hub-unreported": "overdue"}, "acknowledge", False, Role.OVERDUE),
+    ),
+    ids=("expired while parked", "parked", "a parked dead letter", "overdue"),
+)
+def test_a_report_that_1_0_was_retrying_is_sent_after_the_upgrade(
+    payload: bytes, headers: dict[str, str], words: str, is_final: bool, role: Role
+) -> None:
+    death = {"reason": "expired", "queue": "hub.retry.60s"}
+    given = at_its_end(payload, **{"x-hub-reference": None, "x-death": [death], **headers})
+    decision = decide(given, RULES, NOW)
+    assert isinstance(decision, Discard) and (report := decision.report) is not None
+    assert (report.client, report.reference, report.is_final, given.role) == (SAMU, REFERENCE, is_final, role)
+    assert words in report.cause
 
 
 @pytest.mark.parametrize("reason", names.REASONS_UNDECODED)
