@@ -298,7 +298,7 @@ class Pipeline:
         if delivery.sequence:
             self.waiting.leave(delivery)
         delivery.body, delivery.decision = b"", UNDECIDED  # it may wait long for those before it to be acknowledged
-        if self.prefetch == 1 and not delivery.redelivered and not self.inputs.pending:
+        if self.prefetch == 1 and not delivery.redelivered:
             self._resubscribe(self._full_prefetch)  # past the redelivered messages, so past the poison
 
     def _hold(self, delivery: Delivery, reason: str) -> None:

@@ -1,16 +1,18 @@
 """Each client pays for what the hub publishes because of it. Beyond its budget it is refused, and nobody else is."""
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
 from router import names
 from router.core import decide as decide_module
-from router.core.budget import BUSY_SECONDS, BUSY_SHARE, LEAST_BYTES, REFILL_SECONDS, SLOW_SECONDS
+from router.core.budget import BUSY_SECONDS, BUSY_SHARE, LEAST_BYTES, REFILL_SECONDS, SLOW_SECONDS, Budgets
 from router.core.clients import BUDGET_BYTES, Ordering
-from router.core.delivery import Role, Untold
+from router.core.delivery import Delivery, Role, Untold
+from router.core.overdue import Overdue, Reason
 from router.core.waiting import AGAIN_SECONDS
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, error, published_by, rules, when
-from tests.unit.router.session.stage import Stage, message
+from tests.unit.router.session.stage import KEY, Stage, message
 
 
 def with_budget(messages: int, stage: Stage | None = None) -> Stage:
@@ -184,3 +186,37 @@ def test_followers_of_a_strict_client_are_parked_only_within_its_budget() -> Non
     parked_bytes = sum(len(publish.body) for publish in stage.published if publish.kind == "park")
     assert 0 < 4 * parked_bytes <= strict.budget_bytes
     assert (stage.last.code, stage.acked_tags()[-1]) == (501, 40)
+
+
+def test_a_message_beyond_the_budget_is_not_decoded_if_it_may_be_poison(monkeypatch: pytest.MonkeyPatch) -> None:
+    stage = with_budget(1)
+    passes(stage, 1)
+    monkeypatch.setattr("router.core.budget.reference_id", lambda _: pytest.fail("decoded"))
+    stage.deliver(stage.pipelines[0], message("a"), redelivered=True)
+    assert (stage.last.code, stage.last.about) == (501, f"{SAMU.id}_a")
+
+
+def test_the_budget_holds_in_the_queue_of_unbound_keys() -> None:
+    stage = with_budget(1)
+    stage.deliver(stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE), message("a"), message("b"))
+    assert stage.kinds == ["forward", "report"]
+
+
+def test_slow_dead_letters_and_notices_cost_their_client_nothing() -> None:
+    stage = with_budget(2, Stage(decision_seconds=BUSY_SECONDS * 0.35))
+    assert decided(stage, 1) == ["forward"]
+    overdue_requests = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
+    request = msgspec.json.encode(Overdue(f"{SAMU.id}_a", SAMU.id, SDIS.id, Reason.TAKEN))
+    stage.deliver(overdue_requests, *[request] * 5, key="", exchange=names.OVERDUE, headers=published_by())
+    while stage.flow.must_read:
+        stage.resume()
+    assert stage.kinds.count("report") == 5 and decided(stage, 1) == ["forward"]
+
+
+def test_the_attempts_of_a_held_message_neither_refill_nor_drain_the_budget() -> None:
+    """It is decided by the time of its arrival, which is before that of the client's later messages."""
+    budgets, client = Budgets(), replace(SAMU, budget_bytes=2 * LEAST_BYTES)
+    directory = rules(EasyPack(), (client, SDIS)).directory
+    for received_at in (REFILL_SECONDS, 0.0):
+        delivery = Delivery("q", Role.SHARD, 1, False, names.ENTRANCE, KEY, b"", message("a"), received_at)
+        assert budgets.refuse(delivery, directory) is None

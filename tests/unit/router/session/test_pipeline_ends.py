@@ -4,8 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from router.amqp.reader import Blocked, Closed, Confirm
+from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import Outcome
-from tests.unit.router.core.making import SAMU, SAMU2, SDIS, SHARDS, body
+from tests.unit.router.core.making import NOW, SAMU, SAMU2, SDIS, SHARDS, body, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
 # ---- pipelines that go -------------------------------------------------------------------------------
@@ -106,3 +107,13 @@ def test_not_a_byte_follows_on_a_pipeline_whose_channel_the_broker_closed(stage:
     assert len(pipeline.inputs) == 0 and stage.shared.sizes.pending_bytes == 0
     stage.deliver(other, body(SAMU2, SDIS), key=SAMU2.publish_keys[0])
     assert len(stage.published) == 3, "the others go on"
+
+
+def test_what_was_sent_while_another_worker_may_have_read_the_queue_is_marked(stage: Stage) -> None:
+    pipeline = stage.pipelines[0]
+    pipeline.window = DuplicateWindow(started_at=NOW - 1)
+    stage.deliver(pipeline, message("a", dateTimeSent=when(0)))
+    stage.abandon(pipeline)
+    stage.wall += 60
+    stage.deliver(stage.reopen(pipeline), message("b", dateTimeSent=when(30)))
+    assert [publish.possible_duplicate for publish in stage.published] == [False, True]

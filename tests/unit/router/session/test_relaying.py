@@ -450,3 +450,26 @@ def test_a_list_that_becomes_only_a_record_keeps_its_place_when_that_is_nacked(s
     stage.confirm(1, stored=False)
     assert sent(stage, listed("2", vehicle("a", "DEPART"))) == []
     assert [each.exchange for each in stage.published] == [names.CASES] and stage.pipelines[0].inputs.held == 2
+
+
+def test_what_waited_for_the_records_is_not_relayed_once_its_pipeline_has_stopped(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], listed("1", vehicle("a", "DEPART")))
+    stage.leave(stage.pipelines[0])
+    stage.catch_up()
+    assert stage.relayed == [] and settled(stage)
+
+
+def test_what_is_retried_for_lack_of_the_records_is_no_longer_held() -> None:
+    """Its client has left strict order meanwhile, so it has no sequence."""
+    stage = Stage(rules_between(HERE, THERE, replace(SAMU, ordering=Ordering.STRICT), SAMU2))
+    stage.deliver(pipeline := stage.pipeline(), listed("1", vehicle("a", "DEPART")))
+    stage.replace_rules(rules_between(HERE, THERE))
+    stage.catch_up(done=False)
+    assert (stage.kinds, pipeline.inputs.held, len(pipeline.inputs)) == (["retry"], 0, 1)
+
+
+def test_a_case_does_not_wait_for_the_report_about_a_refused_status(stage: Stage) -> None:
+    stage.not_running.add(SAMU.inbox("info"))
+    sent(stage, changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1))
+    stage.confirm(1, stored=False)
+    assert stage.kinds == ["report", "retry"]

@@ -168,3 +168,23 @@ def test_an_unknown_key_without_parking_or_inbox_is_recorded(stage: Stage) -> No
     stage.confirm(1, pipeline=pipeline, stored=False)
     stage.give_back(stage.last)
     assert stage.unreported == [("who.knows", Untold.NO_INBOX)] and stage.acked_tags(pipeline) == [1]
+
+
+def test_a_request_that_cannot_be_read_is_recorded_and_not_parked() -> None:
+    stage = Stage()
+    pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
+    stage.deliver(pipeline, b"{}", key="", exchange=names.OVERDUE, headers=HEADERS)
+    assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [(SAMU.id, Untold.BUG)], [1])
+
+
+def test_a_held_message_that_meets_a_bug_is_offered_to_parking_again(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("router.session.pipeline.decide", lambda *_: 1 / 0)
+    stage.not_running.add(INFO)
+    stage.deliver(stage.pipelines[0], message("a"))
+    for _ in range(3):
+        nack_last(stage)
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    assert stage.kinds == ["park", "report", "retry", "park"]

@@ -363,3 +363,28 @@ def test_held_messages_leave_half_of_the_memory_to_the_others() -> None:
     assert stage.kinds == ["forward"]
     stage.deliver(stage.pipelines[0], message("f"))
     assert stage.kinds == ["forward", "park"]
+
+
+def test_a_follower_has_a_minute_of_its_own(stage: Stage) -> None:
+    stage.deliver(stage.pipelines[0], message("a"), message("b"))
+    nack(stage)
+    wait(stage, HELD_MAX_SECONDS)
+    stage.confirm(stage.last.number)
+    nack(stage)
+    assert identifiers(stage.published) == ["a", "a", "b"] and stage.pipelines[0].inputs.held == 1
+
+
+def test_a_message_that_nothing_takes_is_tried_again_only_after_a_pause() -> None:
+    stage = Stage(strict_rules())
+    stage.not_running.add(SAMU.inbox("info"))
+    stage.deliver(stage.pipeline(0, prefetch=1), message("a"))
+    for _ in range(3):
+        nack(stage)
+    assert stage.kinds == ["forward", "park", "report"]
+
+
+def test_a_message_that_fails_during_a_hand_over_is_left_to_the_broker(stage: Stage) -> None:
+    stage.deliver(pipeline := stage.pipelines[0], message("a"))
+    stage.leave(pipeline)
+    nack(stage)
+    assert (len(pipeline.inputs), pipeline.inputs.held, stage.shared.sizes.pending_bytes, stage.acked) == (0, 0, 0, [])
