@@ -7,6 +7,7 @@ nothing is judged until the watch has read up to the present.
 import asyncio
 import sqlite3
 import time
+from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from math import inf
@@ -44,7 +45,11 @@ FIGURES_SECONDS: Final = 1.0
 AWAY_SECONDS: Final = 5.0
 """A watch that has heard nothing or stood still for so long may be behind."""
 ROUND_MAX_MESSAGES: Final = 500
-"""Of each client. A round waits for its requests' confirms, so no flood lies ahead of another client's request."""
+"""Of each client."""
+TURN_MAX_REQUESTS: Final = 10
+PUBLISH_SECONDS: Final = 0.5
+"""Clients take turns of so many requests, and no turn begins after this time. The rest are due in the next round: a
+watch that stores a flood publishes slowly, and another client's notice must not wait for all of the flooder's."""
 
 Inbox = tuple[str, str]
 """Its vhost and its name."""
@@ -240,7 +245,11 @@ class Notices:
         login = replace(self._login, vhost=vhost)
         async with connected(login) as connection, refusals(login):
             channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS, on_return_raises=True)
-            await _finish_all(self._ask(channel, *each) for each in notices if each[0].vhost == vhost)
+            ends_at = time.monotonic() + PUBLISH_SECONDS
+            for turn in in_turns(each for each in notices if each[0].vhost == vhost):
+                await _finish_all(self._ask(channel, *each) for each in turn)
+                if time.monotonic() > ends_at:
+                    break
 
     async def _ask(self, channel: AbstractChannel, message: Owed, overdue: Overdue) -> None:
         if not self._owed.is_waiting(message):  # acknowledged while the broker was asked
@@ -259,6 +268,15 @@ class Notices:
         )
         self._owed.look_again(message, None, overdue.reason)
         self.sent[overdue.reason] += 1
+
+
+def in_turns(notices: Iterable[tuple[Owed, Overdue]]) -> Iterable[list[tuple[Owed, Overdue]]]:
+    """Group notices so that each group has the next `TURN_MAX_REQUESTS` of each client."""
+    turns, counts = defaultdict[int, list[tuple[Owed, Overdue]]](list), Counter[str]()
+    for message, overdue in notices:
+        turns[counts[message.client] // TURN_MAX_REQUESTS].append((message, overdue))
+        counts[message.client] += 1
+    return turns.values()
 
 
 async def _finish_all(work: Iterable[Awaitable[None]]) -> None:

@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from admin.watch.notices import TURN_MAX_REQUESTS, in_turns
 from admin.watch.owed import SILENT_SECONDS
 from admin.watch.store import Store
+from router.core.overdue import Overdue, Reason
 from router.observe.events import Action, MessageEvent, message_event
 from router.observe.stream import ENDED
 
@@ -91,6 +93,12 @@ def test_no_message_waits_behind_the_flood_of_another_client(store: Store) -> No
     floods = [forwarded(100 + number, f"{each}_{number}", each) for number in range(50) for each in ("a", "z")]
     store.take([*floods, forwarded(160, "1"), forwarded(300, "not due")])
     assert sorted(each.id for each in store.owed.due(200, 2)) == ["1", "a_0", "a_1", "z_0", "z_1"]
+
+
+def test_each_client_has_its_first_notices_in_the_first_turn(store: Store) -> None:
+    store.take([*(forwarded(100, f"a_{number}", "a") for number in range(TURN_MAX_REQUESTS + 1)), forwarded(160, "1")])
+    turns = in_turns((each, Overdue(each.id, A, B, Reason.TAKEN)) for each in store.owed.due(200, 100))
+    assert [[each.client for each, _ in turn] for turn in turns] == [["a"] * TURN_MAX_REQUESTS + [A], ["a"]]
 
 
 def test_a_message_is_looked_at_when_its_inbox_loses_its_reader(store: Store) -> None:
