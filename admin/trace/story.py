@@ -233,6 +233,8 @@ def list_text(message: Message) -> str:
     """Format a message for a list: its time and id, then its parties and state. Only a long id exceeds 80 columns."""
     state = message.state.partition(" (")[0]
     about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
+    if not (message.sender or message.recipient):  # it was refused undecoded, so only its cause says something
+        about = f"{state}: {message.cause.partition(' / ')[2]}".removesuffix(": ")
     heading = f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}"
     return "\n".join([heading, *_indented(about), *_indented(message.unreported)])
 

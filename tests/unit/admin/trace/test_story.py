@@ -238,6 +238,13 @@ def test_each_reason_for_not_telling_has_its_words_in_both_languages() -> None:
     assert [why for why in Untold if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
 
 
+def test_a_list_gives_the_cause_in_place_of_the_parties_of_a_message_that_was_not_decoded() -> None:
+    event = recorded("refused", 0, status_code=501, over_budget=True)
+    event.sender, event.recipient, event.cause = "", "", "budget épuisé / budget spent"
+    line = list_text(only(event)).splitlines()[1]
+    assert line.startswith("  refused 501") and line.endswith(": budget spent")
+
+
 def test_a_message_beyond_the_budget_has_its_refusal_as_its_only_stage() -> None:
     (refused,) = only(recorded("refused", 0, status_code=501, over_budget=True)).stages
     assert "beyond its client's budget" in refused.detail
