@@ -28,10 +28,10 @@ BUSY_SECONDS: Final = 4.0
 """For so long a client's slow decisions may hold up its dispatch queue; longer in proportion with a larger budget."""
 BUSY_SHARE: Final = 0.25
 """Of a worker's time: at this rate those seconds come back."""
-_TIMES: Final = dict.fromkeys(OutputKind, 1) | {OutputKind.PARK: 4, OutputKind.REPORT: 0, OutputKind.NOTICE: 0}
-"""How often an output's bytes count. Parking is a quarter of an inbox, and all clients share it. A report goes to the
-client's own inbox."""
-_COPIES: Final = (OutputKind.RETRY, OutputKind.PARK)
+PARKED_TIMES: Final = 4
+"""How often the copies of a parked message count, those in retry queues included. Parking is a quarter of an inbox, and
+all clients share it."""
+_RETRY, _PARK, _REPORTS = OutputKind.RETRY, OutputKind.PARK, (OutputKind.REPORT, OutputKind.NOTICE)
 _FROM_CLIENTS: Final = (Role.SHARD, Role.UNKNOWN, Role.DEAD_SHARD)
 """With an AMQP expiration a client sends its own messages to `hub.dead.shard`."""
 _MESSAGE_INBOX: Final = f".{names.MESSAGE}"
@@ -90,14 +90,16 @@ class Budgets:
         return account
 
     def charge(self, output: Output) -> None:
-        """Charge a publish to the client whose message caused it. A held message pays for one delivery: it is tried
-        each second, so a recipient that does not read would spend its sender's budget."""
-        if output.delivery.has_failed and output.kind not in _COPIES:
+        """Charge a publish to the client whose message caused it. A report goes to that client's own inbox, and is
+        free. So are further attempts of a delivery: it is their recipient that does not read."""
+        delivery, kind, size_bytes = output.delivery, output.kind, len(output.body)
+        if (account := self._accounts.get(delivery.decision.client_id)) is None:
             return
-        if (account := self._accounts.get(output.delivery.decision.client_id)) is not None:
-            size_bytes = len(output.body)
+        if kind is _PARK:
+            account.spent_bytes += size_bytes * max(1, PARKED_TIMES - delivery.attempt)
+        elif kind is _RETRY or not (delivery.attempt or delivery.has_failed or kind in _REPORTS):
             is_small_message = size_bytes < LEAST_BYTES and output.queue.endswith(_MESSAGE_INBOX)
-            account.spent_bytes += LEAST_BYTES if is_small_message else size_bytes * _TIMES[output.kind]
+            account.spent_bytes += LEAST_BYTES if is_small_message else size_bytes
 
     def charge_refused(self, delivery: Delivery, refused: Refuse) -> None:
         """Charge a client's message that failed a check: checking it cost as much as delivering it."""

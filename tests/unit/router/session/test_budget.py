@@ -1,5 +1,7 @@
 """Each client pays for what the hub publishes because of it. Beyond its budget it is refused, and nobody else is."""
 
+import math
+
 import msgspec
 import pytest
 from msgspec.structs import replace
@@ -108,13 +110,18 @@ def test_an_acknowledgement_costs_only_its_size() -> None:
     assert stage.kinds == ["forward"] * 20
 
 
-def test_retries_and_parked_copies_spend_the_budget() -> None:
+@pytest.mark.parametrize("retries", (0, 1, 3))
+def test_a_message_that_ends_parked_pays_for_one_delivery_and_four_copies(retries: int) -> None:
     stage, large = with_budget(40), message("x" * 2 * LEAST_BYTES)
-    stage.consumed([stage.from_hub(stage.pipelines[0], large, headers={names.HEADER_ATTEMPT: 2})])
-    stage.confirm(1, stored=False)
-    stage.confirm(2, stored=False)
-    assert stage.kinds == ["forward", "retry", "park"]
-    assert passes(stage) == 40 - -(-6 * len(large) // LEAST_BYTES)
+    stage.deliver(stage.pipelines[0], large)
+    for _ in range(retries):
+        stage.confirm(stage.last.number, stored=False)
+        stage.confirm(stage.last.number)
+        stage.consumed([stage.from_hub(stage.pipelines[0], large, headers=stage.last.headers)])
+    while stage.last.kind != "park":
+        stage.confirm(stage.last.number, stored=False)
+    times = 5 if retries == len(names.RETRY_QUEUES) else 6  # a full retry queue was offered a copy too
+    assert passes(stage) == 40 - math.ceil(times * len(large) / LEAST_BYTES)
 
 
 def test_a_held_message_costs_its_sender_one_delivery_however_often_a_full_inbox_refuses_it() -> None:
