@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, TypeVar
 from unittest import mock
 
 import hypothesis
+import pytest
 from hypothesis import strategies as st
 from hypothesis.internal.conjecture import providers
 from hypothesis.internal.constants_ast import Constants
@@ -433,6 +434,8 @@ def explore(world: World, seed: int, *, tour: bool) -> Counter[str]:
         steps, error = found.steps, found.error
     else:
         return played
+    if isinstance(error, pytest.exit.Exception):
+        raise error
     log, length = world.hub.tail(), len(steps)
     steps, error = shrink(world, steps, error)
     story = "\n".join(f"    {step}" for step in (Step("begin"), *steps, Step("end")))
@@ -474,6 +477,8 @@ def _play(world: World, steps: list[Step]) -> Exception | None:
     try:
         for step in (Step("begin"), *steps, Step("end")):
             step.play(world)
+    except pytest.exit.Exception:  # the run is being terminated
+        raise
     except Exception as error:
         return error
     return None
