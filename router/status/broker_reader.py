@@ -111,10 +111,10 @@ class BrokerReader:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
     def _read_replicas(self, monitor: Monitor) -> list[Part]:
-        seen = [
-            group_by_queue(monitor.consumers(vhost.name), self._config.broker.user) for vhost in self._layout().vhosts
-        ]
-        workers = {worker for of_vhost in seen for queue in of_vhost.values() for worker in queue.workers}
+        listed = (each for vhost in self._layout().vhosts for each in monitor.consumers(vhost.name))
+        # After a restore the API still lists the consumers of the deleted vhosts for a while, without a channel.
+        seen = group_by_queue((each for each in listed if each.channel_details.user), self._config.broker.user)
+        workers = {worker for queue in seen.values() for worker in queue.workers}
         return self._replicas.parts(workers, self._replica, self._clock())
 
     def _read_watch(self, monitor: Monitor) -> list[Part]:
