@@ -44,9 +44,9 @@ FIGURES_SECONDS: Final = 1.0
 """The broker is asked about an inbox so often at most."""
 AWAY_SECONDS: Final = 5.0
 """A watch that has heard nothing or stood still for so long may be behind."""
-ROUND_MAX_MESSAGES: Final = 500
+ROUND_MAX_MESSAGES: Final = 1000
 """Of each client."""
-TURN_MAX_REQUESTS: Final = 10
+TURN_MAX_REQUESTS: Final = 100
 PUBLISH_SECONDS: Final = 0.5
 """Clients take turns of so many requests, and no turn begins after this time. The rest are due in the next round: a
 watch that stores a flood publishes slowly, and another client's notice must not wait for all of the flooder's."""

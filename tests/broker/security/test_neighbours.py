@@ -50,6 +50,8 @@ MISTYPED = "fr.health.nobody"
 SERVED_SECONDS = 15.0
 """What docs/delivery.md#delays allows for the death of a node. It holds for a notice too, after its time has come."""
 CALM_SECONDS = 60.0
+NEIGHBOURS_NOTICES_MAX = 20
+"""In two seconds."""
 
 
 def case_to(recipient: str, size_bytes: int = 0) -> bytes:
@@ -113,8 +115,12 @@ def recorded(hub: Hub) -> set[int]:
 
 
 def is_calm(hub: Hub) -> bool:
-    """Return whether no input waits, the watch has read all events, and health says UP."""
-    time.sleep(0.5)  # asking costs the broker as much as a hundred messages
+    """Return whether no input waits, the flooder's own notices are over, the watch has read all events, and health
+    says UP."""
+    before = hub.metric("hubex_publishes_total", kind="notice")
+    time.sleep(2.0)  # asking costs the broker as much as a hundred messages
+    if hub.metric("hubex_publishes_total", kind="notice") - before > NEIGHBOURS_NOTICES_MAX:
+        return False
     events = hub.management.get("queues", hub.bench.config.hub.vhost, EVENTS)["messages_ready"]
     return not hub.waiting() and not events and json.loads(hub.get("/health")[1])["health"] == "UP"
 
