@@ -115,8 +115,13 @@ def test_health_names_a_client_that_holds_one_message_and_not_one_that_reads_slo
     held = get(holds.amqp, holds.inbox("message"))
     pass_through(hub, holds.amqp, holds.inbox("message"), 140)
 
-    (why,) = wait_until("health names the inbox", lambda: parts(hub, "pinned log"))
-    assert why.startswith(f"{HOLDS}.in.message: on readers it keeps 1")
+    def named_in_full() -> list[str]:
+        """The figure grows while the broker writes the log's files."""
+        named = parts(hub, "pinned log")
+        assert [why.partition(":")[0] for why in named] in ([], [holds.inbox("message")])
+        return [why for why in named if ": on readers it keeps 1" in why]
+
+    (why,) = wait_until("health names the inbox, with more than 100 MiB", named_in_full)
     assert why.endswith("MiB of the broker's disk behind a message that is not acknowledged")
     assert disk_bytes(hub, slow.inbox("message")) > 90 * MIB, "its log is as large as one that would be named"
 
