@@ -77,7 +77,7 @@ def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub], before: in
     assert told == {(names.REASON_POISON, poison["distributionID"]) for poison in poisons}, headers
 
 
-@pytest.mark.covers("router/session", "router/core/crash_marks.py", "router/core/delivery.py")
+@pytest.mark.covers("router/session", "router/core/crash_marks.py", "router/core/poison.py")
 @pytest.mark.parametrize("killers", ("inputs", "dead letters"))
 def test_dead_letters_are_reported_after_a_long_run_of_crashes(make_hub: Callable[..., Hub], killers: str) -> None:
     """Each start of the only worker finds harmless dead letters, and poison before them or in another queue."""
