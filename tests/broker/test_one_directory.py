@@ -241,38 +241,33 @@ def test_a_fire_service_cannot_speak_for_one_that_is_behind_the_partner(operator
     assert send(partner, {**case(partner, peer), "senderID": "fr.fire.other"}) == next_id(peer)
 
 
-def test_a_parked_converted_copy_is_reported_when_there_is_room_and_can_be_replayed(operator: Operator) -> None:
+def test_a_rejected_converted_copy_is_recorded_when_its_senders_inbox_is_full(operator: Operator) -> None:
     full, peer, api = operator.party(FULL, V2), operator.party(PEER, V3), operator.hub.management
-
-    def limit(vhost: str, queue: str) -> None:
-        """Let the queue take one message and refuse all others."""
-        definition = api.get("queues", vhost, queue)["effective_policy_definition"] | {"max-length": 0}
-        api.put(
-            "policies", vhost, queue, body={"pattern": names.exactly(queue), "definition": definition, "priority": 200}
-        )
-        wait_until("the limit holds", lambda: api.get("queues", vhost, queue).get("policy") == queue)
-
-    # Without room in its second retry queue it is parked after a second, not after a minute.
-    limit(V3, names.RETRY_QUEUES[1].name)
-    limit(V2, full.inbox("info"))
+    info = full.inbox("info")
+    definition = api.get("queues", V2, info)["effective_policy_definition"] | {"max-length": 0}
+    api.put("policies", V2, info, body={"pattern": names.exactly(info), "definition": definition, "priority": 200})
     identifiers: list[str] = []
 
-    def is_one_parked() -> bool:
+    def recorded() -> set[str]:
+        events = operator.hub.events("refused", unreported="inbox_full", unreported_to=FULL)
+        return {each["distribution_id"] for each in events}
+
+    def is_one_recorded() -> bool:
         """Reject one more. A queue takes some messages beyond its limit, so nobody knows how many are needed."""
         identifiers.append(send(full, case(full, peer)))
         next_id(peer, settle="reject")
-        return any(each["distribution_id"] in identifiers for each in operator.hub.events("parked"))
+        return bool(recorded())
 
-    wait_until("one is parked", is_one_parked)
-    for vhost, policy in ((V3, names.RETRY_QUEUES[1].name), (V2, full.inbox("info"))):
-        api.delete("policies", vhost, policy)
-    told = dict[str, str]()
-    while not told.keys() >= set(identifiers):
-        error = error_of(json.loads(full.take("info", 120).body))
-        told[error["referencedDistributionID"]] = error["errorCause"]
-    assert all("rejected in the queue" in told[each] for each in identifiers)
-    assert f"to {names.DEAD_INBOX}" in operator.run("parked", "replay", "--all")
-    assert peer.amqp.get(peer.inbox("message")) is None
+    try:
+        wait_until("the limit holds", lambda: api.get("queues", V2, info).get("policy") == info)
+        wait_until("one is recorded", is_one_recorded)
+        wait_until("each has its end", lambda: len(recorded()) + full.amqp.depth(info) == len(identifiers))
+    finally:
+        api.delete("policies", V2, info)
+    errors = [error_of(json.loads(each.body)) for each in full.take_many("info", len(identifiers) - len(recorded()))]
+    assert {error["referencedDistributionID"] for error in errors} | recorded() == set(identifiers)
+    assert all("rejected in the queue" in error["errorCause"] for error in errors)
+    assert not any(each["distribution_id"] in identifiers for each in operator.hub.events("parked"))
 
 
 def test_a_wrong_directory_is_refused_with_all_its_faults_and_changes_nothing(operator: Operator) -> None:

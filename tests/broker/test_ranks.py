@@ -5,7 +5,7 @@ from pathlib import Path
 from deploy.local import LocalCluster
 from tests.support.hub import A2, A, Hub, wait_until
 
-QUEUES = 12
+QUEUES = 13
 """Shards and the hub's own queues that workers consume."""
 
 
