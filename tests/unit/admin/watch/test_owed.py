@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from admin.watch.notices import TURN_MAX_REQUESTS, in_turns
+from admin.watch.notices import ROUND_MAX_MESSAGES, TURN_MAX_REQUESTS, in_turns
 from admin.watch.owed import SILENT_SECONDS
 from admin.watch.store import Store
 from router.core.overdue import Overdue, Reason
@@ -97,7 +97,7 @@ def test_no_message_waits_behind_the_flood_of_another_client(store: Store) -> No
 
 def test_each_client_has_its_first_notices_in_the_first_turn(store: Store) -> None:
     store.take([*(forwarded(100, f"a_{number}", "a") for number in range(TURN_MAX_REQUESTS + 1)), forwarded(160, "1")])
-    turns = in_turns((each, Overdue(each.id, A, B, Reason.TAKEN)) for each in store.owed.due(200, 100))
+    turns = in_turns((each, Overdue(each.id, A, B, Reason.TAKEN)) for each in store.owed.due(200, ROUND_MAX_MESSAGES))
     assert [[each.client for each, _ in turn] for turn in turns] == [["a"] * TURN_MAX_REQUESTS + [A], ["a"]]
 
 
