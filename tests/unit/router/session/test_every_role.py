@@ -25,7 +25,7 @@ from router.core.overdue import Overdue, Reason
 from router.session.pipeline import Pipeline
 from tests.unit.router.core.making import FIRE, SAMU, SAMU2, published_by
 from tests.unit.router.session.stage import KEY, Stage
-from tests.unit.router.session.test_relaying import (
+from tests.unit.router.session.two_vhosts import (
     AMBULANCE,
     HERE,
     THERE,

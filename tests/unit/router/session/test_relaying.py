@@ -2,7 +2,6 @@
 
 import gc
 import json
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -10,10 +9,10 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.properties import parse
-from router.conversions.convert import PERIMETERS, Side
+from router.conversions.convert import Side
 from router.core.assignment import shard_of
 from router.core.clients import Client, Ordering
-from router.core.decisions import Relay, Rules
+from router.core.decisions import Relay
 from router.core.delivery import Role
 from router.core.directory import Directory
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
@@ -21,19 +20,23 @@ from router.core.outputs import Output
 from router.core.sharing import Policy, Sharing, SharingRule
 from router.core.waiting import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS
 from tests.unit.router.conversions.making import use_case_in, whole
-from tests.unit.router.core import making
 from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2
 from tests.unit.router.session.stage import Stage
+from tests.unit.router.session.two_vhosts import (
+    AMBULANCE,
+    CASE,
+    HERE,
+    SAMPLES,
+    THERE,
+    a_case,
+    changed,
+    engine_leaves,
+    listed,
+    rules_between,
+    vehicle,
+)
 
-HERE, THERE = Side("v3"), Side("v3", PERIMETERS[1])
 KINDS = (OutputKind.RELAY, OutputKind.RECORD)
-SAMPLES: dict[str, Any] = json.loads((Path(__file__).parents[1] / "conversions/samples.json").read_text("utf-8"))
-CASE = "fr.health.samu440.C1"
-
-
-def rules_between(here: Side, there: Side, *clients: Client) -> Rules:
-    """SAMU and SAMU2, or else these clients, here; FIRE and FLAT there."""
-    return making.rules_between(here, there, clients or (SAMU, SAMU2), (replace(FIRE, speaks_for=("fr.fire",)), FLAT))
 
 
 @pytest.fixture
@@ -41,35 +44,6 @@ def stage() -> Stage:
     made = Stage(rules_between(HERE, THERE))
     made.pipeline()
     return made
-
-
-def vehicle(name: str, status: str, minute: int = 0) -> dict[str, Any]:
-    found: dict[str, Any] = dict(SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0])
-    state = {"datetime": f"2026-01-12T08:{minute:02d}:00+01:00", "status": status}
-    return found | {"resourceId": f"fr.health.samu440.resource.{name}", "vehicleType": "SMUR.VLM", "state": [state]}
-
-
-def listed(identifier: str, *vehicles: dict[str, Any]) -> bytes:
-    body = {"resourcesInfo": {"caseId": CASE, "resource": list(vehicles)}}
-    return whole(body, SAMU.id, FIRE.id, f"{SAMU.id}_{identifier}")
-
-
-def changed(identifier: str, of: dict[str, Any], status: str, minute: int) -> bytes:
-    state = {"datetime": f"2026-01-12T08:{minute:02d}:00+01:00", "status": status}
-    body = {"resourcesStatus": {"caseId": CASE, "resourceId": of["resourceId"], "state": state}}
-    return whole(body, SAMU.id, FIRE.id, f"{SAMU.id}_{identifier}")
-
-
-def engine_leaves(identifier: str) -> bytes:
-    """The fire service lists its only vehicle: two messages for the health service."""
-    engine = {**vehicle("a", "DEPART"), "vehicleType": "SIS"}
-    engine["state"] = engine["state"][0]
-    case = {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}}
-    return whole(case, SAMU.id, FLAT.id, f"{SAMU.id}_{identifier}")
-
-
-def a_case(identifier: str = "1") -> bytes:
-    return whole(SAMPLES["RS-EDA"], SAMU.id, FIRE.id, f"{SAMU.id}_{identifier}")
 
 
 def statuses(output: Output) -> list[str]:
@@ -236,9 +210,6 @@ def test_another_case_and_an_exercise_have_vehicles_of_their_own(stage: Stage, s
         assert len(sent(stage, body)) == 1
         stage.confirm_all()
     assert statuses(sent(stage, changed("3", first, "ARRIVEE", 1))[0]) == ["ARRIVEE"]
-
-
-AMBULANCE = vehicle("private", "DEPART") | {"vehicleType": "TSU.AMB"}
 
 
 @pytest.mark.parametrize("others", ((), (vehicle("a", "DEPART"),)), ids=("whole", "part"))
