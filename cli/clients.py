@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.move import move as move_client
 from admin.clients.sheet import sheet_with_sample
-from admin.clients.state import HEADING, MIB, read_states
+from admin.clients.state import HEADING, read_states
 from admin.national.importing import import_files
 from admin.topology.apply import Options, change
 from admin.topology.blocking import block as block_client
@@ -31,6 +31,7 @@ from router.core.clients import Format, Naming
 from router.core.version import ChangeKind, Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
+from router.settings.sections import MIB
 from router.settings.tls import PkiError
 
 NationalFiles = Annotated[

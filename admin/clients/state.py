@@ -17,12 +17,11 @@ from router.broker.management import Management
 from router.broker.monitor import BY_THE_BROKER, Monitor
 from router.core.clients import BUDGET_BYTES, Client
 from router.core.version import Content
-from router.settings.sections import host_and_port
+from router.settings.sections import MIB, host_and_port
 from router.status.links import LinkState, link_states
 
 UNKNOWN: Final = "-"
 HEADING: Final = ("CLIENT", "VHOST", "SINCE (UTC)", "FROM", "LIBRARY", "TLS", "WAITING", "CERTIFICATE", "BUDGET")
-MIB: Final = 1024 * 1024
 _MOST_CHARACTERS: Final = 40
 """The library's name is truncated, because the client chooses it."""
 

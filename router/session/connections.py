@@ -199,7 +199,7 @@ class Connections:
         self.answered([(output, await self._probing.probe(output, self.flow.shared.breaker))])
 
     async def _ask_inboxes(self, nacked: list[Output]) -> None:
-        """Finish nacked error reports as nacked if their inbox is full, and as failed if not."""
+        """Ask each inbox that nacked error reports whether it is full. If not, the broker has failed."""
         flow, here = self.flow, self.flow.shared.rules.vhost
         for vhost, inbox in dict.fromkeys((output.vhost, output.queue) for output in nacked):
             is_full = await self._others.is_full(vhost or here, inbox)

@@ -1,8 +1,8 @@
 """The pipeline of one queue: the channel that consumes it, the channel that publishes the results, and all between.
 
 Law (docs/delivery.md#order): the messages of one queue are decided on in their order and published in that order on one
-channel. A decision and its bookkeeping are one synchronous step, so that no cancel can leave half of it. Every way ends
-in `_settle` or `_hold`. A pipeline fails alone: the broker redelivers its unsettled inputs.
+channel. A decision and its bookkeeping are one synchronous step, so that no cancel can leave half of it. Each
+delivery is settled or held. A pipeline fails alone: the broker redelivers its unsettled inputs.
 """
 
 import asyncio
@@ -55,7 +55,7 @@ class Pipeline:
         self._begin()
 
     def _begin(self) -> None:
-        """Make all that lasts as long as one consuming channel."""
+        """Create the state that lasts as long as one consuming channel."""
         shared = self._shared
         self.inputs = Inputs(shared.sizes)
         self.waiting = Waiting(self.inputs, self.prefetch, shared.pending_max_bytes)
@@ -160,7 +160,8 @@ class Pipeline:
     def catch_up(self, done: bool) -> None:
         """Release the messages that waited for the records about vehicles, or retry them if these were not read."""
         waiting = self.waiting
-        waiting.knows_vehicles, waited, waiting.for_vehicles = done, waiting.for_vehicles, []
+        waiting.knows_vehicles = done
+        waited, waiting.for_vehicles = waiting.for_vehicles, []
         for delivery in waited:
             if done:
                 waiting.ready.append(delivery)
@@ -222,7 +223,7 @@ class Pipeline:
             self._publish(output)
 
     def _park(self, delivery: Delivery, retried_for: str, reason: str) -> None:
-        """Park a message that cannot be retried. Hold it instead if it is only its report that is missing."""
+        """Park a message that cannot be retried. If it was retried only for its error report, hold it."""
         shared = self._shared
         if retried_for == names.REASON_REPORT_FAILED:
             self._hold(delivery, retried_for)
@@ -246,8 +247,8 @@ class Pipeline:
         if step is _DONE:
             return self._settle(delivery)
         try:
-            is_deaf = outcome is Outcome.NACKED and output.goes_to_info  # also if it is a client's own error report
-            self._step(output, Step.RECORD_FULL if is_deaf else step, f"publish_{outcome.name.lower()}")
+            is_info_full = outcome is Outcome.NACKED and output.goes_to_info  # for a client's own error report too
+            self._step(output, Step.RECORD_FULL if is_info_full else step, f"publish_{outcome.name.lower()}")
         except Exception as error:
             self._survive(delivery, error)
 
