@@ -23,7 +23,7 @@ from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
 from validators import Lang, Pack, PackError, load_pack, sentence
-from validators.code_maps import CODE_MAPS, read_csv
+from validators.code_maps import CODE_MAPS, CodeMaps, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
 from validators.release import XSD_SUFFIX, Options
@@ -183,43 +183,59 @@ def import_(
 
 
 def codes(
-    directory: Annotated[Path, typer.Argument(metavar="DIR", help="A folder of CSV files: from,to,to_label.")],
+    path: Annotated[Path, typer.Argument(metavar="FILE|DIR", help="A CSV file, or a folder of them.")],
     name: Annotated[str, typer.Option(help="The new pack's name.")],
     pack: Annotated[str, typer.Option(help="The pack to copy.")] = "v3",
     config: ConfigFile = None,
 ) -> None:
-    """Make a pack with a site's code maps, for a vhost of perimeter 15-18.
+    """Make a pack with code maps, for a vhost that has its own code lists.
 
-    The hub then translates the codes of each case between that vhost and the health force. The files are named
-    from_cisu_to_rs_FIELD.csv and from_rs_to_cisu_FIELD.csv; FIELD is whats_happen, health_motive, risk_threat or
-    location_kind. Exit code 1: faults, and nothing is written.
+    The hub then maps the codes of each case that leaves or enters that vhost.
+
+    Give the national file as it is: the older of its two versions is the vhost's own. Or give files with the columns
+    from,to,to_label: from_cisu_to_rs_FIELD.csv for what leaves, from_rs_to_cisu_FIELD.csv for what enters. FIELD is
+    whats_happen, health_motive, risk_threat or location_kind.
+
+    Exit code 1: faults, and nothing is written.
     """
     settings = _load(config)
     source, target = pack_folder(pack, settings.packs.folder), _new_folder(name, settings)
-    tables = sorted(directory.glob("*.csv"))
-    if not tables:
-        fail(f"{directory}: has no CSV file")
     if not (source / MANIFEST).is_file():
         fail(f"no model pack {pack!r}: see `hubex schemas list`")
-    maps: dict[str, object] = {}
-    faults: list[str] = []
     try:
-        for path in tables:
-            own: list[str] = []
-            maps[path.stem] = read_csv(path.read_bytes(), own)
-            faults += [f"{path.name}: {fault}" for fault in own]
-        if faults:
-            raise PackError(directory, faults)
-        files = {str(path.relative_to(source)): orjson.loads(path.read_bytes()) for path in source.rglob("*.json")}
+        maps, remarks = _read_maps(path)
+        files = {str(file.relative_to(source)): orjson.loads(file.read_bytes()) for file in source.rglob("*.json")}
         files |= {MANIFEST: files[MANIFEST] | {"pack": name}, CODE_MAPS: maps}
         _write(files, target, Audit.of(settings))
     except PackError as error:
         for fault in error.faults:
-            say(f"{directory}: {fault}", err=True)
+            say(f"{path}: {fault}", err=True)
         raise typer.Exit(1) from None
     except (OSError, orjson.JSONDecodeError) as error:
         fail(str(error))
-    say(f"{target}: {pack} with {len(maps)} code maps")
+    say(f"{target}: {pack} with {len(maps)} code maps, {sum(map(len, maps.values()))} rows")
+    for remark in remarks:
+        say(f"  {remark}")
+
+
+def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
+    """Read a CSV file, or each one of a folder; return the maps and the remarks. Raises PackError or OSError."""
+    if not path.exists():
+        fail(f"{path}: is neither a file nor a folder")
+    tables = sorted(file for file in path.iterdir() if file.suffix.lower() == ".csv") if path.is_dir() else [path]
+    if not tables:
+        fail(f"{path}: has no CSV file")
+    maps: CodeMaps = {}
+    remarks, faults = [], []
+    for table in tables:
+        read, where = read_csv(table.stem, table.read_bytes()), "" if table == path else f"{table.name}: "
+        twice = [f"another file has the map {name} too: keep one" for name in read.maps if name in maps]
+        faults += [f"{where}{fault}" for fault in (*read.faults, *twice)]
+        remarks += [f"{where}{remark}" for remark in read.remarks]
+        maps |= read.maps
+    if faults:
+        raise PackError(path, faults)
+    return maps, remarks
 
 
 def _new_folder(name: str, settings: Config) -> Path:

@@ -1,71 +1,119 @@
-"""A site's code maps: how the codes of a case's qualification change between the fire service and the health force.
+"""A vhost's code maps: how the codes of a case's qualification change when they leave it and when they enter it.
 
-A site writes them as CSV; a pack keeps them in `code_maps.json` (docs/conversions.md#a-sites-nomenclature).
+A site writes them as CSV, or takes the national file; a pack keeps them in `code_maps.json`
+(docs/conversions.md#a-sites-nomenclature).
 """
 
 import csv
 import io
+import re
+from collections import Counter
 from collections.abc import Mapping
 from typing import Final
+
+from msgspec import Struct
 
 from validators.explain import is_valid_text
 from validators.model import Array, Object, Text
 
 CODE_MAPS: Final = "code_maps.json"
 COLUMNS: Final = ("from", "to", "to_label")
-_FIELDS: Final = {
-    "whats_happen": "whatsHappen",
-    "health_motive": "healthMotive",
-    "risk_threat": "riskThreat",
-    "location_kind": "locationKind",
+FIELDS: Final = {
+    "whatsHappen": "whats_happen",
+    "healthMotive": "health_motive",
+    "riskThreat": "risk_threat",
+    "locationKind": "location_kind",
 }
-TARGETS: Final[Mapping[str, tuple[str, str]]] = {
-    f"{direction}_{name}": (root, field)
-    for direction, root in (("from_cisu_to_rs", "createCaseHealth"), ("from_rs_to_cisu", "createCase"))
-    for name, field in _FIELDS.items()
-}
-"""A map's name -> the use case and the field that take its codes."""
-CodeMaps = dict[str, dict[str, tuple[str, str]]]
-"""A map's name -> code -> new code and its label. An empty new code removes the code."""
+LEAVING: Final = {field: f"from_cisu_to_rs_{name}" for field, name in FIELDS.items()}
+ENTERING: Final = {field: f"from_rs_to_cisu_{name}" for field, name in FIELDS.items()}
+"""A field -> the name of its map. The names are those of the national converter."""
+_FIELD_OF: Final = {name: field for names in (LEAVING, ENTERING) for field, name in names.items()}
+_NATIONAL_COLUMNS: Final = 8
+Rows = dict[str, tuple[str, str]]
+"""A code -> its new code and label. An empty new code drops the code."""
+CodeMaps = dict[str, Rows]
+_Lines = dict[int, list[str]]
+"""The cells of each line that is not empty, by its number."""
 
 
-def read_csv(content: bytes, faults: list[str]) -> dict[str, tuple[str, str]]:
-    """Read the rows of one map, separated by commas or semicolons. Append each mistake to `faults`."""
+class Reading(Struct):
+    """What one CSV file gave. `remarks` say what was done with odd lines; `faults` are lines to correct."""
+
+    maps: CodeMaps = {}
+    remarks: list[str] = []
+    faults: list[str] = []
+
+
+def read_csv(name: str, content: bytes) -> Reading:
+    """Read the map `name`, or all maps of the national file. Commas or semicolons separate the cells."""
     try:
         text = content.decode("utf-8-sig")
         delimiter = ";" if ";" in text.partition("\n")[0] else ","
-        header, *lines = list(csv.reader(io.StringIO(text), delimiter=delimiter)) or [[]]
+        header, *rest = list(csv.reader(io.StringIO(text, newline=""), delimiter=delimiter)) or [[]]
     except (csv.Error, UnicodeDecodeError) as error:
-        faults.append(f"cannot be read: save it as CSV in UTF-8 ({error})")
-        return {}
-    if tuple(cell.strip() for cell in header) != COLUMNS:
-        faults.append(f"line 1 must be {','.join(COLUMNS)}")
-        return {}
-    rows: dict[str, tuple[str, str]] = {}
-    for number, line in enumerate(lines, 2):
-        cells = [cell.strip() for cell in line]
-        if not any(cells):
-            continue
+        return Reading(faults=[f"cannot be read: save it as CSV in UTF-8 ({error})"])
+    stripped = ([cell.strip() for cell in line] for line in rest)
+    lines = {number: cells for number, cells in enumerate(stripped, 2) if any(cells)}
+    if tuple(cell.strip() for cell in header) == COLUMNS:
+        return _read_one_map(name, lines)
+    if len(header) >= _NATIONAL_COLUMNS:
+        return _read_national(lines)
+    return Reading(faults=[f"line 1 must be {','.join(COLUMNS)}, or the header of the national file"])
+
+
+def _read_one_map(name: str, lines: _Lines) -> Reading:
+    rows: Rows = {}
+    faults = []
+    for number, cells in lines.items():
         if len(cells) != len(COLUMNS) or not cells[0]:
             faults.append(f"line {number} must have a code, a new code and its label")
         elif rows.setdefault(cells[0], (cells[1], cells[2]))[0] != cells[1]:
             faults.append(f"line {number} gives {cells[0]} a second new code: keep one")
-    return rows
+    return Reading({name: rows}, faults=faults)
+
+
+def _read_national(lines: _Lines) -> Reading:
+    """Read the national file as the national converter does. Its columns 2 to 8 are the field's path, then version,
+    code and label as received, then as passed on. The older of its two versions is the vhost's own."""
+    table = {number: (cells + [""] * _NATIONAL_COLUMNS)[1:_NATIONAL_COLUMNS] for number, cells in lines.items()}
+    pairs = Counter(frozenset((cells[1], cells[4])) - {""} for cells in table.values())
+    versions = next((pair for pair, _ in pairs.most_common() if len(pair) == 2), None)
+    if versions is None:
+        return Reading(faults=["no line has two versions in columns 3 and 6, as those of the national file have"])
+    own, other = sorted(versions, key=lambda version: ([*map(int, re.findall(r"\d{1,9}", version))], version))
+    ways = {(own, other): LEAVING, (other, own): ENTERING}
+    read = Reading(remarks=[f"the vhost has the code lists {own}, the others have {other}"])
+    for number, (path, version, code, _, new_version, new, label) in table.items():
+        name = ways.get((version, new_version), {}).get(path.rpartition(".")[2])
+        if name is None or not code:
+            lacks = "no code" if name else "another field" if (version, new_version) in ways else "other versions"
+            read.remarks.append(f"line {number} is left out: it has {lacks}")
+            continue
+        rows, row = read.maps.setdefault(name, {}), (new, label) if new and label else ("", "")
+        if rows.get(code, row) != row:
+            read.remarks.append(f"line {number} replaces an earlier line for {code}")
+        if not row[0]:
+            read.remarks.append(f"line {number} has no new {'label' if new else 'code'}: {code} becomes text")
+        rows[code] = row
+    if not read.maps:
+        read.faults.append(f"no line has a code and, in column 2, one of {', '.join(FIELDS)}")
+    return read
 
 
 def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
-    """Check the code maps against the models. Return a line for each unknown map and each invalid target code."""
-    faults = [f"{name} is none of {', '.join(TARGETS)}" for name in maps if name not in TARGETS]
-    for name, (root, field) in TARGETS.items():
-        if name not in maps:
+    """Check the code maps against the models. Return a line for each map that is unknown or gives invalid codes."""
+    faults = []
+    for name, rows in maps.items():
+        if name not in _FIELD_OF:
+            faults.append(f"{name} is none of {', '.join(_FIELD_OF)}")
             continue
-        node = _find_code(use_cases.get(root), ("qualification", field, "code"))
+        way = ("qualification", _FIELD_OF[name], "code")
+        node = _find_code(use_cases.get("createCase") or use_cases.get("createCaseHealth"), way)
         if node is None:
-            faults.append(f"{name}: the pack has no {root}.qualification.{field}")
-            continue
-        for code, (new, _) in maps[name].items():
-            if new and not is_valid_text(new, node):
-                faults.append(f"{name}: {code} becomes {new}, which the models refuse")
+            faults.append(f"{name}: the pack has no case with {'.'.join(way)}")
+        elif refused := [(code, new) for code, (new, _) in rows.items() if new and not is_valid_text(new, node)]:
+            (code, new), more = refused[0], f", like {len(refused) - 1} more" if refused[1:] else ""
+            faults.append(f"{name}: {code} becomes {new}, which the models refuse{more}")
     return faults
 
 

@@ -1,0 +1,123 @@
+"""Apply a vhost's code maps to the cases that leave and enter it (docs/conversions.md#a-sites-nomenclature).
+
+Law: a code that changes is named as lost, and its label says what the sender wrote. A code that comes back with that
+label gets its first form again. A code that a map drops becomes text.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from router.conversions.context import Context, Element, Rule
+from router.conversions.notes import render
+from validators import Pack
+from validators.code_maps import ENTERING, FIELDS, LEAVING, Rows
+
+RulesByRoot = Mapping[str, tuple[Rule, ...]]
+_ORIGIN: Final = " (code d'origine "
+_TITLES: Final = {
+    "whatsHappen": "Nature de fait",
+    "healthMotive": "Motif de recours",
+    "riskThreat": "Risque",
+    "locationKind": "Type de lieu",
+}
+_FREETEXT: Final = "/freetext[]"
+_MEDICAL_NOTE: Final = ""
+
+
+class _Place(Struct, frozen=True):
+    """The path of the objects that hold codes; the field for the text about a dropped one, and how it says where."""
+
+    path: str
+    into: str
+    where: str = ""
+
+
+_PATIENT: Final = _Place("patient", _MEDICAL_NOTE)
+_PLACES: Final[Mapping[str, tuple[_Place, ...]]] = {
+    "createCase": (
+        _Place("qualification", _FREETEXT),
+        _Place("initialAlert.qualification", _FREETEXT, " au premier appel"),
+        _Place("newAlert.qualification", _FREETEXT, " d'un nouvel appel"),
+    ),
+    "createCaseHealth": (_Place("qualification", _MEDICAL_NOTE), _PATIENT),
+    "createCaseHealthUpdate": (_Place("qualification", _MEDICAL_NOTE), _PATIENT),
+}
+
+
+def compile_maps(source: Pack, target: Pack) -> tuple[RulesByRoot, RulesByRoot]:
+    """Return the rules for what leaves the source's vhost, and for what enters the target's. A field for which both
+    have the same maps gets none."""
+    fields = [field for field in FIELDS if _find_maps(source, field) != _find_maps(target, field)]
+    leaving = {field: _find_maps(source, field) for field in fields}
+    entering = {field: _find_maps(target, field)[::-1] for field in fields}
+    return _compile(leaving), _compile(entering)
+
+
+def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
+    """Return a field's rows for the way out of the vhost, and for the way in."""
+    return pack.code_maps.get(LEAVING[field], {}), pack.code_maps.get(ENTERING[field], {})
+
+
+def _compile(maps: Mapping[str, tuple[Rows, Rows]]) -> RulesByRoot:
+    """Compile a rule for each use case and each field that has rows for this way or for the way back."""
+    used = {field: both for field, both in maps.items() if any(both)}
+    return {
+        root: tuple(_map_field(field, places, *both) for field, both in used.items())
+        for root, places in _PLACES.items()
+        if used
+    }
+
+
+def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows) -> Rule:
+    ways = [(place, place.path.split(".")) for place in places]
+
+    def rule(body: Element, context: Context) -> None:
+        told = set()  # the calls often repeat the case's qualification
+        for place, way in ways:
+            for holder in _find_objects(body, way):
+                kept = []
+                for item in _find_objects(holder, [field]):
+                    new = _restore(item, back) or _translate(item, rows)
+                    if new is not item:
+                        context.lost[f"{place.path}.{field}"] = None
+                    if new is not None:
+                        kept.append(new)
+                    elif (text := render("", item)) not in told or place is _PATIENT:
+                        told.add(text)
+                        context.write_note(holder, place.into, f"{_TITLES[field]}{place.where} : {text}")
+                if kept:
+                    holder[field] = kept if type(holder[field]) is list else kept[0]
+                elif holder.get(field):
+                    del holder[field]
+
+    return rule
+
+
+def _find_objects(element: Element, way: list[str]) -> Iterator[Element]:
+    """Yield the objects at a path that may lead through lists."""
+    found = element.get(way[0])
+    for item in found if type(found) is list else (found,):
+        if type(item) is dict:
+            yield from _find_objects(item, way[1:]) if way[1:] else (item,)
+
+
+def _translate(item: Element, rows: Rows) -> Element | None:
+    """Return the item with its new code; the item itself if its code stays; None if the map drops it."""
+    code, own = item.get("code", ""), item.get("label", "")
+    new, label = rows.get(code, (code, ""))
+    if new == code:
+        return item
+    if not new:
+        return None
+    origin = f"{code} : {own}" if label and label != own else code
+    return {**item, "code": new, "label": f"{label or own}{_ORIGIN}{origin})"}
+
+
+def _restore(item: Element, back: Rows) -> Element | None:
+    """Return the item as it was before `_translate` made it with the rows `back`; None if they did not make it."""
+    label, _, origin = item.get("label", "").partition(_ORIGIN)
+    code, has_label, own = origin.removesuffix(")").partition(" : ")
+    first = {**item, "code": code, "label": own if has_label else label}
+    return first if code in back and _translate(first, back) == item else None
