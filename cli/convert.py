@@ -62,11 +62,15 @@ def convert(
     """Convert messages to another format, model version or perimeter: one file to standard output, or all to a folder.
 
     A file holds a whole message or a bare use case; one that is in the wanted format already keeps its bytes.
-    `--pack v1 --to v3` and `--to 15-18` convert as the hub does, and name the lost and the filled fields on standard
-    error. A bare use case has no sender and no recipient: where the result needs one, it gets an example.
+    A bare use case has no sender and no recipient: where the result needs one, it gets an example.
 
-    The other perimeter is written in v3, unless `--to` names a pack. Give files about vehicles in their order: a status
-    needs the list before it. When one message becomes several, `-2`, `-3` … follow the file's name.
+    It converts as the hub does from a vhost that has `--pack` to one that has the pack of `--to`, with the code maps of
+    both, and names the lost and the filled fields on standard error. `--pack v1 --to v3` stays within a perimeter;
+    `--to 15-18` and `--to 15-15` come from the other one. Unless `--to` names a pack too, they write in `--pack` if
+    that is like v3 and has no code maps, else in v3.
+
+    Give files about vehicles in their order: a status needs the list before it. When one message becomes several,
+    `-2`, `-3` … follow the file's name.
 
     What is not valid, or has no form there, is not converted, and said on standard error. Exit code 0: all are
     converted; 1: one is not; 2: misuse, or a file that cannot be read or written (the others are converted).
@@ -106,7 +110,7 @@ def _wanted(to: list[str], source: Pack, rootless: UseCase | None, config: Path 
     packs = [name for name in to if name not in (*forms, *perimeters)]
     if max(len(forms), len(perimeters), len(packs)) > 1:
         fail("convert: --to takes one format, one model pack and one perimeter")
-    if not packs and perimeters and source.manifest.generation != PIVOT:
+    if not packs and perimeters and (source.manifest.generation != PIVOT or source.code_maps):
         packs = [PIVOT]
     target = chosen(packs[0], config, None)[0] if packs else source
     if not packs and not perimeters:

@@ -86,7 +86,7 @@ def _read_national(lines: _Lines) -> Reading:
     for number, (path, version, code, _, new_version, new, label) in table.items():
         name = ways.get((version, new_version), {}).get(path.rpartition(".")[2])
         if name is None or not code:
-            lacks = "no code" if name else "another field" if (version, new_version) in ways else "other versions"
+            lacks = "no code" if not code else "another field" if (version, new_version) in ways else "other versions"
             read.remarks.append(f"line {number} is left out: it has {lacks}")
             continue
         rows, row = read.maps.setdefault(name, {}), (new, label) if new and label else ("", "")

@@ -30,7 +30,7 @@ class _Place(Struct, frozen=True):
     """The path of the objects that hold codes; the field for the text about a dropped one, and how it says where."""
 
     path: str
-    into: str
+    into: str | None
     where: str = ""
 
 
@@ -43,6 +43,7 @@ _PLACES: Final[Mapping[str, tuple[_Place, ...]]] = {
     ),
     "createCaseHealth": (_Place("qualification", _MEDICAL_NOTE), _PATIENT),
     "createCaseHealthUpdate": (_Place("qualification", _MEDICAL_NOTE), _PATIENT),
+    "rpis": (_Place("regulation", None),),
 }
 
 
@@ -84,7 +85,7 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows) -
                         context.lost[f"{place.path}.{field}"] = None
                     if new is not None:
                         kept.append(new)
-                    elif (text := render("", item)) not in told or place is _PATIENT:
+                    elif place.into is not None and ((text := render("", item)) not in told or place is _PATIENT):
                         told.add(text)
                         context.write_note(holder, place.into, f"{_TITLES[field]}{place.where} : {text}")
                 if kept:
