@@ -42,8 +42,10 @@ class Context(Struct):
     """The fields whose values the hub made up."""
     outer: Element = {}
     """The element whose list the current rule walks."""
-    names: dict[str, str] = {}
-    """The values of a template's placeholders, made at first use."""
+    note_owner: str = ""
+    """Whose ids the hub's medical notes get, while the case names no owner. Default: the sender."""
+    note_ids: tuple[str, str] = ("patientId", "medicalNoteId")
+    """What a medical note calls the id of its patient, and its own."""
     hashes: dict[int, blake2b] = {}
     """The hash of the message's id, by digest length. A long id is hashed once, not for each note."""
 
@@ -56,15 +58,12 @@ class Context(Struct):
         return hashed.digest().translate(_LETTERS).decode("ascii")
 
     def expand(self, template: str) -> str:
-        """Replace the placeholders `{sender}`, `{recipient}`, `{name}` and `{stamp}` in a rule's text."""
+        """Replace the placeholders `{recipient}` and `{stamp}`. All messages about one case have the same stamp."""
         if "{" not in template:
             return template
-        if not self.names:
-            time = self.sent[:19].replace("-", "").replace(":", "")
-            stamp = f"{time[:8]}{time[9:]}-{self.derive_id('stamp', 4)}"
-            name = self.sender.removeprefix("fr.health.")
-            self.names = {"sender": self.sender, "recipient": self.recipient, "name": name, "stamp": stamp}
-        return template.format_map(self.names)
+        time = re.sub(r"\D", "", self.root.get("creation", "")[:19])
+        case = blake2b(self.root.get("caseId", "").encode("utf-8", "surrogatepass"), digest_size=4).digest()
+        return template.format(recipient=self.recipient, stamp=f"{time}-{case.translate(_LETTERS).decode('ascii')}")
 
     def write_note(self, element: Element, into: str, text: str) -> None:
         """Add a text to the field `into` of the element: `x[]` is a list of texts, `../x[]` one of the outer
@@ -86,12 +85,13 @@ class Context(Struct):
     def _write_medical_note(self, element: Element, text: str) -> None:
         notes = self.root.setdefault("medicalNote", [])
         patient = element.get("patientId") or element.get("idPat") or ""
-        about = {"patientId": patient} if ".patient." in patient else {}
-        owner = ".".join(patient.split(".")[:3]) if about else self.root.get("owner") or self.sender
+        patient_field, id_field = self.note_ids
+        about = {patient_field: patient} if ".patient." in patient else {}
+        owner = ".".join(patient.split(".")[:3]) if about else self.root.get("owner") or self.note_owner or self.sender
         self.room.take(len(owner) + len(patient))  # each note repeats them
         identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"
-        notes.append({**about, "medicalNoteId": identifier, "freetext": text, "operator": {"role": "AUTRE"}})
-        self.filled["medicalNote.medicalNoteId"] = self.filled["medicalNote.operator.role"] = None
+        notes.append({**about, id_field: identifier, "freetext": text, "operator": {"role": "INCONNU"}})
+        self.filled[f"medicalNote.{id_field}"] = self.filled["medicalNote.operator.role"] = None
 
 
 Rule = Callable[[Element, Context], None]

@@ -5,12 +5,12 @@ not name. The directory, the sharing policy and a model pack can forbid more; th
 """
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Any, Final
 
 import orjson
 from msgspec import Struct
 
-from router.conversions.context import Context, Element, Rule, find_messages, get
+from router.conversions.context import Context, Element, Rule, Way, find_messages, get
 from router.conversions.refusals import refusal
 from router.conversions.room import Room
 from router.conversions.whitelist import Shape, keep
@@ -141,6 +141,23 @@ def limit_fields(root: str) -> tuple[Rule, ...]:
         return (reduce_report,)
     fields = BY_ROOT[root].fields
     return () if fields is None else (keep(fields),)
+
+
+def may_become_text(root: str, way: Way, value: Any) -> bool:
+    """Return whether a value may be written as text. In a model that can leave, only a field that may leave does:
+    no later check would find the others there."""
+    shape = BY_ROOT[root].fields if root in BY_ROOT else None
+    for name in way:
+        if shape is None:
+            return True
+        if name not in shape:
+            return False
+        shape = shape[name]
+    if shape is None or type(value) not in (dict, list):
+        return True
+    if type(value) is list:
+        return all(may_become_text(root, way, item) for item in value)
+    return all(may_become_text(root, (*way, name), inner) for name, inner in value.items())
 
 
 def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:

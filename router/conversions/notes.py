@@ -41,7 +41,7 @@ LABELS: Final[Mapping[str, str]] = {
     "riskThreat": "risque",
     "whatsHappen": "nature de fait",
     "locationKind": "type de lieu",
-    "healthMotive": "motif",
+    "healthMotive": "motif de recours",
     "victims": "victimes",
     "count": "nombre",
     "mainVictim": "victime principale",
@@ -69,6 +69,32 @@ LABELS: Final[Mapping[str, str]] = {
     "attachment": "pièce jointe",
     "mimeType": "format",
     "size": "taille",
+    # A patient and a decision.
+    "patientId": "identifiant du patient",
+    "externalId": "identifiant du patient",
+    "generalPractitioner": "médecin traitant",
+    "treatment": "traitements",
+    "medicalHistory": "antécédents",
+    "mainDiagnosis": "diagnostic principal",
+    "otherDiagnosis": "diagnostic secondaire",
+    "priority": "priorité",
+    "careLevel": "niveau de soins",
+    "attribution": "attribution du dossier",
+    "orientationType": "orientation",
+    "destination": "destination",
+    "vehiculeType": "type de vecteur",
+    # A vehicle.
+    "vehicleType": "type de vecteur",
+    "missionId": "identifiant de mission",
+    "operationId": "identifiant d'opération",
+    "centerName": "centre",
+    "team": "équipe",
+    "medicalLevel": "niveau médical",
+    "position": "position",
+    "state": "statut",
+    "status": "statut",
+    "availability": "disponible",
+    "deadline": "délai",
     # Others.
     "rppsId": "RPPS",
     "contact": "contact",
@@ -84,6 +110,24 @@ LABELS: Final[Mapping[str, str]] = {
 """Field -> its label. A field that only an imported pack has keeps its name."""
 UNREADABLE: Final = frozenset(("derefURI", "digest", "sketch", "locID"))
 """A file's encoded content, its checksum, a drawing, a technical id: they would bury the text that people need."""
+_VAGUE: Final = frozenset(("type", "name", "source", "channel", "datetime", "creation", "id", "value", "label"))
+"""The label of such a field says nothing without that of its object."""
+Names = Mapping[str, Mapping[str, str]]
+"""Field -> code -> its French name."""
+
+
+def label_of(way: tuple[str, ...]) -> str:
+    """Return the label for a text about the field at a path."""
+    *parents, own = (LABELS.get(name, name) for name in way)
+    parent = next(filter(None, reversed(parents)), "")
+    label = f"{own} ({parent})" if parent and way[-1] in _VAGUE else own or parent
+    return label[:1].upper() + label[1:]
+
+
+def name_code(names: Names, field: str, value: Any) -> Any:
+    """Return a code with its French name before it. Any other value stays as it is."""
+    name = names.get(field, {}).get(value) if type(value) is str else None
+    return f"{name} ({value})" if name and name != value else value
 
 
 def render(label: str, value: Any) -> str:

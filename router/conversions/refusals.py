@@ -22,6 +22,12 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "{use_case} ne se convertit pas de {source} à {target}.",
         "{use_case} has no conversion from {source} to {target}.",
     ),
+    "meaning_lost": (
+        "Les modèles du destinataire ne peuvent pas dire ce que dit {field}, et le message changerait de sens : "
+        "prévenez-le autrement.",
+        "The recipient's models cannot say what {field} says, and the message would change its meaning: use another "
+        "channel.",
+    ),
     "too_deep": (
         "Le message contient trop de niveaux imbriqués pour être converti.",
         "The message is nested too deeply to be converted.",
@@ -48,9 +54,21 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
         f"Le message a été remis, mais sans {{vehicles}}, que RC-RI ne peut pas décrire. {_LEFT_OUT_ADVICE[0]}",
         f"The message was delivered, but without {{vehicles}}, which RC-RI cannot describe. {_LEFT_OUT_ADVICE[1]}",
     ),
+    "delivered": ("Le message a été remis.", "The message was delivered."),
+    "not_delivered": ("Le message n'a pas été remis.", "The message was not delivered."),
+    "status_passed_over": (
+        "Le destinataire ne lit pas ce que ce message dit de {others} : un statut ou un message plus récent compte à sa "
+        "place, ou le statut est daté dans l'avenir ou d'un engagement terminé. Vérifiez les dates, et renvoyez le "
+        "statut actuel s'il manque.",
+        "The recipient does not read what this message says of {others}: a newer status or message counts instead, or "
+        "the status is dated in the future or in an engagement that has ended. Check the dates, and send the current "
+        "status again if it is missing.",
+    ),
     "unannounced_vehicle": (
-        "Le destinataire ne connaît pas ce véhicule dans cette affaire : envoyez d'abord un RS-RI qui l'annonce.",
-        "The recipient does not know this vehicle in this case: send an RS-RI that announces it first.",
+        "Le message n'a pas été remis : {vehicle} n'a pas d'engagement en cours dans cette affaire. Envoyez d'abord un "
+        "RS-RI qui l'annonce.",
+        "The message was not delivered: {vehicle} has no current engagement in this case. Send an RS-RI that announces "
+        "it first.",
     ),
     "partial_update": (
         "Une autre force ne lit pas RS-EDA-MAJ, et le hub ne garde pas les dossiers : envoyez le RS-EDA entier, avec "

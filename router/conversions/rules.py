@@ -1,6 +1,5 @@
 """Read the rules of `schemas/conversions/` and compile them into functions (docs/conversions.md#rules)."""
 
-import re
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -11,14 +10,21 @@ from msgspec import Struct
 
 from router.conversions import verbs
 from router.conversions.context import Rule, Way
+from router.conversions.fit import Meanings
+from router.conversions.notes import Names
 from router.conversions.verbs import CodeMap, Field, Note
+from validators import load_pack
+from validators.model import Array, Node, Object, Text
 from validators.nomenclatures import Nomenclature
 
 CODES: Final = "codes.toml"
+MEANINGS: Final = "fit.toml"
+_BETWEEN: Final = ("v2", "v3")
+"""The generations through which a message may pass on its way."""
 Line = Mapping[str, Any]
 """One rule as it is written: a verb with a path, then the verb's options."""
-SiteMaps = Mapping[str, Mapping[str, tuple[str, str]]]
-"""A site's code maps by name: code -> new code, new label."""
+Models = Mapping[str, Object]
+"""The use cases of a pack, by root element."""
 
 
 class UseCaseRules(Struct, frozen=True, forbid_unknown_fields=True):
@@ -32,38 +38,29 @@ class UseCaseRules(Struct, frozen=True, forbid_unknown_fields=True):
     rules: tuple[dict[str, Any], ...] = ()
     also_in: tuple[str, ...] = ()
     """Apply the `rules` to the objects in these fields too: an RC-EDA's alerts repeat the fields of the case."""
-    complete: tuple[dict[str, Any], ...] = ()
-    """Rules that add what the target requires. Towards another force they run after the white-list."""
-
-
-class Step(Struct, frozen=True):
-    """One file of rules: from one version or force to the next."""
-
-    use_cases: Mapping[str, UseCaseRules]
-    families: Mapping[str, Mapping[str, tuple[str, ...]]]
 
 
 class Rules(Struct, frozen=True):
     """All steps, and the tables that they name."""
 
-    steps: Mapping[str, Step]
+    steps: Mapping[str, Mapping[str, UseCaseRules]]
+    """By step, from one version or force to the next; then by root element."""
     codes: Mapping[str, Mapping[str, str]]
-    lists: Mapping[str, frozenset[str]]
-    """Closed lists of codes."""
-    names: Mapping[str, Mapping[str, str]]
-    """The French names of the codes of a nomenclature."""
+    meanings: Meanings
+    names: Names
+    between: Mapping[str, Models]
+    """By generation: the shipped models, which a message has while it passes through."""
 
 
 def load_rules(schemas: Path) -> Rules:
-    """Load the rules that ship with the model packs of this folder. Raises OSError, ValueError."""
+    """Load the rules that ship with the model packs of this folder. Raises OSError, ValueError, PackError."""
     folder = schemas / "conversions"
     texts = {path.name: tomllib.loads(path.read_text("utf-8")) for path in sorted(folder.glob("*.toml"))}
     codes = msgspec.convert(texts.pop(CODES), dict[str, dict[str, str]])
-    steps = {name.removesuffix(".toml"): _read_step(text) for name, text in texts.items()}
-    lines = [line for step in steps.values() for case in step.use_cases.values() for _, line in walk(case.rules)]
-    lists = {line["list"]: _read_list(schemas, line["list"]) for line in lines if "list" in line}
-    names = {line["names"]: _read_names(schemas, line["names"]) for line in lines if "names" in line}
-    return Rules(steps, codes, lists, names)
+    meanings = msgspec.convert(texts.pop(MEANINGS), Meanings)
+    steps = {name.removesuffix(".toml"): msgspec.convert(text, dict[str, UseCaseRules]) for name, text in texts.items()}
+    between = {name: load_pack(schemas / name).classes()[2] for name in _BETWEEN}
+    return Rules(steps, codes, meanings, _read_names(schemas / _BETWEEN[-1], between[_BETWEEN[-1]]), between)
 
 
 def walk(lines: Sequence[Line], before: str = "") -> Iterator[tuple[str, Line]]:
@@ -75,19 +72,31 @@ def walk(lines: Sequence[Line], before: str = "") -> Iterator[tuple[str, Line]]:
             yield before, line
 
 
-def _read_step(text: dict[str, Any]) -> Step:
-    families = msgspec.convert(text.pop("families", {}), dict[str, dict[str, tuple[str, ...]]])
-    return Step(msgspec.convert(text, dict[str, UseCaseRules]), families)
+def _read_names(pack: Path, models: Models) -> Names:
+    """Return the French names of the codes that a field of each name may have."""
+    names: dict[str, dict[str, str]] = {}
+    for field, nomenclature in sorted({found for model in models.values() for found in _find_nomenclatures("", model)}):
+        text = (pack / "nomenclatures" / f"{nomenclature}.json").read_bytes()
+        codes = msgspec.json.decode(text, type=Nomenclature).codes
+        names.setdefault(field, {}).update((each.code, each.label) for each in codes)
+    return names
 
 
-def _read_list(schemas: Path, name: str) -> frozenset[str]:
-    pack, _, codes = name.partition("/")
-    return frozenset(msgspec.json.decode((schemas / pack / "codes" / f"{codes}.json").read_bytes())["enum"])
+def _find_nomenclatures(field: str, node: Node) -> Iterator[tuple[str, str]]:
+    node = node.items if isinstance(node, Array) else node
+    if isinstance(node, Object):
+        for name, inner in node.fields.items():
+            yield from _find_nomenclatures(name, inner)
+    elif isinstance(node, Text) and node.nomenclature and node.nomenclature.startswith("HubSante."):
+        yield field, node.nomenclature
 
 
-def _read_names(schemas: Path, name: str) -> dict[str, str]:
-    text = (schemas / "v3" / "nomenclatures" / f"HubSante.{name}.json").read_bytes()
-    return {each.code: each.label for each in msgspec.json.decode(text, type=Nomenclature).codes}
+def find_node(model: Node | None, path: str) -> Node | None:
+    """Return the node of a field, or of its elements if it is a list; None if the model lacks the field."""
+    for name in path.split("."):
+        model = model.fields.get(name) if isinstance(model, Object) else None
+        model = model.items if isinstance(model, Array) else model
+    return model
 
 
 class _Options:
@@ -110,12 +119,10 @@ class _Options:
 
 
 class Compiler:
-    """Compiles the rules of one step. `vehicle_types` are the codes that the target pack has, by use case."""
+    """Compiles the rules of one use case in one step. `model` is what the use case becomes."""
 
-    def __init__(
-        self, rules: Rules, step: Step, vehicle_types: Mapping[str, frozenset[str]], site_maps: SiteMaps
-    ) -> None:
-        self._rules, self._step, self._vehicle_types, self._site_maps = rules, step, vehicle_types, site_maps
+    def __init__(self, rules: Rules, model: Object | None) -> None:
+        self._rules, self._model = rules, model
 
     def compile(self, lines: Sequence[Line], before: str = "") -> tuple[Rule, ...]:
         """Compile rules for the element at the path `before`. Raises ValueError, KeyError."""
@@ -130,14 +137,16 @@ class Compiler:
         return tuple(compiled)
 
     def _note(self, options: _Options) -> Note:
-        names = self._rules.names[options.pop("names")] if "names" in options.rest else {}
-        return Note(options.pop("label"), options.pop("into", ""), names)
+        return Note(options.pop("label"), options.pop("into", ""), self._rules.names, options.way[-1])
+
+    def _rows(self, options: _Options) -> Mapping[str, str]:
+        return self._rules.codes[options.pop("by")]
 
     def _optional_note(self, options: _Options) -> Note | None:
         return self._note(options) if "label" in options.rest else None
 
     def _codes(self, options: _Options) -> Rule:
-        rows = self._rules.codes[options.pop("by")]
+        rows = self._rows(options)
         back: dict[str, str] = {}
         for code, becomes in rows.items():
             back.setdefault(becomes, code)
@@ -146,25 +155,14 @@ class Compiler:
         codes = CodeMap(back, closed=closed) if options.pop("back", False) else CodeMap(rows, coarser, closed)
         return verbs.map_code(options.field, codes, self._optional_note(options), options.pop("beside", None))
 
-    def _check(self, options: _Options) -> Rule:
-        is_known: Callable[[str], object]
-        if "pattern" in options.rest:
-            is_known = re.compile(options.pop("pattern"), re.ASCII).fullmatch
-        else:
-            is_known = self._rules.lists[options.pop("list")].__contains__
-        key, instead = options.pop("field", "code"), options.pop("instead", None)
-        return verbs.check(options.field, key, is_known, self._note(options), instead)
+    def _move(self, options: _Options) -> Rule | None:
+        to, note = options.pop_field("to"), self._optional_note(options)
+        stays = find_node(self._model, options.field.name) and not find_node(self._model, to.name)
+        return None if stays else verbs.move(options.field, to, note)
 
-    def _translate(self, options: _Options) -> Rule | None:
-        rows, note = self._site_maps.get(options.pop("by")), self._note(options)
-        return verbs.translate(options.field, rows, note) if rows else None
-
-    def _family(self, options: _Options) -> Rule:
-        families, known = self._step.families[options.pop("by")], self._vehicle_types.get(options.pop("of"))
-        return verbs.map_family(options.field, families, known, self._note(options))
-
-    def _derive(self, options: _Options) -> Rule:
-        return verbs.derive(options.way, options.pop_field("to"), self._rules.codes[options.pop("by")])
+    def _differ(self, options: _Options) -> Rule:
+        rows = self._rows(options) if "by" in options.rest else None
+        return verbs.differ(options.field, options.pop_way("from"), self._note(options), rows)
 
     def _to_text(self, options: _Options) -> Rule:
         unless, one_each = options.pop("unless", None), options.pop("one_each", False)
@@ -173,18 +171,14 @@ class Compiler:
 
 _VERBS: Final[Mapping[str, Callable[[Compiler, _Options], Rule | None]]] = {
     "codes": Compiler._codes,
-    "check": Compiler._check,
-    "translate": Compiler._translate,
-    "family": Compiler._family,
-    "derive": Compiler._derive,
     "note": Compiler._to_text,
-    "differ": lambda own, rule: verbs.differ(rule.field, rule.pop_way("from"), own._note(rule)),
-    "move": lambda own, rule: verbs.move(rule.field, rule.pop_field("to"), own._optional_note(rule)),
+    "differ": Compiler._differ,
+    "move": Compiler._move,
+    "derive": lambda own, rule: verbs.derive(rule.way, rule.pop_field("to"), own._rows(rule)),
+    "flag": lambda own, rule: verbs.flag(rule.way, rule.pop_field("to"), own._rows(rule), own._note(rule)),
+    "read": lambda _, rule: verbs.read_back(rule.field, rule.pop("label"), rule.pop_field("from")),
     "each": lambda own, rule: verbs.each(rule.way, own.compile(rule.pop("rules"), f"{rule.field.name}.")),
-    "copy": lambda _, rule: verbs.copy(rule.way, rule.pop_way("to")),
     "drop": lambda _, rule: verbs.drop(rule.field),
-    "default": lambda _, rule: verbs.default(rule.field, rule.pop("value")),
-    "count": lambda _, rule: verbs.count(rule.way, rule.pop_field("to"), rule.pop("as")),
     "entry": lambda _, rule: verbs.add_entry(rule.way, rule.pop("key"), rule.pop("label")),
     "join": lambda _, rule: verbs.join(rule.field),
     "own": lambda _, rule: verbs.restore_id(rule.way),

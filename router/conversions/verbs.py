@@ -11,8 +11,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from router.conversions.context import Context, Element, Rule, Way, get, own_id, put, take
-from router.conversions.notes import UNREADABLE, render
-from validators.dates import parse_date_time
+from router.conversions.notes import UNREADABLE, Names, name_code, render
 
 _NUMBER: Final = re.compile(r"-?\d{1,15}(\.\d{1,15})?", re.ASCII).fullmatch
 
@@ -29,12 +28,11 @@ class Note(Struct, frozen=True):
 
     label: str
     into: str = ""
-    names: Mapping[str, str] = {}
+    names: Names = {}
+    field: str = ""
 
     def write(self, value: Any, element: Element, context: Context) -> None:
-        if type(value) is str and (name := self.names.get(value)):
-            value = f"{name} ({value})"
-        context.write_note(element, self.into, render(self.label, value))
+        context.write_note(element, self.into, render(self.label, name_code(self.names, self.field, value)))
 
 
 class CodeMap(Struct, frozen=True):
@@ -68,71 +66,6 @@ def map_code(field: Field, codes: CodeMap, note: Note | None, beside: str | None
             take(element, field.way)
         else:
             holder[leaf] = code
-
-    return rule
-
-
-def check(field: Field, key: str, is_known: Callable[[str], object], note: Note, instead: str | None) -> Rule:
-    """Turn objects whose code the target lacks into text. With `instead`, the object stays and keeps its own label,
-    under its more general code (`….00`) or else under `instead`."""
-    way = field.way
-
-    def replace(item: Element, element: Element, context: Context) -> bool:
-        context.lost[field.name] = None
-        note.write(item, element, context)
-        if instead is None:
-            return False
-        general = f"{(item.get(key) or '').rpartition('.')[0]}.00"
-        if is_known(general):
-            item[key] = general
-        else:
-            item[key] = instead
-            context.filled[f"{field.name}.{key}"] = None
-        return True
-
-    def rule(element: Element, context: Context) -> None:
-        if not (found := get(element, way)):
-            return
-        items = (found,) if type(found) is dict else found
-        for item in items:
-            if not is_known(item.get(key) or ""):
-                break
-        else:
-            return
-        kept = [item for item in items if is_known(item.get(key) or "") or replace(item, element, context)]
-        if not kept:
-            take(element, way)
-        elif items is found:
-            put(element, way, kept)
-
-    return rule
-
-
-def translate(field: Field, rows: Mapping[str, tuple[str, str]], note: Note) -> Rule:
-    """Replace code and label by a site's map. Keep the own label beside the new one; make text of a code that the map
-    removes."""
-
-    def replace(item: Element, element: Element, context: Context) -> bool:
-        code, label = rows[item["code"]]
-        context.lost[field.name] = None
-        if not code:
-            note.write(item, element, context)
-            return False
-        own = item.get("label", "")
-        item["code"] = code
-        if label and label.casefold() not in own.casefold():
-            item["label"] = f"{label} ({own})" if own.strip() else label
-        return True
-
-    def rule(element: Element, context: Context) -> None:
-        if not (found := get(element, field.way)):
-            return
-        items = (found,) if type(found) is dict else found
-        kept = [item for item in items if item.get("code") not in rows or replace(item, element, context)]
-        if not kept:
-            del get(element, field.way[:-1])[field.way[-1]]
-        elif items is found:
-            put(element, field.way, kept)
 
     return rule
 
@@ -181,20 +114,49 @@ def to_text(field: Field, note: Note, unless: Any, one_each: bool) -> Rule:
     return rule
 
 
-def differ(field: Field, like: Way, note: Note) -> Rule:
-    """Remove an object that repeats the object at `like`. Make text of the fields in which it differs."""
+def differ(field: Field, like: Way, note: Note, rows: Mapping[str, str] | None) -> Rule:
+    """Remove a value that repeats the one at `like`, or that follows from it by `rows`. Make text of what differs."""
 
     def rule(element: Element, context: Context) -> None:
-        value, other = get(element, field.way), get(element, like) or {}
+        value, other = get(element, field.way), get(element, like)
         if value is None:
             return
-        if value != other:
-            own = {name: inner for name, inner in value.items() if other.get(name) != inner}
-            if own:
-                context.lost[field.name] = None
-            if own.keys() - UNREADABLE:
-                note.write(own, element, context)
+        own: Any = None if value == (other if rows is None else _follow(other, rows)) else value
+        if type(own) is dict:
+            own = {name: inner for name, inner in own.items() if (other or {}).get(name) != inner}
+        if own or rows is not None:
+            context.lost[field.name] = None
+        if own.keys() - UNREADABLE if type(own) is dict else own:
+            note.write(own, element, context)
         take(element, field.way)
+
+    return rule
+
+
+def read_back(field: Field, label: str, source: Field) -> Rule:
+    """Give a field the code that an earlier conversion wrote as text, and take that line out. The last one counts."""
+    line = re.compile(rf"^{re.escape(label)} : ([A-Z]+ ?)$", re.MULTILINE)
+
+    def rule(element: Element, context: Context) -> None:
+        found = get(element, source.way)
+        items = found if type(found) is list else [found] if found else []
+        for at in reversed(range(len(items))):
+            text = items[at].get("freetext", "") if type(items[at]) is dict else items[at]
+            if matches := list(line.finditer(text)):
+                break
+        else:
+            return
+        last = matches[-1]
+        put(element, field.way, last[1])
+        context.filled[field.name] = context.lost[source.name] = None
+        if rest := f"{text[: last.start()]}{text[last.end() + 1 :]}".removesuffix("\n"):
+            items[at] = items[at] | {"freetext": rest} if type(items[at]) is dict else rest
+        else:
+            del items[at]
+        if not items:
+            del get(element, source.way[:-1])[source.way[-1]]
+        elif items is not found:
+            put(element, source.way, items[0])
 
     return rule
 
@@ -214,51 +176,33 @@ def each(way: Way, rules: Sequence[Rule]) -> Rule:
     return rule
 
 
-def default(field: Field, value: Any) -> Rule:
-    """Make up a value for a required field that has none. An empty object is no value, and is not told."""
-    way, name = field.way, field.name
-
-    def rule(element: Element, context: Context) -> None:
-        for parent in way[:-1]:
-            element = element.setdefault(parent, {})
-        if way[-1] not in element:
-            if type(value) is dict:
-                element[way[-1]] = {key: context.expand(inner) for key, inner in value.items()}
-            else:
-                element[way[-1]] = context.expand(value)
-            if value:
-                context.filled[name] = None
-
-    return rule
-
-
-def copy(way: Way, to: Way) -> Rule:
-    """Copy a value of the use case into the element."""
-
-    def rule(element: Element, context: Context) -> None:
-        if (value := get(context.root, way)) is not None:
-            put(element, to, value)
-
-    return rule
-
-
 def derive(way: Way, to: Field, rows: Mapping[str, str]) -> Rule:
-    """Fill an empty field from the first word of another field's code. `rows[""]` is for a code without a row."""
+    """Fill an empty field, which the next version requires, from another field's code."""
 
     def rule(element: Element, context: Context) -> None:
-        if get(element, to.way[:-1]) is not None and get(element, to.way) is None:
-            put(element, to.way, rows.get((get(element, way) or "").partition(".")[0]) or rows[""])
+        if get(element, to.way) is None:
+            put(element, to.way, _follow(get(element, way), rows))
             context.filled[to.name] = None
 
     return rule
 
 
-def count(way: Way, to: Field, words: Sequence[str]) -> Rule:
-    """Fill a field with the word for a list's length. The last word is for all longer lists."""
+def _follow(code: str | None, rows: Mapping[str, str]) -> str:
+    """Return the row of a code's first word. `rows[""]` is for a code without a row."""
+    return rows.get((code or "").partition(".")[0]) or rows[""]
+
+
+def flag(way: Way, to: Field, rows: Mapping[str, str], note: Note) -> Rule:
+    """Raise the flag that a code implies. If the flag's object is absent, write it as text."""
 
     def rule(element: Element, context: Context) -> None:
-        put(element, to.way, words[min(len(get(element, way) or ()), len(words) - 1)])
-        context.filled[to.name] = None
+        if (raised := rows.get(get(element, way))) is None:
+            return
+        if get(element, to.way[:-1]) is None:
+            note.write(raised, element, context)
+        else:
+            put(element, to.way, raised)
+            context.filled[to.name] = None
 
     return rule
 
@@ -270,7 +214,6 @@ def add_entry(way: Way, key: str, label: str) -> Rule:
         if (value := get(element, way)) is not None:
             entries = element.setdefault("additionalInformation", {}).setdefault("customMap", [])
             entries.append({"key": key, "value": value, "label": label})
-            context.filled["additionalInformation.customMap"] = None
 
     return rule
 
@@ -305,26 +248,8 @@ def restore_id(way: Way) -> Rule:
     return rule
 
 
-def map_family(field: Field, families: Mapping[str, Sequence[str]], known: frozenset[str] | None, note: Note) -> Rule:
-    """Replace a vehicle's type by the first code of its family that the target knows; remove it if there is none."""
-
-    def rule(element: Element, context: Context) -> None:
-        value = take(element, field.way) or ""
-        choices = families.get(value.partition(".")[0], families.get("", (value,)))
-        code = next((choice for choice in choices if known is None or choice in known), None)
-        if code is None:  # without a type, the whole vehicle is left out
-            context.lost[field.name.rpartition(".")[0]] = None
-            return
-        put(element, field.way, code)
-        if code != value:
-            context.lost[field.name] = None
-            note.write(value, element, context)
-
-    return rule
-
-
 def reshape(field: Field, wanted: str) -> Rule:
-    """Change the form of a value: a list or its first or latest element, a number or its text."""
+    """Change the form of a value: a list or its first element, a number or its text."""
     way, form = field.way, _FORMS[wanted]
 
     def rule(element: Element, context: Context) -> None:
@@ -341,22 +266,6 @@ def reshape(field: Field, wanted: str) -> Rule:
     return rule
 
 
-def latest(states: Sequence[Element]) -> Element | None:
-    """Return the newest state; on a tie, the last."""
-    newest = None
-    for state in states:
-        if newest is None or _parse_time(state) >= _parse_time(newest):
-            newest = state
-    return newest
-
-
-def _parse_time(state: Element) -> float:
-    try:
-        return parse_date_time(state.get("datetime") or "")
-    except ValueError:
-        return 0.0
-
-
 def _parse_number(text: str) -> tuple[float | int | None, bool]:
     if not _NUMBER(text):
         return None, False
@@ -367,7 +276,6 @@ def _parse_number(text: str) -> tuple[float | int | None, bool]:
 _FORMS: Final[Mapping[str, Callable[[Any], tuple[Any, bool]]]] = {
     "list": lambda value: ([value], True),
     "first": lambda values: (values[0] if values else None, len(values) < 2),
-    "latest": lambda states: (latest(states), len(states) < 2),
     "text": lambda number: (str(number), True),
     "number": _parse_number,
 }

@@ -1,0 +1,254 @@
+"""Fit a use case to the schema of its target (docs/conversions.md#fitting).
+
+Law: the schema decides. A value that it refuses becomes more general or text, and is named as lost. A field is filled
+only where the schema requires it. What cannot be fitted stays as it is, and the check at the target refuses it.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from msgspec import Struct
+
+from router.conversions.context import ALERT_NOTES, Context, Element, Way, get
+from router.conversions.crossing import may_become_text
+from router.conversions.ids import KINDS
+from router.conversions.notes import UNREADABLE, Names, label_of, name_code, render
+from router.conversions.refusals import refusal
+from validators.explain import is_valid_text
+from validators.model import Array, Node, Object, Text
+from validators.patterns import matcher
+
+_TEXT_FIELDS: Final = ("freetext", "FREETEXT")
+_MEDICAL_NOTES: Final = "medicalNote"
+_Holder = tuple[Element, Object]
+"""An object of the message, and its class in the target's models."""
+
+
+class Fill(Struct, frozen=True, forbid_unknown_fields=True):
+    """The value of a required field that the sender did not give. `fit.toml` explains the options."""
+
+    value: str = ""
+    like: str = ""
+    unless: tuple[str, ...] = ()
+
+
+class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
+    """The tables of `schemas/conversions/fit.toml`."""
+
+    unknown: tuple[str, ...]
+    fill: Mapping[str, Fill]
+    general: Mapping[str, Mapping[str, str]]
+    vital: Mapping[str, tuple[str | bool, ...]]
+    flags: Mapping[str, str]
+
+    def find_fill(self, way: Way) -> Fill | None:
+        """Return the row that names the longest end of a path."""
+        ends = (".".join(way[start:]) for start in range(len(way)))
+        return next((self.fill[end] for end in ends if end in self.fill), None)
+
+    def generalise(self, field: str, code: str) -> Iterator[str]:
+        """Yield the codes that say less than this one, the most exact first."""
+        parent, _, last = code.rpartition(".")
+        if last.isdigit():  # the lists of facts and motives were renumbered, so only the nearest parent is certain
+            yield f"{parent}.00"
+            return
+        while parent:
+            yield (code := parent)
+            parent = code.rpartition(".")[0]
+        if general := self.general.get(field, {}).get(code):
+            yield general
+
+
+class Fitting:
+    """Fits one use case, once. With `fills` it also adds the required fields; a later step may not require them."""
+
+    def __init__(self, meanings: Meanings, names: Names, root: str, context: Context, fills: bool) -> None:
+        self._meanings, self._names, self._root, self._context, self._fills = meanings, names, root, context, fills
+        self._holders: list[_Holder] = []
+        """From the use case down to the object that is being fitted."""
+        self._texts: list[tuple[Element, str, str]] = []
+        """The arguments of `Context.write_note`. They wait, since no object may grow while it is walked."""
+
+    def fit(self, model: Object) -> None:
+        """Change `context.root` in place. Raises NotConvertible."""
+        self._fit_object(self._context.root, model, ())
+        for element, into, text in self._texts:
+            self._context.write_note(element, into, text)
+
+    def _fit_object(self, element: Element, model: Object, way: Way) -> None:
+        self._holders.append((element, model))
+        fields = model.fields
+        for name, value in tuple(element.items()):
+            node = fields.get(name)
+            if type(node) is Text and _admits(node, name, value):  # most fields end here
+                continue
+            if node is not None:
+                fitted = self._fit_value(value, node, (*way, name), name in model.required)
+            elif model.closed:
+                fitted = self._lose(value, (*way, name))
+            else:
+                continue
+            if fitted is not None:
+                element[name] = fitted
+            elif value is not None:
+                del element[name]
+        if self._fills and not model.required <= element.keys():
+            self._fill_object(element, model, way)
+        self._holders.pop()
+
+    def _fit_value(self, value: Any, node: Node, way: Way, is_required: bool) -> Any:
+        """Return the value as the target takes it, or None if it has to go."""
+        if type(node) is Text and type(value) is str:
+            return value if _admits(node, way[-1], value) else self._fit_code(value, node, way, is_required)
+        if type(node) is Array and type(value) is list:
+            return self._fit_list(value, node, way, is_required)
+        if type(node) is Object and type(value) is dict:
+            if not self._can_fit(value, node, way):
+                return value if self._find_place() is None else self._lose(value, way)
+            was_empty = not value
+            self._fit_object(value, node, way)
+            return value if value or was_empty or is_required or _find_text_field(node) else None
+        has_other_form = type(node) in (Text, Array, Object) or type(value) in (str, list, dict)
+        return self._lose(value, way) if has_other_form and not is_required else value
+
+    def _fit_list(self, items: list[Any], node: Array, way: Way, is_required: bool) -> list[Any] | None:
+        fitted = (self._fit_value(item, node.items, way, False) for item in items[: node.max_items])
+        kept = [item for item in fitted if item is not None]
+        if node.max_items is not None and (surplus := items[node.max_items :]):
+            if self._find_place() is None:  # a vehicle or a position may not vanish
+                return [*kept, *surplus]
+            self._lose(surplus, way)
+        return kept if kept or not items else items if is_required else None
+
+    def _can_fit(self, element: Element, model: Object, way: Way) -> bool:
+        """Return whether each required code of an object has a form in the target's models."""
+        for name in model.required:
+            node, value = model.fields.get(name), element.get(name)
+            if type(node) is Text and type(value) is str and not _admits(node, name, value):
+                if not self._find_general(value, node, name) and not self._find_other(node, (*way, name)):
+                    return False
+        return True
+
+    def _fit_code(self, code: str, node: Text, way: Way, is_required: bool) -> str | None:
+        element = self._holders[-1][0]
+        becomes = self._find_general(code, node, way[-1])
+        if not becomes and is_required:
+            if not (becomes := self._find_other(node, way)):
+                return code
+            self._context.filled[".".join(way)] = None
+        if way[-1] == "code" and "label" in element:  # the two are one value, and the label stays
+            self._lose(dict(element), way[:-1])
+        else:
+            self._lose(code, way)
+        return becomes
+
+    def _find_general(self, code: str, node: Text, field: str) -> str | None:
+        return next((each for each in self._meanings.generalise(field, code) if each in (node.codes or ())), None)
+
+    def _find_other(self, node: Text, way: Way) -> str | None:
+        """Return the least committal code of a closed list, if it has one."""
+        fill = self._meanings.find_fill(way)
+        choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))
+        return next((each for each in choices if each in (node.codes or ())), None)
+
+    # ---- what the target lacks -----------------------------------------------------------------------
+
+    def _lose(self, value: Any, way: Way) -> Any:
+        """Name a value as lost, write it as text, and return None. Raises NotConvertible if a vital one has no form."""
+        if value is None:
+            return None
+        name, place = way[-1], self._find_place()
+        self._context.lost[".".join(way)] = None
+        is_vital = value in self._meanings.vital.get(name, ())
+        if is_vital and self._set_flag(way):
+            return None
+        if place is not None and name not in UNREADABLE and may_become_text(self._root, way, value):
+            if value not in ("", [], {}):
+                self._texts.append((*place, render(label_of(way), name_code(self._names, name, value))))
+        elif is_vital:
+            raise refusal("meaning_lost", field=".".join(way))
+        return None
+
+    def _set_flag(self, way: Way) -> bool:
+        """Set the flag that says the same as a vital value; return whether the target has one."""
+        (element, model), flag = self._holders[-1], self._meanings.flags.get(way[-1], "")
+        if flag not in model.fields:
+            return False
+        if element.get(flag) is False:
+            self._context.lost[".".join((*way[:-1], flag))] = None
+        element[flag] = True
+        return True
+
+    def _find_place(self) -> tuple[Element, str] | None:
+        """Return the element and the field for a text: the nearest free text, else a medical note, else the free text
+        of the use case's main part. Return None if the model has none of these."""
+        for element, model in reversed(self._holders):
+            if into := _find_text_field(model):
+                return element, into
+        body, model = self._holders[0]
+        if _MEDICAL_NOTES in model.fields:  # the note names the patient of the outermost part, if that has one
+            return self._holders[:2][-1][0], ""
+        for name, node in model.fields.items():
+            if type(node) is Object and type(body.get(name)) is dict and (into := _find_text_field(node)):
+                return body[name], into
+        return None
+
+    # ---- what the target requires --------------------------------------------------------------------
+
+    def _fill_object(self, element: Element, model: Object, way: Way) -> None:
+        for name, node in model.fields.items():
+            if name in model.required and name not in element:
+                if (value := self._make(node, (*way, name))) is not None:
+                    element[name] = value
+                    self._context.filled[".".join((*way, name))] = None
+
+    def _make(self, node: Node, way: Way) -> Any:
+        """Return the least committal value of a required field, or None if each value would be a fact."""
+        fill, body = self._meanings.find_fill(way) or Fill(), self._context.root
+        if fill.like and not _mentions(body, fill.unless) and (same := get(body, _split(fill.like))) is not None:
+            if type(node) is not Text or _admits(node, way[-1], same):
+                return same
+        if type(node) is Object:
+            made = {name: self._make(node.fields[name], (*way, name)) for name in node.fields if name in node.required}
+            return None if None in made.values() else made
+        if type(node) is not Text:
+            return None
+        if node.codes is not None:
+            return self._find_other(node, way)
+        if fill.value:
+            return self._context.expand(fill.value)
+        unknown = self._meanings.unknown[0]
+        is_id = way[-1] in KINDS or way[-1].lower().endswith("id")  # two unknown ids would be the same one
+        return unknown if not is_id and is_valid_text(unknown, node) else None
+
+
+def _admits(node: Text, name: str, value: Any) -> bool:
+    """Return whether a field takes a text. Ids are folded later, and no other time can stand for a wrong one."""
+    if node.codes is not None:
+        return value in node.codes
+    if type(value) is not str:
+        return False
+    if node.date_time or name in KINDS:
+        return True
+    if node.limits:
+        return is_valid_text(value, node)
+    return node.pattern is None or bool(matcher(node.pattern)(value))
+
+
+def _find_text_field(model: Object) -> str:
+    """Return a class's field for free text, as `Context.write_note` names it; "" if it has none."""
+    for name in _TEXT_FIELDS:
+        node = model.fields.get(name)
+        text = node.items if type(node) is Array else node
+        if type(text) is Text and text.codes is None and text.pattern is None and not text.limits:
+            return name if text is node else f"{name}[]"
+    return ""
+
+
+def _mentions(body: Element, labels: tuple[str, ...]) -> bool:
+    notes = get(body, _split(ALERT_NOTES)) or ()
+    return any(label in note.get("freetext", "") for label in labels for note in notes)
+
+
+def _split(path: str) -> Way:
+    return tuple(path.split("."))
