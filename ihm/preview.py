@@ -19,7 +19,7 @@ from validators.documents import judge
 
 class Preview(Struct, frozen=True):
     """`refused` says why it would not be delivered, or is "". `messages` are in JSON, in the models `pack`. `left_out`
-    is the cause of the report about vehicles that those models cannot express."""
+    is the cause of the report about each vehicle or status that would not arrive."""
 
     refused: str = ""
     pack: str = ""

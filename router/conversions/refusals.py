@@ -57,8 +57,8 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
     "delivered": ("Le message a été remis.", "The message was delivered."),
     "not_delivered": ("Le message n'a pas été remis.", "The message was not delivered."),
     "status_passed_over": (
-        "Le destinataire ne lit pas ce que ce message dit de {others} : un statut ou un message plus récent compte à sa "
-        "place, ou le statut est daté dans l'avenir ou d'un engagement terminé. Vérifiez les dates, et renvoyez le "
+        "Le destinataire ne lit pas ce que ce message dit de {others} : un statut ou un message plus récent compte à "
+        "sa place, ou le statut est daté dans l'avenir ou d'un engagement terminé. Vérifiez les dates, et renvoyez le "
         "statut actuel s'il manque.",
         "The recipient does not read what this message says of {others}: a newer status or message counts instead, or "
         "the status is dated in the future or in an engagement that has ended. Check the dates, and send the current "

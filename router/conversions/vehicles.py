@@ -1,37 +1,57 @@
 """Convert messages about vehicles between the fire service (RC-RI) and the health force (RS-RI, RS-SR).
 
-Law (docs/conversions.md#vehicles): each vehicle of a message reaches the recipient, or the sender is told why not.
+Law (docs/conversions.md#vehicles): the fire service reads a status only for the engagement that the sender gave it for.
+The sender is told of each vehicle that an RC-RI lacks, and of each status that it gave and the RC-RI does not have.
 An RC-RI needs no earlier message. An RS-SR does: it names neither the vehicle's type nor the case's other vehicles.
 """
 
+from collections.abc import Collection, Sequence
+from hashlib import blake2b
+from math import inf
 from typing import Final
 
 import msgspec
 from msgspec import Struct, structs
 
-from router.conversions.context import Context, Element
-from router.conversions.refusals import refusal
-from router.conversions.verbs import latest
+from router.cause import Cause
+from router.conversions.context import Context, Element, get
+from router.conversions.refusals import SENTENCES, refusal
 from validators.dates import parse_date_time
 
-FLEET_MAX_BYTES: Final = 64 * 1024
+FLEET_MAX_BYTES: Final = 96 * 1024
 """The JSON of one case: some 300 vehicles."""
+NAME_MAX_CHARACTERS: Final = 64
+CLOCK_TOLERANCE_SECONDS: Final = 60.0
+"""Two clocks that are both right may differ by this much."""
 NAMED_MAX: Final = 10
 NAMED_MAX_CHARACTERS: Final = 256
-"""A report names at most this many vehicles, with ids truncated to this length."""
+"""A report names at most this many vehicles for each reason, with ids truncated to this length."""
 
 
 class Vehicle(Struct, frozen=True, array_like=True):
-    """The fields that an RC-RI requires of a vehicle, and the request that it answers. None is free text."""
+    """A vehicle's last engagement, without free text. Times are in epoch seconds, by the sender's clock.
+
+    Workers of two versions share the stream: add a field only at the end, and with a default.
+    """
 
     id: str
-    engaged_at: str | None
-    request_id: str | None
-    type: str | None
-    """None when RC-RI has no code for it."""
-    state: Element | None
-    is_listed: bool
-    """Whether the newest RS-RI has it."""
+    engaged_at: str | None = None
+    request_id: str | None = None
+    type: str | None = None
+    state: Element | None = None
+    is_listed: bool = False
+    """False once the engagement has ended. Then only `id` and `changed_at` count."""
+    mission_hash: str = ""
+    """A mission's id may be any text."""
+    name: str | None = None
+    """Empty if it was too long to remember."""
+    medical_level: str | None = None
+    changed_at: float = 0
+    """When the last message was sent that changed the status, cancelled one, or ended an engagement."""
+    began_at: float = 0
+    """A status dated before this belongs to a former engagement. 0 if there was none."""
+    is_date_credible: bool = False
+    """Whether there is a status, and its date had passed when it was sent."""
 
 
 class Fleet(Struct, frozen=True, array_like=True):
@@ -43,11 +63,27 @@ class Fleet(Struct, frozen=True, array_like=True):
 
 
 class Gathered(Struct, frozen=True):
-    """The body of an RC-RI, or None if it would have no vehicle. `left_out` is the cause for the sender's report."""
+    """The body of an RC-RI, which `leave_out` must still see, and the fleet to remember."""
 
-    body: Element | None
+    body: Element
     fleet: Fleet
-    left_out: str
+    passed_over: tuple[str, ...] = ()
+    """The ids of the vehicles of which the body does not have what the message said."""
+
+
+class _Clock(Struct, frozen=True):
+    """When a message was sent, and the latest time that a right clock can show now. Both are in epoch seconds."""
+
+    sent_at: float
+    horizon: float
+
+    def is_before(self, time: float, mark: float) -> bool:
+        """Return whether a time precedes a remembered one. No real time precedes that of a clock that was ahead."""
+        return time < mark and not time <= self.horizon < mark
+
+    def is_late(self, mark: float) -> bool:
+        """Return whether the message was sent before a remembered time, as a retried or replayed one may be."""
+        return self.is_before(self.sent_at, mark)
 
 
 def spread(body: Element) -> list[tuple[str, Element]]:
@@ -59,88 +95,222 @@ def spread(body: Element) -> list[tuple[str, Element]]:
     return [("resourcesInfo", body), *(("resourcesStatus", status) for status in statuses)]
 
 
-def gather(body: Element, context: Context, known: Fleet, cancels: bool) -> Gathered:
-    """Make an RC-RI of an RS-RI or an RS-SR that has the fields of RC-RI. Raises NotConvertible."""
+def gather(body: Element, context: Context, known: Fleet, cancels: bool, now: float = inf) -> Gathered:
+    """Make an RC-RI of an RS-RI or an RS-SR that has the fields of RC-RI. Raises NotConvertible.
+
+    `now` is the hub's time in epoch seconds. Without it, the sender's clock counts as right.
+    """
+    case = _Case(known, context, _Clock(parse_date_time(context.sent), now + CLOCK_TOLERANCE_SECONDS))
     if "resource" in body:
-        concerned = told = body["resource"]
-        fleet = _apply_list(told, context, known, cancels)
+        told = (case.cancel_list if cancels else case.take_list)(body["resource"])
     else:
-        vehicle = next((each for each in known.vehicles if each.id == body["resourceId"]), None)
-        if vehicle is None:
-            raise refusal("unannounced_vehicle")
-        concerned = [_as_element(structs.replace(vehicle, state=body["state"]))]
-        fleet = _apply_status(vehicle, body["state"], context, known, cancels)
-        # A Cancel that listed the case's other vehicles would cancel them too.
-        alone = cancels or vehicle.type is None
-        listed = (_as_element(each) for each in fleet.vehicles if each.is_listed or each.id == vehicle.id)
-        told = concerned if alone else list(listed)
-    told = [each for each in told if "vehicleType" in each and "state" in each]
-    left_out = _explain_left_out(concerned, delivered=bool(told))
-    if left_out:
+        vehicle = case.vehicles.get(body["resourceId"])
+        if vehicle is None or not vehicle.is_listed:
+            raise refusal("unannounced_vehicle", vehicle=body["resourceId"][:NAMED_MAX_CHARACTERS])
+        told = (case.cancel_status if cancels else case.take_status)(vehicle, body["state"])
+    if case.passed_over:
+        context.lost["resource.state" if "resource" in body else "state"] = None
+    fleet = _bound(Fleet(tuple(case.vehicles.values()), case.listed_at))
+    return Gathered({"caseId": body["caseId"], "resource": told}, fleet, tuple(case.passed_over))
+
+
+def leave_out(body: Element, context: Context, types: Collection[str] | None, passed_over: Sequence[str] = ()) -> str:
+    """Remove from an RC-RI each vehicle without a status, or whose type is not in `types` (None: any).
+
+    Return the cause for the sender's report about these vehicles and those of `passed_over`, or "" if there is none.
+    """
+    kept, missing = [], []
+    for element in body["resource"]:
+        has_type = "vehicleType" in element and (types is None or element["vehicleType"] in types)
+        if has_type and "state" in element:
+            kept.append(element)
+        else:
+            missing.append(f"{element['resourceId'][:NAMED_MAX_CHARACTERS]} ({'state' if has_type else 'vehicleType'})")
+    body["resource"] = kept
+    if missing:
         context.lost["resource"] = None
-    return Gathered({"caseId": body["caseId"], "resource": told} if told else None, _bound(fleet), left_out)
-
-
-def _apply_list(elements: list[Element], context: Context, known: Fleet, cancels: bool) -> Fleet:
-    """Give each vehicle of an RS-RI its newest state, and return the fleet after that message."""
-    sent_at = parse_date_time(context.sent)
-    replaces = not cancels and sent_at >= known.listed_at  # a retried or replayed list may be an old one
-    vehicles = {each.id: structs.replace(each, is_listed=False) if replaces else each for each in known.vehicles}
-    for element in elements:
-        before, own = vehicles.get(element["resourceId"]), element.get("state")
-        newest = _newest(before.state if before else None, own)
-        state = own if cancels and own else newest
-        if state is not None:
-            element["state"] = state
-        if own is not None and state is not own:
-            context.lost["resource.state"] = None
-        vehicles[element["resourceId"]] = Vehicle(
-            element["resourceId"],
-            element.get("datetime"),
-            element.get("requestId"),
-            element.get("vehicleType"),
-            newest,
-            replaces or (not cancels and before is not None and before.is_listed),
-        )
-    return Fleet(tuple(vehicles.values()), sent_at if replaces else known.listed_at)
-
-
-def _apply_status(vehicle: Vehicle, state: Element, context: Context, known: Fleet, cancels: bool) -> Fleet:
-    """Return the fleet after an RS-SR. A cancelled status is forgotten, so that no later RC-RI repeats it."""
-    if cancels:
-        kept = None if vehicle.state == state else vehicle.state
-    elif (kept := _newest(vehicle.state, state)) is not state:
-        context.lost["state"] = None
-    changed = structs.replace(vehicle, state=kept)
-    return Fleet(tuple(changed if each is vehicle else each for each in known.vehicles), known.listed_at)
-
-
-def _newest(known: Element | None, new: Element | None) -> Element | None:
-    return latest([state for state in (known, new) if state is not None])
-
-
-def _as_element(vehicle: Vehicle) -> Element:
-    fields = {
-        "datetime": vehicle.engaged_at,
-        "resourceId": vehicle.id,
-        "requestId": vehicle.request_id,
-        "vehicleType": vehicle.type,
-        "state": vehicle.state,
-    }
-    return {name: value for name, value in fields.items() if value is not None}
-
-
-def _explain_left_out(elements: list[Element], delivered: bool) -> str:
-    """Name the vehicles that an RC-RI cannot have, each with the field that it lacks; return "" if there is none."""
-    missing = [
-        f"{each['resourceId'][:NAMED_MAX_CHARACTERS]} ({'state' if 'vehicleType' in each else 'vehicleType'})"
-        for each in elements
-        if "vehicleType" not in each or "state" not in each
-    ]
-    if not missing:
+        sentences = ["vehicles_partly_delivered" if kept else "vehicles_not_delivered"]
+    elif passed_over:
+        sentences = ["delivered" if kept else "not_delivered"]
+    else:
         return ""
-    named = ", ".join(missing[:NAMED_MAX]) + (f" (+{len(missing) - NAMED_MAX})" if len(missing) > NAMED_MAX else "")
-    return refusal("vehicles_partly_delivered" if delivered else "vehicles_not_delivered", vehicles=named).cause
+    sentences += ["status_passed_over"] if passed_over else []
+    french, english = (" ".join(half) for half in zip(*(SENTENCES[name] for name in sentences), strict=True))
+    others = [identifier[:NAMED_MAX_CHARACTERS] for identifier in passed_over]
+    return Cause.of_sentences((french, english), {"vehicles": _enumerate(missing), "others": _enumerate(others)})
+
+
+class _Case:
+    """The vehicles of a case while one message changes them. Each public method returns the vehicles to tell."""
+
+    def __init__(self, known: Fleet, context: Context, clock: _Clock) -> None:
+        self._context, self._clock = context, clock
+        self.vehicles = {each.id: each for each in known.vehicles}
+        self.listed_at = known.listed_at
+        self.passed_over: dict[str, None] = {}
+
+    def take_list(self, elements: list[Element]) -> list[Element]:
+        """Apply an RS-RI. A late one begins and ends no engagement, and the listed vehicles complete it."""
+        clock, known, is_late = self._clock, dict(self.vehicles), self._clock.is_late(self.listed_at)
+        if not is_late:
+            self.listed_at = clock.sent_at
+            self.vehicles |= {each.id: self._end(each.id) for each in known.values() if each.is_listed}
+        told = {}
+        # A vehicle may be listed once for each of its engagements: the record keeps the last.
+        for place, element in sorted(enumerate(elements), key=lambda each: _parse_date(each[1])):
+            vehicle = _read(element)
+            before = known.get(vehicle.id)
+            if before is not None and _is_same_engagement(before, vehicle):
+                vehicle = before if is_late else _describe(before, vehicle)
+            elif before is not None and (is_late or (not before.is_listed and clock.is_late(before.changed_at))):
+                self.passed_over[vehicle.id] = None
+                continue
+            elif vehicle.id in self.vehicles:
+                dates = map(_parse_date, (element, *element.get("state", ())))
+                vehicle = structs.replace(vehicle, changed_at=clock.sent_at, began_at=min(clock.sent_at, *dates))
+            if states := self._pop_states(element):
+                # One that is dated ahead would hide the real ones.
+                limit = clock.sent_at + CLOCK_TOLERANCE_SECONDS
+                real = [each for each in states if _parse_date(each) <= limit]
+                vehicle = self._give(vehicle, (real or states)[-1])
+                self._check_told(vehicle, states[-1])
+            if before is not None or not is_late:
+                self.vehicles[vehicle.id] = vehicle
+            told[place] = _with_state(element, vehicle.state)
+        named = {element["resourceId"] for element in told.values()}
+        return [told[place] for place in sorted(told)] + self._recall_listed(but=named)
+
+    def cancel_list(self, elements: list[Element]) -> list[Element]:
+        """End the engagements that a cancelled RS-RI names, unless a newer list has them."""
+        clock, known, told = self._clock, dict(self.vehicles), []
+        for element in elements:
+            vehicle, states = _read(element), self._pop_states(element)
+            before, state = known.get(vehicle.id, vehicle), states[-1] if states else None
+            if state is None and _is_same_engagement(before, vehicle):
+                state = before.state  # RC-RI cannot name a vehicle without one
+            told.append(_with_state(element, state))
+            if not clock.is_late(self.listed_at):
+                self.vehicles[vehicle.id] = self._end(vehicle.id)
+            elif vehicle.id in known and not clock.is_late(before.changed_at):
+                self.vehicles[vehicle.id] = self._forget_status(before)
+        return told
+
+    def take_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
+        """Apply an RS-SR."""
+        self.vehicles[vehicle.id] = vehicle = self._give(vehicle, state)
+        self._check_told(vehicle, state)
+        return self._recall_listed()
+
+    def cancel_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
+        """Apply a cancelled RS-SR. Its RC-RI has this vehicle alone, or it would cancel the others too."""
+        if vehicle.state is not None and _identify_status(vehicle.state) == _identify_status(state):
+            self.vehicles[vehicle.id] = self._forget_status(vehicle)
+        elif self._is_outdated(vehicle, state):
+            self.passed_over[vehicle.id] = None
+            return []
+        else:  # the status may yet come, if this message overtook it
+            self.vehicles[vehicle.id] = structs.replace(vehicle, changed_at=self._clock.sent_at)
+        return [_with_state(self._recall(vehicle), state)]
+
+    def _give(self, vehicle: Vehicle, state: Element) -> Vehicle:
+        """Return the vehicle with this status, or as it is if the status is outdated or older than its own."""
+        clock, date = self._clock, _parse_date(state)
+        is_older = vehicle.is_date_credible and date < _parse_date(vehicle.state or {})
+        if state == vehicle.state or is_older or self._is_outdated(vehicle, state):
+            return vehicle
+        is_credible = date <= min(clock.sent_at, clock.horizon)
+        return structs.replace(vehicle, state=dict(state), changed_at=clock.sent_at, is_date_credible=is_credible)
+
+    def _check_told(self, vehicle: Vehicle, given: Element) -> None:
+        if vehicle.state != given:
+            self.passed_over[vehicle.id] = None
+
+    def _is_outdated(self, vehicle: Vehicle, state: Element) -> bool:
+        """Return whether a status was sent before the vehicle's last change, or belongs to a former engagement."""
+        clock = self._clock
+        return clock.is_late(vehicle.changed_at) or clock.is_before(_parse_date(state), vehicle.began_at)
+
+    def _forget_status(self, vehicle: Vehicle) -> Vehicle:
+        changed_at = vehicle.changed_at if self._clock.is_late(vehicle.changed_at) else self._clock.sent_at
+        return structs.replace(vehicle, state=None, changed_at=changed_at, is_date_credible=False)
+
+    def _end(self, identifier: str) -> Vehicle:
+        return Vehicle(identifier, changed_at=self._clock.sent_at)
+
+    def _pop_states(self, element: Element) -> list[Element]:
+        """Remove a vehicle's states, of which RC-RI takes one, and return them by date."""
+        states = sorted(element.pop("state", ()), key=_parse_date)
+        if len(states) > 1:
+            self._context.lost["resource.state"] = None
+        return states
+
+    def _recall_listed(self, but: Collection[str] = ()) -> list[Element]:
+        listed = (each for each in self.vehicles.values() if each.is_listed and each.id not in but)
+        return [_with_state(self._recall(each), each.state) for each in listed]
+
+    def _recall(self, vehicle: Vehicle) -> Element:
+        """Return what the record has of a vehicle, without its status."""
+        if vehicle.name == "":
+            self._context.lost["resource.name"] = None
+        fields = {
+            "datetime": vehicle.engaged_at,
+            "resourceId": vehicle.id,
+            "requestId": vehicle.request_id,
+            "vehicleType": vehicle.type,
+            "name": vehicle.name,
+            "team": vehicle.medical_level and {"medicalLevel": vehicle.medical_level},
+        }
+        return {name: value for name, value in fields.items() if value}
+
+
+def _read(element: Element) -> Vehicle:
+    """Return a vehicle of an RS-RI as a first engagement that has no status yet."""
+    mission, name = element.get("missionId") or element.get("operationId"), element.get("name") or None
+    return Vehicle(
+        element["resourceId"],
+        element.get("datetime"),
+        element.get("requestId"),
+        element.get("vehicleType"),
+        is_listed=True,
+        mission_hash=blake2b(mission.encode(), digest_size=6).hexdigest() if mission else "",
+        name="" if name and len(name) > NAME_MAX_CHARACTERS else name,  # a part of a name may be another vehicle's
+        medical_level=get(element, ("team", "medicalLevel")),
+    )
+
+
+def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
+    """Return a known engagement with the description that a newer list gives."""
+    return structs.replace(known, type=listed.type, name=listed.name, medical_level=listed.medical_level)
+
+
+def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
+    one, other = ((_parse_time(each.engaged_at), each.request_id, each.mission_hash) for each in (known, listed))
+    return known.is_listed and one == other
+
+
+def _identify_status(state: Element) -> tuple[float, str | None]:
+    return _parse_date(state), state.get("status")
+
+
+def _with_state(element: Element, state: Element | None) -> Element:
+    """Return a vehicle with a copy of the status: later rules change the message in place, and not the record."""
+    return element if state is None else element | {"state": dict(state)}
+
+
+def _parse_date(element: Element) -> float:
+    return _parse_time(element.get("datetime"))
+
+
+def _parse_time(text: str | None) -> float:
+    """Return epoch seconds, or 0 for what is no date: an imported pack may not check it."""
+    try:
+        return parse_date_time(text or "")
+    except ValueError:
+        return 0.0
+
+
+def _enumerate(names: Sequence[str]) -> str:
+    return ", ".join(names[:NAMED_MAX]) + (f" (+{len(names) - NAMED_MAX})" if len(names) > NAMED_MAX else "")
 
 
 def _bound(fleet: Fleet) -> Fleet:

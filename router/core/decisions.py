@@ -175,7 +175,7 @@ class Relay(Struct, frozen=True):
     filled: tuple[str, ...] = ()
     """The fields whose values the hub made up."""
     left_out: "Refuse | None" = None
-    """The report about vehicles that the recipient's models cannot express."""
+    """The report about each vehicle or status that the recipient does not get."""
 
 
 class Refuse(Struct, frozen=True):

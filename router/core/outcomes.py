@@ -19,7 +19,7 @@ class OutputKind(StrEnum):
     REPORT = "report"
     """An RS-ERROR that takes the place of its message, to the sender's info inbox."""
     NOTICE = "notice"
-    """An RS-ERROR about a message that is stored: it is parked, overdue, or relayed without some of its vehicles."""
+    """An RS-ERROR about a message that is stored: it is parked, overdue, or relayed without a vehicle or a status."""
     RELAY = "relay"
     """A forward to an inbox of another vhost, on a connection of its own."""
     RECORD = "record"

@@ -5,6 +5,7 @@ policy judges the message as sent (`decide`) and as delivered.
 """
 
 from hashlib import blake2b
+from math import inf
 from typing import Final
 
 import orjson
@@ -53,8 +54,9 @@ def hash_case(text: bytes) -> str:
     return blake2b(case, digest_size=16).hexdigest()
 
 
-def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> Relay | Refuse:
-    """Return the messages for the other vhost, or the refusal. `fleet` is what is known under `build_fleet_key`."""
+def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now: float = inf) -> Relay | Refuse:
+    """Return the messages for the other vhost, or the refusal. `fleet` is what is known under `build_fleet_key`,
+    and `now` the time in epoch seconds, which matters only for what is remembered."""
     other, facts = convert.other, convert.facts
     refused = None
     wanted = convert.reader.wire_format
@@ -63,7 +65,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules) -> R
     is_leaving = must_reduce(convert.reading, convert.client, convert.reader)
     reduces = is_leaving and not (other.conversion.changes_perimeter and other.conversion.target.is_fire)
     try:
-        made = other.conversion.convert(convert.reading.text, fleet, rules.max_message_bytes)
+        made = other.conversion.convert(convert.reading.text, fleet, rules.max_message_bytes, now)
         if made.fleet is not None and not fits(made.fleet, rules.max_message_bytes):
             raise refusal("vehicles_too_large")
         lost, filled = list(made.lost), made.filled

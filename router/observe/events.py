@@ -110,7 +110,7 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
 LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
 """The text for a message whose EDXL-DE envelope has elements that the models do not know."""
 UNTOLD_TEXTS: Final = {
-    Action.FORWARDED: "message confirmed in its inbox without some of its vehicles, its sender not told",
+    Action.FORWARDED: "message confirmed in its inbox without a vehicle or a status, its sender not told",
     Action.REFUSED: "message refused, its sender not told",
     Action.PARKED: "message parked, its sender not told",
     Action.DISCARDED: "error report recorded, its recipient not told",

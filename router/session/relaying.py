@@ -1,7 +1,7 @@
 """The part of a pipeline that serves clients of other vhosts (docs/delivery.md#other-vhosts).
 
 Law: the outputs of one input form a chain. The converted messages go first, then the record of the vehicles, then the
-report about vehicles that were left out. The pipeline settles the input when the last link is confirmed.
+report about what was left out. The pipeline settles the input when the last link is confirmed.
 """
 
 from router.core import outputs
@@ -25,7 +25,7 @@ class Relayer:
         shared, key = self._shared, build_fleet_key(convert)
         self._mark_if_overtaken(delivery, convert)
         known = shared.fleets.get(convert.client_id, key, wall) if key else None
-        delivery.decision = made = convert_for_reader(convert, known, shared.rules)
+        delivery.decision = made = convert_for_reader(convert, known, shared.rules, wall)
         if isinstance(made, Refuse):
             return []
         record = None

@@ -1,36 +1,22 @@
 """Each vehicle of a message reaches the other force, or its sender is told why not."""
 
-from collections.abc import Sequence
 from typing import Any
 
 import msgspec
 import pytest
 
-from router.conversions.context import Context
+from router.cause import Cause
 from router.conversions.convert import PERIMETERS, Converted, Side
 from router.conversions.refusals import NotConvertible
-from router.conversions.room import Room
-from router.conversions.vehicles import FLEET_MAX_BYTES
-from router.conversions.verbs import Field, Note, map_family
+from router.conversions.vehicles import FLEET_MAX_BYTES, NAME_MAX_CHARACTERS, Fleet
 from tests.unit.router.conversions.making import SAMU_A, SDIS, SENT, after, conversion, message_in, use_case_in, whole
+from validators.dates import parse_date_time
 
 HERE, THERE = Side("v3"), Side("v3", PERIMETERS[1])
 
 
 def state(status: str, minute: int) -> dict[str, Any]:
     return {"status": status, "datetime": f"2026-01-12T08:{minute:02d}:00+01:00"}
-
-
-@pytest.mark.parametrize(
-    ("known", "becomes"), ((None, "SMUR"), (("SMUR", "VECTEUR_SANTE"), "SMUR"), (("VECTEUR_SANTE",), "VECTEUR_SANTE"))
-)
-def test_a_vehicle_gets_a_type_that_the_recipients_models_know(known: Sequence[str] | None, becomes: str) -> None:
-    """Models of one generation differ in it."""
-    families = {"SMUR": ("SMUR", "VECTEUR_SANTE"), "": ("VECTEUR_SANTE",)}
-    element, context = {"vehicleType": "SMUR.VLM"}, Context({}, "", "", "", "", Room(0))
-    field, note = Field(("vehicleType",), "vehicleType"), Note("Type", "name")
-    map_family(field, families, None if known is None else frozenset(known), note)(element, context)
-    assert element == {"vehicleType": becomes, "name": "Type : SMUR.VLM"} and list(context.lost) == ["vehicleType"]
 
 
 def vehicle(name: str, /, *states: dict[str, Any], kind: str = "SMUR.VLM", **more: Any) -> dict[str, Any]:
@@ -49,19 +35,26 @@ def cancelled(message: bytes) -> bytes:
     return message.replace(b'"Report"', b'"Cancel"')
 
 
+def sent_at(time: str, message: bytes) -> bytes:
+    return message.replace(f'"dateTimeSent":"{SENT}"'.encode(), f'"dateTimeSent":"2026-01-12T{time}:00+00:00"'.encode())
+
+
 def to_fire(*messages: bytes) -> Converted:
     """Convert the last message after the others."""
     return after(conversion(HERE, THERE), messages[:-1], messages[-1])
 
 
-def statuses(made: Converted) -> dict[str, str]:
+def read(made: Converted) -> dict[str, Any]:
     (message,) = made.messages
-    return {
-        each["resourceId"]: each["state"]["status"] for each in use_case_in(message)["resourcesInfoCisu"]["resource"]
-    }
+    return {each["resourceId"]: each for each in use_case_in(message)["resourcesInfoCisu"]["resource"]}
+
+
+def statuses(made: Converted) -> dict[str, str]:
+    return {name: each["state"]["status"] for name, each in read(made).items()}
 
 
 LEFT = state("DEPART", 1)
+AHEAD = {"status": "DEPART", "datetime": "2026-01-12T10:42:00+00:00"}
 TWO = listed(vehicle("a", LEFT), vehicle("b", LEFT))
 
 
@@ -83,9 +76,25 @@ def test_a_status_arrives_with_the_other_vehicles_of_its_case() -> None:
 
 
 def test_free_text_arrives_and_is_not_remembered() -> None:
-    texts = {"freetext": ["CANARY"], "name": "CANARY", "team": {"name": "CANARY"}, "missionId": "CANARY"}
+    texts = {"freetext": ["CANARY"], "centerName": "CANARY", "team": {"name": "CANARY"}, "missionId": "CANARY"}
     made = to_fire(listed(vehicle("a", LEFT, **texts)))
     assert made.messages[0].count(b"CANARY") == 4 and b"CANARY" not in msgspec.json.encode(made.fleet)
+
+
+def test_a_status_arrives_with_its_vehicles_name_medical_level_and_exact_type() -> None:
+    helicopter = vehicle("a", LEFT, kind="SMUR.HELISMUR", team={"medicalLevel": "MED"}) | {"name": "HELI 01"}
+    announced, made = to_fire(listed(helicopter)), to_fire(listed(helicopter), changed("a", "ARRIVEE", 2))
+    assert read(made)["a"] == read(announced)["a"] | {"state": state("ARRIVEE", 2)}
+    assert (read(made)["a"]["name"], read(made)["a"]["team"], made.left_out) == ("HELI 01", {"medicalLevel": "MED"}, "")
+
+
+@pytest.mark.parametrize("excess", (0, 1))
+def test_a_name_is_remembered_whole_or_told_as_lost(excess: int) -> None:
+    name = "é" * (NAME_MAX_CHARACTERS + excess)
+    announced = listed(vehicle("a", LEFT) | {"name": name})
+    made = to_fire(announced, changed("a", "ARRIVEE", 2))
+    assert read(to_fire(announced))["a"]["name"] == name
+    assert (read(made)["a"].get("name"), "resource.name" in made.lost) == ((None, True) if excess else (name, False))
 
 
 def test_a_list_with_a_change_at_the_same_time_counts() -> None:
@@ -93,30 +102,105 @@ def test_a_list_with_a_change_at_the_same_time_counts() -> None:
     assert b'"availability":false' in made.messages[0]
 
 
-def test_an_older_status_does_not_replace_a_newer_one_and_is_told_as_lost() -> None:
+def test_an_older_status_does_not_replace_a_newer_one_and_is_reported() -> None:
     for late, lost in ((changed("a", "ARRIVEE", 2), "state"), (TWO, "resource.state")):
         made = to_fire(TWO, changed("a", "PEC", 3), late)
         assert statuses(made)["a"] == "PEC" and lost in made.lost
+        assert "was delivered. The recipient does not read what this message says of a:" in made.left_out
+        assert isinstance(made.left_out, Cause) and "says of …:" in made.left_out.logged
 
 
 @pytest.mark.parametrize("again", (1, 2, 3, 4, 5))
 def test_messages_that_a_crash_brings_back_end_in_the_same_list(again: int) -> None:
     third = listed(vehicle("b"), vehicle("c", LEFT))
     messages = [TWO, changed("a", "ARRIVEE", 2), changed("b", "ARRIVEE", 2), third, changed("c", "PEC", 3)]
+    messages = [sent_at(f"09:0{minute}", each) for minute, each in enumerate(messages)]
     assert to_fire(*messages, *messages[-again:]) == to_fire(*messages)
     assert statuses(to_fire(*messages)) == {"b": "ARRIVEE", "c": "PEC"}
 
 
 def test_a_late_list_does_not_replace_a_newer_one() -> None:
     old = listed(vehicle("old", LEFT)).replace(SENT.encode(), b"2026-01-12T08:00:00+00:00")
-    assert statuses(to_fire(TWO, old)) == {"old": "DEPART"}
+    assert statuses(to_fire(TWO, old)) == {"old": "DEPART", "a": "DEPART", "b": "DEPART"}
     assert statuses(to_fire(TWO, old, changed("a", "PEC", 3))) == {"a": "PEC", "b": "DEPART"}
 
 
-def test_a_vehicle_that_left_the_list_keeps_its_status_and_can_have_a_new_one() -> None:
-    history = TWO, changed("a", "ARRIVEE", 2), listed(vehicle("b"))
-    assert statuses(to_fire(*history, listed(vehicle("a")))) == {"a": "ARRIVEE"}
-    assert statuses(to_fire(*history, changed("a", "RETOUR", 3))) == {"a": "RETOUR", "b": "DEPART"}
+def test_a_list_without_a_status_gets_that_of_the_same_engagement_and_no_report() -> None:
+    made = to_fire(TWO, changed("a", "ARRIVEE", 2), listed(vehicle("a", datetime="2026-01-12T09:42:10+01:00")))
+    assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
+
+
+@pytest.mark.parametrize(
+    "then",
+    (
+        (cancelled(TWO), listed(vehicle("a"))),
+        (listed(vehicle("b")), listed(vehicle("a"))),
+        (listed(vehicle("a", datetime="2026-01-12T08:42:11+00:00")),),
+        (listed(vehicle("a", requestId="2")),),
+        (listed(vehicle("a", missionId="2")),),
+    ),
+    ids=("cancelled", "released", "time", "request", "mission"),
+)
+def test_a_vehicle_that_is_engaged_anew_has_no_former_status_even_if_that_comes_again(then: tuple[bytes, ...]) -> None:
+    final = changed("a", "FINPEC", 2)
+    for made in (to_fire(TWO, final, *then), to_fire(TWO, final, *then, final)):
+        assert made.messages == () and "not delivered: RC-RI cannot describe a (state)" in made.left_out
+
+
+@pytest.mark.parametrize("end", (listed(vehicle("b")), cancelled(TWO)), ids=("released", "cancelled"))
+def test_a_status_of_a_vehicle_that_is_no_longer_engaged_is_refused(end: bytes) -> None:
+    with pytest.raises(NotConvertible) as refused:
+        to_fire(TWO, end, changed("a", "RETOUR", 3))
+    assert "not delivered: a has no current engagement" in refused.value.cause
+
+
+def test_a_vehicle_that_is_listed_for_two_engagements_has_its_next_status_in_the_later_one() -> None:
+    second = vehicle("a", state("DEPART", 20), datetime=state("", 20)["datetime"])
+    both = listed(second, vehicle("a", state("FINPEC", 9), datetime=LEFT["datetime"]))
+    told = use_case_in(to_fire(both, both).messages[0])["resourcesInfoCisu"]["resource"]
+    assert [each["state"]["status"] for each in told] == ["DEPART", "FINPEC"]
+    made = to_fire(both, changed("a", "ARRIVEE", 30), both, changed("a", "RETOUR", 10))
+    assert (statuses(made), read(made)["a"]["datetime"]) == ({"a": "ARRIVEE"}, second["datetime"])
+
+
+def test_a_vehicle_whose_status_was_cancelled_is_reported_with_each_list_that_lacks_it() -> None:
+    wrong = changed("a", "ARRIVEE", 2)
+    history = TWO, wrong, sent_at("08:50", cancelled(wrong)), wrong
+    made = to_fire(*history, sent_at("08:51", changed("b", "ARRIVEE", 3)))
+    assert statuses(made) == {"b": "ARRIVEE"} and "was delivered, but without a (state)" in made.left_out
+
+
+def test_a_status_that_is_dated_ahead_hides_no_real_one() -> None:
+    made = to_fire(listed(vehicle("a", AHEAD)), changed("a", "ARRIVEE", 2))
+    assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
+    for states in ((AHEAD, state("ARRIVEE", 2)), (state("ARRIVEE", 2), AHEAD)):
+        made = to_fire(listed(vehicle("a", *states)))
+        assert statuses(made) == {"a": "ARRIVEE"} and "says of a:" in made.left_out
+
+
+def test_a_status_from_a_clock_that_was_ahead_hides_no_real_one() -> None:
+    way, now = conversion(HERE, THERE), parse_date_time(SENT)
+    fleet = way.convert(sent_at("10:42", listed(vehicle("a", AHEAD))), now=now).fleet
+    for real in (changed("a", "ARRIVEE", 2), listed(vehicle("a", state("ARRIVEE", 2)))):
+        made = way.convert(real, fleet, now=now)
+        assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
+
+
+def test_workers_of_version_1_0_0_and_of_this_one_read_each_others_records() -> None:
+    class Former(msgspec.Struct, array_like=True):
+        id: str
+        engaged_at: str | None
+        request_id: str | None
+        type: str | None
+        state: dict[str, Any] | None
+        is_listed: bool
+
+    written = [Former("a", SENT, None, "SMUR", AHEAD, True), Former("private", SENT, None, None, LEFT, True)]
+    fleet = msgspec.json.decode(msgspec.json.encode((written, 1.0)), type=Fleet)
+    made = conversion(HERE, THERE).convert(changed("a", "ARRIVEE", 2), fleet)
+    assert statuses(made) == {"a": "ARRIVEE"} and "without private (vehicleType)" in made.left_out
+    vehicles, _ = msgspec.json.decode(msgspec.json.encode(made.fleet), type=tuple[list[Former], float])
+    assert vehicles == [Former("a", SENT, None, "SMUR", state("ARRIVEE", 2), True), written[1]]
 
 
 @pytest.mark.parametrize("message", (listed(vehicle("a", LEFT)), changed("a", "DEPART", 1)), ids=("RS-RI", "RS-SR"))
@@ -133,8 +217,8 @@ def test_a_vehicle_without_a_type_there_is_reported_each_time() -> None:
     assert statuses(to_fire(mixed)) == {"a": "DEPART"} and "resource" in to_fire(mixed).lost
     assert "was delivered, but without private (vehicleType)" in to_fire(mixed).left_out
     status = to_fire(mixed, changed("private", "ARRIVEE", 2))
-    assert (status.messages, status.left_out) == ((), alone.left_out)
-    assert to_fire(mixed, changed("a", "ARRIVEE", 2)).left_out == ""
+    assert statuses(status) == {"a": "DEPART"}
+    assert status.left_out == to_fire(mixed, changed("a", "ARRIVEE", 2)).left_out == to_fire(mixed).left_out
 
 
 def test_a_vehicle_without_a_status_is_reported_and_arrives_with_its_first() -> None:
@@ -150,3 +234,10 @@ def test_a_case_is_bounded_by_forgetting_unlisted_vehicles_or_else_refused() -> 
     with pytest.raises(NotConvertible) as refused:
         to_fire(listed(*(vehicle(f"{third}{number}", LEFT) for number in range(3))))
     assert "too many vehicles" in refused.value.cause
+
+
+def test_a_case_of_300_usual_vehicles_is_remembered() -> None:
+    usual = {"requestId": f"{SDIS}.request.2026-000123", "missionId": "M1", "team": {"medicalLevel": "PARAMED"}}
+    one = vehicle("", LEFT | {"availability": False}, **usual) | {"name": "SMUR Bourg-en-Bresse 1"}
+    many = listed(*(one | {"resourceId": f"{SAMU_A}.resource.VLM{number}"} for number in range(300)))
+    assert len(statuses(to_fire(many, cancelled(many), many))) == 300
