@@ -1,5 +1,6 @@
 """`hubex convert`: valid files in another format, model version or perimeter, without a broker."""
 
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated, Literal
@@ -61,19 +62,23 @@ def convert(
 ) -> None:
     """Convert messages to another format, model version or perimeter: one file to standard output, or all to a folder.
 
-    A file holds a whole message or a bare use case; one that is in the wanted format already keeps its bytes.
-    A bare use case has no sender and no recipient: where the result needs one, it gets an example.
+    A file holds a whole message or a bare use case; one that is in the wanted
+    format already keeps its bytes. A bare use case has no sender and no
+    recipient: where the result needs one, it gets an example.
 
-    It converts as the hub does from a vhost that has `--pack` to one that has the pack of `--to`, with the code maps of
-    both, and names the lost and the filled fields on standard error. `--pack v1 --to v3` stays within a perimeter;
-    `--to 15-18` and `--to 15-15` come from the other one. Unless `--to` names a pack too, they write in `--pack` if
-    that is like v3 and has no code maps, else in v3.
+    It converts as the hub does from a vhost that has `--pack` to one that has the
+    pack of `--to`, with the code maps of both, and names the lost and the filled
+    fields on standard error. `--pack v1 --to v3` stays within a perimeter; `--to
+    15-18` and `--to 15-15` come from the other one. Unless `--to` names a pack
+    too, they write in `--pack` if that is like v3 and has no code maps, else in
+    v3.
 
-    Give files about vehicles in their order: a status needs the list before it. When one message becomes several,
-    `-2`, `-3` … follow the file's name.
+    Give files about vehicles in their order: a status needs the list before it.
+    When one message becomes several, `-2`, `-3` … follow the file's name.
 
-    What is not valid, or has no form there, is not converted, and said on standard error. Exit code 0: all are
-    converted; 1: one is not; 2: misuse, or a file that cannot be read or written (the others are converted).
+    What is not valid, or has no form there, is not converted, and said on
+    standard error. Exit code 0: all are converted; 1: one is not; 2: misuse, or a
+    file that cannot be read or written (the others are converted).
     """
     judging, rootless = chosen(pack, config, model)
     wanted = _wanted(to, judging, rootless, config)
@@ -173,7 +178,7 @@ def _convert_models(file: str, document: Document, conversion: Conversion, fleet
     text = document.json if document.whole else _add_envelope(document.json, conversion)
     key = hash_case(text)
     try:
-        made = conversion.convert(text, fleets.get(key))
+        made = conversion.convert(text, fleets.get(key), now=time.time())
     except NotConvertible as refused:
         _say(file, refused.cause)
         return ()

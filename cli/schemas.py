@@ -192,9 +192,10 @@ def codes(
 
     The hub then maps the codes of each case that leaves or enters that vhost.
 
-    Give the national file as it is: the older of its two versions is the vhost's own. Or give files with the columns
-    from,to,to_label: from_cisu_to_rs_FIELD.csv for what leaves, from_rs_to_cisu_FIELD.csv for what enters. FIELD is
-    whats_happen, health_motive, risk_threat or location_kind.
+    Give the national file as it is: the older of its two versions is the vhost's
+    own. Or give files with the columns from,to,to_label:
+    from_cisu_to_rs_FIELD.csv for what leaves, from_rs_to_cisu_FIELD.csv for what
+    enters. FIELD is whats_happen, health_motive, risk_threat or location_kind.
 
     Exit code 1: faults, and nothing is written.
     """

@@ -95,7 +95,7 @@ class Conversion:
         self.changes_perimeter = source.perimeter != target.perimeter
         self._changes_nothing = source == target and pack is source_pack
         self._rules, self._target_models, self._pack_name = rules, pack.classes()[2], pack.name
-        self._leaving, self._entering = compile_maps(source_pack, pack)
+        self._leaving, self._entering = compile_maps(source_pack, pack, self.changes_perimeter and target.is_fire)
         self._steps = _compile_steps(rules, _plan_steps(source, target), self._target_models)
         types = find_node(self._target_models.get(_VEHICLE_LIST), "resource.vehicleType")
         self._vehicle_types = types.codes if isinstance(types, Text) else None
@@ -152,6 +152,8 @@ class Conversion:
     def _adapt(self, text: bytes, envelope: Element, context: Context) -> Converted:
         """Convert between two packs of one generation and perimeter. A message that needs no change keeps its bytes."""
         messages, left_out = find_messages(envelope), ""
+        if self.source.generation == GENERATIONS[0]:  # no step renames the ids of a note that the code maps write
+            context.note_ids = _NOTE_IDS_OF_V1
         for message in messages:
             root = self._find_root(message)
             context.root = body = message[root]

@@ -45,15 +45,17 @@ _PLACES: Final[Mapping[str, tuple[_Place, ...]]] = {
     "createCaseHealthUpdate": (_Place("qualification", _MEDICAL_NOTE), _PATIENT),
     "rpis": (_Place("regulation", None),),
 }
+_PLACES_TO_FIRE: Final = {**_PLACES, "createCaseHealth": (_Place("qualification", _FREETEXT), _PATIENT)}
+"""No medical note reaches the fire service. The case's qualification does, so its text goes where an RC-EDA has one."""
 
 
-def compile_maps(source: Pack, target: Pack) -> tuple[RulesByRoot, RulesByRoot]:
+def compile_maps(source: Pack, target: Pack, to_fire: bool = False) -> tuple[RulesByRoot, RulesByRoot]:
     """Return the rules for what leaves the source's vhost, and for what enters the target's. A field for which both
-    have the same maps gets none."""
+    have the same maps gets none. `to_fire`: an RS-EDA becomes an RC-EDA on this way."""
     fields = [field for field in FIELDS if _find_maps(source, field) != _find_maps(target, field)]
     leaving = {field: _find_maps(source, field) for field in fields}
     entering = {field: _find_maps(target, field)[::-1] for field in fields}
-    return _compile(leaving), _compile(entering)
+    return _compile(leaving, _PLACES_TO_FIRE if to_fire else _PLACES), _compile(entering, _PLACES)
 
 
 def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
@@ -61,12 +63,12 @@ def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
     return pack.code_maps.get(LEAVING[field], {}), pack.code_maps.get(ENTERING[field], {})
 
 
-def _compile(maps: Mapping[str, tuple[Rows, Rows]]) -> RulesByRoot:
+def _compile(maps: Mapping[str, tuple[Rows, Rows]], places_by_root: Mapping[str, tuple[_Place, ...]]) -> RulesByRoot:
     """Compile a rule for each use case and each field that has rows for this way or for the way back."""
     used = {field: both for field, both in maps.items() if any(both)}
     return {
         root: tuple(_map_field(field, places, *both) for field, both in used.items())
-        for root, places in _PLACES.items()
+        for root, places in places_by_root.items()
         if used
     }
 
@@ -80,7 +82,7 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows) -
             for holder in _find_objects(body, way):
                 kept = []
                 for item in _find_objects(holder, [field]):
-                    new = _restore(item, back) or _translate(item, rows)
+                    new = _restore(item, rows, back) or _translate(item, rows, back)
                     if new is not item:
                         context.lost[f"{place.path}.{field}"] = None
                     if new is not None:
@@ -104,11 +106,13 @@ def _find_objects(element: Element, way: list[str]) -> Iterator[Element]:
             yield from _find_objects(item, way[1:]) if way[1:] else (item,)
 
 
-def _translate(item: Element, rows: Rows) -> Element | None:
+def _translate(item: Element, rows: Rows, back: Rows) -> Element | None:
     """Return the item with its new code; the item itself if its code stays; None if the map drops it."""
     code, own = item.get("code", ""), item.get("label", "")
-    new, label = rows.get(code, (code, ""))
-    if new == code:
+    if code not in rows:
+        return item
+    new, label = rows[code]
+    if new == code == back.get(code, (code,))[0]:  # if the way back changes it, it means something else over there
         return item
     if not new:
         return None
@@ -116,9 +120,9 @@ def _translate(item: Element, rows: Rows) -> Element | None:
     return {**item, "code": new, "label": f"{label or own}{_ORIGIN}{origin})"}
 
 
-def _restore(item: Element, back: Rows) -> Element | None:
+def _restore(item: Element, rows: Rows, back: Rows) -> Element | None:
     """Return the item as it was before `_translate` made it with the rows `back`; None if they did not make it."""
     label, _, origin = item.get("label", "").partition(_ORIGIN)
     code, has_label, own = origin.removesuffix(")").partition(" : ")
     first = {**item, "code": code, "label": own if has_label else label}
-    return first if code in back and _translate(first, back) == item else None
+    return first if origin and _translate(first, back, rows) == item else None

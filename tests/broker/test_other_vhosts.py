@@ -4,6 +4,7 @@ import asyncio
 import json
 import time
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -17,28 +18,35 @@ from router.conversions.context import own_id
 from router.conversions.vehicles import Fleet
 from router.core.clients import Client, Format
 from router.core.fleets import Fleets
-from tests.support.conversions import HEADER, SAMPLES, holding
+from tests.support.conversions import HEADER, SAMPLES, copy_with_maps, holding
 from tests.support.growing import rc_ri
 from tests.support.hub import MIB, Hub
 from tests.support.messages import Body, inner
 from tests.support.party import Party
 
-OLD, NEW, FIRE = "conversion-v1", "conversion-v3", "conversion-15-18"
+OLD, NEW, FIRE, MAPPED = "conversion-v1", "conversion-v3", "conversion-15-18", "conversion-maps"
 SAMU_OLD = Client("fr.health.samu140", vhosts=(OLD,))
 SAMU_NEW = Client("fr.health.samu500", vhosts=(NEW,))
 SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))
+SAMU_MAPPED = Client("fr.health.samu760", vhosts=(MAPPED,))
 CASE = "fr.health.samu500.C1"
 AT = "2026-01-12T08:{:02d}:00+01:00"
 ABOUT_PATIENTS = ("Alice", "Normand", "2011-05-11", "P13Y", "T58", "Asthmatique", "patient.DRFR")
 """What the RS-EDA of the samples says of patients alone."""
+MAPS = {
+    "from_rs_to_cisu_whats_happen": {"C02.17.00": ("C10.02.01", "Mort suspecte")},
+    "from_cisu_to_rs_whats_happen": {"C04.07.00": ("C04.08.00", "Autre incendie")},
+}
 
 
 @pytest.fixture(scope="module")
 def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    others = ({"name": NEW, "pack": "v3"}, {"name": FIRE, "pack": "v3", "perimeter": "15-18"})
-    room = {"disk_budget_bytes": 4096 * MIB}
-    clients = (SAMU_OLD, SAMU_NEW, SDIS)
+    fire = [{"name": name, "pack": pack, "perimeter": "15-18"} for name, pack in ((FIRE, "v3"), (MAPPED, "site"))]
+    others = ({"name": NEW, "pack": "v3"}, *fire)
+    room = {"disk_budget_bytes": 6144 * MIB}
+    clients = (SAMU_OLD, SAMU_NEW, SDIS, SAMU_MAPPED)
     folder = tmp_path_factory.mktemp("hub")
+    copy_with_maps("v3", folder / "packs" / "site", MAPS)
     with Hub(cluster, folder, clients, vhost=OLD, pack="v1", other_vhosts=others, topology=room) as made:
         made.apply()
         made.start()
@@ -105,6 +113,22 @@ def test_whoever_speaks_the_oldest_version_is_answered_like_all_others(hub: Hub)
     old.reported(501, unannounced["distributionID"], "RS-RI")
 
 
+def test_a_vhosts_code_maps_apply_within_its_perimeter_both_ways(hub: Hub) -> None:
+    sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
+    for sender, recipient, code, new in (
+        (sdis, mapped, "C02.17.00", "C10.02.01"),
+        (mapped, sdis, "C04.07.00", "C04.08.00"),
+    ):
+        case = {**SAMPLES["RC-EDA"]["createCase"], "qualification": {"whatsHappen": {"code": code, "label": "Fait"}}}
+        sender.send(holding(sender, recipient, {"createCase": case}))
+        whole, use_case, headers = taken(recipient)
+        fact = use_case["createCase"]["qualification"]["whatsHappen"]
+        assert fact["code"] == new and fact["label"].endswith(f"{code} : Fait)")
+        way, _, fields = headers["x-hub-conversion"].partition("lost")
+        assert way.startswith("v3 15-18 > v3 15-18") and "qualification.whatsHappen" in fields
+        assert acknowledges(recipient, whole, sender) == whole["distributionID"]
+
+
 def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
     new, old, sdis = (hub.party(client.id) for client in (SAMU_NEW, SAMU_OLD, SDIS))
     state = {"datetime": AT.format(0), "status": "DEPART"}
@@ -122,6 +146,7 @@ def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
         change = {**unknown, "state": {"datetime": AT.format(minute), "status": status}}
         new.send(holding(new, sdis, {"resourcesStatus": change}))
         assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == status
+        new.report(600, "was delivered, but without", ambulance["resourceId"])
 
     engine = {**SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0], "state": state}
     sent = holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [engine]}})
@@ -135,6 +160,53 @@ def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
     sdis.send(holding(sdis, old, {"resourcesInfoCisu": {"caseId": CASE, "resource": [broken]}}))
     assert "En panne" in json.dumps(taken(old)[1]["resourcesInfo"])
     assert taken(old)[1]["resourcesStatus"]["availability"] is False
+
+
+def test_the_fire_service_reads_no_status_that_was_not_given_for_that_engagement(hub: Hub) -> None:
+    new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
+    one, two = (f"{SAMU_NEW.id}.resource.{name}" for name in ("S1", "S2"))
+
+    def state(status: str, ahead_seconds: float) -> Body:
+        return {"status": status, "datetime": date_in(ahead_seconds)}
+
+    def listed(case: str, *states: Body | None, **more: str) -> Body:
+        plain = {"datetime": AT.format(0), "vehicleType": "SMUR"}
+        each = zip((two, one), states, strict=False)
+        vehicles = [plain | {"resourceId": name} | ({"state": [own]} if own else more) for name, own in each]
+        return {"resourcesInfo": {"caseId": f"{CASE}{case}", "resource": vehicles}}
+
+    def changed(case: str, vehicle: str, new_state: Body) -> Body:
+        return {"resourcesStatus": {"caseId": f"{CASE}{case}", "resourceId": vehicle, "state": new_state}}
+
+    def tell(use_case: Body, kind: str = "Report", *report: str, ahead_seconds: float = 0) -> dict[str, str]:
+        sent = holding(new, sdis, use_case, kind) | {"dateTimeSent": date_in(ahead_seconds)}
+        new.send(sent)
+        if report:
+            new.reported(600, sent["distributionID"], *report)
+        told = taken(sdis)[1]["resourcesInfoCisu"]["resource"]
+        return {each["resourceId"]: each["state"]["status"] for each in told}
+
+    def date_in(seconds: float) -> str:
+        return datetime.fromtimestamp(int(time.time() + seconds), UTC).isoformat()
+
+    left, arrived, without_one = state("DEPART", -90), state("ARRIVEE", -30), f"was delivered, but without {one}"
+    for kind in ("Report", "Cancel"):
+        tell(listed("K1", left, arrived), kind)
+    assert tell(listed("K1", left, None), "Report", without_one) == {two: "DEPART"}
+
+    tell(listed("K2", left, state("FINPEC", -60)))
+    tell(listed("K2", left))
+    assert tell(listed("K2", left, None, requestId=f"{SDIS.id}.request.2"), "Report", without_one) == {two: "DEPART"}
+
+    tell(listed("K3", left, left))
+    for kind in ("Report", "Cancel"):
+        tell(changed("K3", one, arrived), kind)
+    assert tell(changed("K3", two, arrived), "Report", without_one) == {two: "ARRIVEE"}
+
+    for case, clock_ahead_seconds in (("K4", 0), ("K5", 7200)):
+        tell(listed(case, state("DEPART", 7200)), ahead_seconds=clock_ahead_seconds)
+        assert tell(changed(case, two, arrived)) == {two: "ARRIVEE"}
+    assert tell(changed("K4", two, left), "Report", "The message was delivered.", two) == {two: "ARRIVEE"}
 
 
 def test_an_rc_ri_that_would_become_a_hundred_megabytes_is_refused_and_an_honest_one_passes(hub: Hub) -> None:

@@ -1,11 +1,15 @@
 """Sample messages for conversions between vhosts."""
 
 import json
+import shutil
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from router.settings.pack_folders import shipped_packs
 from tests.support.messages import Body, inner
 from tests.support.party import Party
+from validators.code_maps import CODE_MAPS, Rows
 
 SAMPLES: dict[str, Any] = json.loads(
     (Path(__file__).parents[1] / "unit/router/conversions/samples.json").read_text("utf-8")
@@ -21,3 +25,10 @@ def holding(sender: Party, recipient: Party, use_case: Body, kind: str = "Report
     message.clear()
     message.update(header | use_case)
     return body
+
+
+def copy_with_maps(pack: str, folder: Path, maps: Mapping[str, Rows]) -> Path:
+    """Copy a shipped pack to a new folder, and give it code maps."""
+    shutil.copytree(shipped_packs() / pack, folder)
+    (folder / CODE_MAPS).write_text(json.dumps(maps))
+    return folder

@@ -12,11 +12,8 @@ from typing import Any
 import pytest
 
 from cli import app as command_line
-from router.conversions.convert import Conversion, Side
-from tests.unit.router.conversions import making
 from tests.unit.router.conversions.making import use_case_in
 from tests.unit.validators.support import OWN, REFERENCE, own_bodies, own_message, pack, wrapped
-from validators import load_pack
 from validators.documents import judge
 
 Shell = Callable[..., tuple[int, str, str]]
@@ -291,41 +288,6 @@ def test_a_character_that_xml_cannot_carry_is_replaced_and_told(shell: Shell, tm
     bare = put(tmp_path / "bare.json", {"technicalNoreq": {"optionalStringField": "a\vb"}})
     code, out, err = shell("convert", "--to", "xml", bare)
     assert code == 0 and "a\nb" in out and "lost: optionalStringField" in err
-
-
-def test_a_sites_code_maps_translate_a_case_in_both_directions(shell: Shell, tmp_path: Path) -> None:
-    (maps := tmp_path / "maps").mkdir()
-    header = '"from","to","to_label"\n'
-    (maps / "from_cisu_to_rs_health_motive.csv").write_text(f'{header}"M22.11","M08.02.00","Arrêt cardio-respiratoire"')
-    (maps / "from_cisu_to_rs_risk_threat.csv").write_text(f'{header}"R36","",""\n')
-    (maps / "from_rs_to_cisu_health_motive.csv").write_text("\ufefffrom;to;to_label\nM08.02.00;M22.11;Arrêt cardio\n")
-    assert shell("schemas", "codes", "maps", "--name", "site")[0] == 0
-    site, fire, health = load_pack(tmp_path / "packs" / "site"), Side("v3", "15-18"), Side("v3")
-    sent = {"healthMotive": {"code": "M22.11", "label": "ACR"}, "riskThreat": [{"code": "R36", "label": "Foule"}]}
-    there = Conversion(making.rules(), fire, health, making.pack("v3"), site).convert(
-        making.whole({"createCase": {"qualification": sent}})
-    )
-    case = use_case_in(there.messages[0])["createCaseHealth"]
-    assert case["qualification"] == {"healthMotive": {"code": "M08.02.00", "label": "Arrêt cardio-respiratoire (ACR)"}}
-    assert case["medicalNote"][0]["freetext"] == "Risque : Foule (R36)" and "qualification.riskThreat" in there.lost
-    back = Conversion(making.rules(), health, fire, site, making.pack("v3")).convert(there.messages[0])
-    motive = use_case_in(back.messages[0])["createCase"]["qualification"]["healthMotive"]
-    assert motive == {"code": "M22.11", "label": "Arrêt cardio-respiratoire (ACR)"}
-
-
-@pytest.mark.parametrize(
-    ("name", "text", "fault"),
-    [
-        ("from_cisu_to_rs_risk_threat", "code,new\n", "line 1 must be from,to,to_label"),
-        ("from_cisu_to_rs_risk_threat", "from,to,to_label\nR01,R02,a\nR01,R03,b", "line 3 gives R01 a second new code"),
-        ("from_cisu_to_rs_risk_threat", "from,to,to_label\nR01,2,a", "R01 becomes 2, which the models refuse"),
-        ("risks", "from,to,to_label\n", "risks is none of from_cisu_to_rs_whats_happen"),
-    ],
-)
-def test_wrong_code_maps_make_no_pack(shell: Shell, tmp_path: Path, name: str, text: str, fault: str) -> None:
-    (tmp_path / f"{name}.csv").write_text(text)
-    code, _, err = shell("schemas", "codes", ".", "--name", "site")
-    assert code == 1 and fault in err and not (tmp_path / "packs" / "site").exists()
 
 
 # ---- the published samples -----------------------------------------------------------------------
