@@ -28,6 +28,7 @@ class Fill(Struct, frozen=True, forbid_unknown_fields=True):
     """The value of a required field that the sender did not give. `fit.toml` explains the options."""
 
     value: str = ""
+    label: str = ""
     like: str = ""
     unless: tuple[str, ...] = ()
 
@@ -88,10 +89,12 @@ class Fitting:
                 fitted = self._lose(value, (*way, name))
             else:
                 continue
-            if fitted is not None:
-                element[name] = fitted
-            elif value is not None:
+            if fitted is value:
+                continue
+            if fitted is None:
                 del element[name]
+            else:
+                element[name] = fitted
         if self._fills and not model.required <= element.keys():
             self._fill_object(element, model, way)
         self._holders.pop()
@@ -104,7 +107,7 @@ class Fitting:
             return self._fit_list(value, node, way, is_required)
         if type(node) is Object and type(value) is dict:
             if not self._can_fit(value, node, way):
-                return value if self._find_place() is None else self._lose(value, way)
+                return value if is_required or self._find_place() is None else self._lose(value, way)
             was_empty = not value
             self._fit_object(value, node, way)
             return value if value or was_empty or is_required or _find_text_field(node) else None
@@ -147,7 +150,7 @@ class Fitting:
 
     def _find_other(self, node: Text, way: Way) -> str | None:
         """Return the least committal code of a closed list, if it has one."""
-        fill = self._meanings.find_fill(way)
+        fill = self._meanings.find_fill((self._root, *way))
         choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))
         return next((each for each in choices if each in (node.codes or ())), None)
 
@@ -204,12 +207,14 @@ class Fitting:
 
     def _make(self, node: Node, way: Way) -> Any:
         """Return the least committal value of a required field, or None if each value would be a fact."""
-        fill, body = self._meanings.find_fill(way) or Fill(), self._context.root
+        fill, body = self._meanings.find_fill((self._root, *way)) or Fill(), self._context.root
         if fill.like and not _mentions(body, fill.unless) and (same := get(body, _split(fill.like))) is not None:
             if type(node) is not Text or _admits(node, way[-1], same):
                 return same
         if type(node) is Object:
             made = {name: self._make(node.fields[name], (*way, name)) for name in node.fields if name in node.required}
+            if "label" in made and (code := self._meanings.find_fill((*way, "code"))) and code.label:
+                made["label"] = code.label
             return None if None in made.values() else made
         if type(node) is not Text:
             return None

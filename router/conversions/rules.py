@@ -164,6 +164,10 @@ class Compiler:
         rows = self._rows(options) if "by" in options.rest else None
         return verbs.differ(options.field, options.pop_way("from"), self._note(options), rows)
 
+    def _read_back(self, options: _Options) -> Rule:
+        form = options.pop("form", "[A-Z]+ ?")  # a code; one of v1 ends with a blank
+        return verbs.read_back(options.field, options.pop("label"), options.pop_field("from"), form)
+
     def _to_text(self, options: _Options) -> Rule:
         unless, one_each = options.pop("unless", None), options.pop("one_each", False)
         return verbs.to_text(options.field, self._note(options), unless, one_each)
@@ -176,7 +180,7 @@ _VERBS: Final[Mapping[str, Callable[[Compiler, _Options], Rule | None]]] = {
     "move": Compiler._move,
     "derive": lambda own, rule: verbs.derive(rule.way, rule.pop_field("to"), own._rows(rule)),
     "flag": lambda own, rule: verbs.flag(rule.way, rule.pop_field("to"), own._rows(rule), own._note(rule)),
-    "read": lambda _, rule: verbs.read_back(rule.field, rule.pop("label"), rule.pop_field("from")),
+    "read": Compiler._read_back,
     "each": lambda own, rule: verbs.each(rule.way, own.compile(rule.pop("rules"), f"{rule.field.name}.")),
     "drop": lambda _, rule: verbs.drop(rule.field),
     "entry": lambda _, rule: verbs.add_entry(rule.way, rule.pop("key"), rule.pop("label")),

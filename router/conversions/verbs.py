@@ -107,8 +107,9 @@ def to_text(field: Field, note: Note, unless: Any, one_each: bool) -> Rule:
         if (value := take(element, way)) is None:
             return
         context.lost[field.name] = None
+        usual = context.sender if unless == "{sender}" else unless
         for item in value if one_each else (value,):
-            if item != unless and (item or item == 0):
+            if item != usual and (item or item == 0):
                 note.write(item, element, context)
 
     return rule
@@ -133,9 +134,12 @@ def differ(field: Field, like: Way, note: Note, rows: Mapping[str, str] | None) 
     return rule
 
 
-def read_back(field: Field, label: str, source: Field) -> Rule:
-    """Give a field the code that an earlier conversion wrote as text, and take that line out. The last one counts."""
-    line = re.compile(rf"^{re.escape(label)} : ([A-Z]+ ?)$", re.MULTILINE)
+def read_back(field: Field, label: str, source: Field, form: str) -> Rule:
+    """Give a field the value that an earlier conversion wrote as text, and take that line out. The last one counts.
+
+    The value matches the pattern `form`. It stands alone, or in brackets behind its French name.
+    """
+    line = re.compile(rf"^{re.escape(label)} : (?:.{{1,80}} \((?=.{{1,80}}\)$))?({form})\)?$", re.MULTILINE | re.ASCII)
 
     def rule(element: Element, context: Context) -> None:
         found = get(element, source.way)

@@ -2,15 +2,30 @@
 
 import json
 import re
+from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from router.conversions.convert import PERIMETERS, Side
+from router.conversions.convert import GENERATIONS, PERIMETERS, Conversion, Side
 from router.conversions.ids import WRAPPED
 from router.conversions.refusals import NotConvertible
-from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, SENT, after, conversion, use_case_in, whole
+from tests.unit.router.conversions.making import (
+    SAMU_A,
+    SAMU_B,
+    SDIS,
+    SENT,
+    after,
+    conversion,
+    pack,
+    rules,
+    use_case_in,
+    whole,
+)
+from validators.model import Array, Node, Object, Text
 
 HERE = Path(__file__).parent
 CASES: list[dict[str, Any]] = json.loads((HERE / "cases.json").read_text())
@@ -29,12 +44,43 @@ MASKS = {
     "<ts>": "20260112084210",
     "<now>": re.escape(SENT[:-6]),
 }
+NEVER_LOOSE = {"code", "source", "datetime"}
+"""An object stands or falls with these fields."""
 FROM_FIRE = ("createCase", "resourcesInfoCisu")
 
 
 def _unwrap_ids(text: bytes) -> bytes:
     """Undo the folding of ids such as "c": the national cases use them, though no model allows them."""
     return re.sub(rb"%b(\w+\.)?x" % re.escape(WRAPPED.encode()), b"", text)
+
+
+def _loosen(node: Node, source: Node | None) -> Node:
+    """Take from a target's model what the source's asks too. The national cases are fragments that no model allows, and
+    the hub, which gets only valid messages, would complete them."""
+    source = source.items if isinstance(source, Array) else source
+    if isinstance(node, Array):
+        return replace(node, items=_loosen(node.items, source))
+    if isinstance(node, Object):
+        theirs = source if isinstance(source, Object) else Object("")
+        fields = {name: _loosen(inner, theirs.fields.get(name)) for name, inner in node.fields.items()}
+        return replace(node, fields=fields, required=node.required - (theirs.required - NEVER_LOOSE))
+    if isinstance(node, Text) and isinstance(source, Text) and node.codes == source.codes and not node.date_time:
+        return node if (node.pattern or "").strip("^$") != (source.pattern or "").strip("^$") else Text()
+    return node
+
+
+@cache
+def _conversion(source: Side, target: Side) -> Conversion:
+    if source == target or target.generation not in GENERATIONS:
+        return conversion(source, target)
+    envelope, header, models = pack(target.generation).classes()
+    theirs = pack(source.generation).classes()[2]
+    if source.perimeter != target.perimeter:  # a case is completed there as any other; only the vehicles are loosened
+        theirs = {root: theirs[root] for root in ("resourcesInfo", "resourcesStatus")}
+        theirs["resourcesInfoCisu"] = theirs["resourcesInfo"]
+    loose = Mock(code_maps={})
+    loose.classes.return_value = envelope, header, {root: _loosen(models[root], theirs.get(root)) for root in models}
+    return Conversion(rules(), source, target, loose, pack(source.generation))
 
 
 def _result(case: dict[str, Any]) -> list[dict[str, Any]] | None:
@@ -48,7 +94,7 @@ def _result(case: dict[str, Any]) -> list[dict[str, Any]] | None:
     history = [whole(stored["message"], sender, recipient, stored["id"]) for stored in case.get("stored", ())]
     body = whole(case["in"], sender, recipient, case.get("id", ""))
     try:
-        made = [_unwrap_ids(text) for text in after(conversion(source, target), history, body).messages]
+        made = [_unwrap_ids(text) for text in after(_conversion(source, target), history, body).messages]
     except NotConvertible:
         return None
     with_ids = any("id" in out for out in case.get("out", ()))

@@ -45,13 +45,13 @@ def describe(field: Field) -> str:
 
 def find_changes(root: str) -> dict[str, str]:
     """Return the fields that leave in another form, each with that form."""
-    case, found = rules().steps[TO_FIRE].use_cases.get(root), {}
+    case, found = rules().steps[TO_FIRE].get(root), {}
     for before, line in walk(case.rules if case else ()):
         verb, path = next(iter(line.items()))
         if verb == "note":
             found[before + path] = f"as text in `{line['into']}`"
-        elif verb in ("count", "derive"):
-            found[before + path] = f"only through `{line['to']}`"
+        elif verb == "flag":
+            found[before + path] = f"only through `{line['to']}`, or that flag as text"
     return found
 
 
@@ -80,7 +80,7 @@ def list_older_texts() -> Iterator[str]:
     """Yield the fields of v1 and v2 that become a text which leaves. A medical note never does."""
     yield from ("| version | use case | field | as text in |", "|---|---|---|---|")
     for step in ("v1_v2", "v2_v3"):
-        for root, case in rules().steps[step].use_cases.items():
+        for root, case in rules().steps[step].items():
             for before, line in walk(case.rules if root in SHAPES else ()):
                 if "into" in line:
                     field = before + next(iter(line.values()))

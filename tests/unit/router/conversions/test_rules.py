@@ -18,10 +18,10 @@ ERROR: dict[str, Any] = {
 
 @pytest.mark.parametrize(
     ("label", "becomes"),
-    (("Suspicion de viol", "C02.14.01"), ("Rixe ou bagarre", "C02.15.01"), ("rixe", "C02.00.00"), (None, "C02.00.00")),
+    (("Suspicion de viol", "C02.14.01"), ("Rixe ou bagarre", "C02.15.01"), ("rixe", "C02.00.00"), ("", "C02.00.00")),
 )
-def test_of_a_code_that_stands_for_two_things_the_label_decides(label: str | None, becomes: str) -> None:
-    fact = {"code": "C02.14.01"} | ({} if label is None else {"label": label})
+def test_of_a_code_that_stands_for_two_things_the_label_decides(label: str, becomes: str) -> None:
+    fact = {"code": "C02.14.01", "label": label}
     (made,) = conversion(V1, V2).convert(whole({"createCaseHealth": {"qualification": {"whatsHappen": fact}}})).messages
     assert use_case_in(made)["createCaseHealth"]["qualification"]["whatsHappen"] == fact | {"code": becomes}
 

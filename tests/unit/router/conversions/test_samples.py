@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 from router.conversions.convert import PERIMETERS, Side
-from router.conversions.refusals import NotConvertible, refusal
+from router.conversions.refusals import NotConvertible
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, use_case_in, whole
 from tests.unit.validators.support import REFERENCE
 
 FIRE = Side("v3", PERIMETERS[1])
 SIDES = (Side("v1"), Side("v2"), Side("v3"), FIRE)
-UNANNOUNCED = refusal("unannounced_vehicle").cause
+UNANNOUNCED = "Send an RS-RI that announces it"
 OWN = json.loads((Path(__file__).parent / "samples.json").read_text("utf-8"))
 PUBLISHED = sorted(path for kind in ("examples", "valid") for path in REFERENCE.glob(f"samples/{kind}/*/*.json"))
 
@@ -33,7 +33,7 @@ def _every_way(use_case: dict[str, Any]) -> Iterator[tuple[str, str]]:
             try:
                 made = conversion(source, target).convert(forms[source]).messages
             except NotConvertible as refused:
-                yield f"{source} -> {target}", "without announcement" if refused.cause == UNANNOUNCED else refused.cause
+                yield f"{source} -> {target}", "without announcement" if UNANNOUNCED in refused.cause else refused.cause
                 continue
             faults = [fault for body in made for fault in pack(target.generation).check_message(body)]
             assert not faults, f"{source} -> {target}: {faults[:3]}"

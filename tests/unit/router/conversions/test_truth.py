@@ -64,11 +64,67 @@ def test_the_fire_services_flag_is_text_and_no_priority(flag: str, target: Side)
     assert notes_of(case).startswith(f"Signalement des pompiers : {flag}\n")
 
 
-@pytest.mark.parametrize(("records", "count"), ((0, "INCONNU"), (1, "1"), (2, "PLUSIEURS")))
-def test_a_case_without_a_record_has_an_unknown_number_of_victims(records: int, count: str) -> None:
+@pytest.mark.parametrize("records", (0, 1, 2))
+def test_a_count_of_records_is_no_count_of_victims(records: int) -> None:
     patients = [{"patientId": f"{SAMU_A}.patient.P{number}"} for number in range(records)]
-    case, made = convert(V3, FIRE, health_case(**({"patient": patients} if patients else {})))
-    assert case["qualification"]["victims"] == {"count": count} and "qualification.victims.count" in made.filled
+    case, _ = convert(V3, FIRE, health_case(**({"patient": patients} if patients else {})))
+    assert "victims" not in case["qualification"]
+
+
+@pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
+def test_a_case_that_the_samu_sends_back_keeps_its_flag_and_its_country(samu: Side) -> None:
+    what, where = ARREST | {"victims": {"count": "BEAUCOUP"}}, {"locID": "L1", "country": "CH", "freetext": "au col"}
+    first = alert(reporting="ATTENTION", location=where, qualification=what)
+    sent = fire_case(qualification=what, location=where, initialAlert=first)
+    for _ in range(2):  # the hub's lines do not pile up
+        opened, _ = convert(FIRE, samu, sent)
+        opened["patient"] = [{"idPat" if samu == V1 else "patientId": f"{SAMU_A}.patient.1"}]
+        back, made = convert(samu, FIRE, {"createCaseHealth": opened})
+        assert back["qualification"] == ARREST
+        assert (back["location"]["country"], back["location"]["freetext"]) == ("CH", "au col")
+        assert back["initialAlert"]["reporting"] == "ATTENTION" and "Signalement" not in notes_of(back)
+        assert back["initialAlert"]["callTaker"] == {"organization": "INCONNU", "controlRoom": "INCONNU"}
+        assert {"location.country", "initialAlert.reporting", "initialAlert.callTaker"} <= set(made.filled)
+        sent = {"createCase": back}
+
+
+def test_a_first_call_that_said_something_else_does_not_come_back_as_the_case() -> None:
+    first = alert(location={"locID": "L0", "country": "BE", "name": "Mairie"}, qualification=ARREST | {"riskThreat": [
+        {"code": "R01", "label": "Risque"}
+    ]})  # fmt: skip
+    opened, _ = convert(FIRE, V3, fire_case(location=alert()["location"] | {"name": "Gare"}, initialAlert=first))
+    call = convert(V3, FIRE, {"createCaseHealth": opened})[0]["initialAlert"]
+    assert call["location"].keys() == {"locID", "country"} and call["location"]["country"] == "BE"
+    assert call["qualification"] == {"whatsHappen": {"code": "C11.06.00", "label": "Autre nature de fait"}}
+
+
+def test_each_message_about_a_case_gives_its_place_and_its_call_the_same_ids() -> None:
+    case = health_case(initialAlert={"reception": CALLED, "caller": CALLER})
+    texts = (whole(case, SAMU_A, SDIS, f"{SAMU_A}_{number}") for number in (1, 2))
+    first, second = (use_case_in(conversion(V3, FIRE).convert(text).messages[0]) for text in texts)
+    other, _ = convert(V3, FIRE, {"createCaseHealth": case["createCaseHealth"] | {"caseId": f"{CASE}2"}})
+    assert first == second and first["createCase"]["initialAlert"]["id"] != other["initialAlert"]["id"]
+
+
+@pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
+@pytest.mark.parametrize(("priority", "is_urgent"), (("P0", True), ("P1", True), ("P2", False), ("NR", False)))
+def test_an_urgent_case_is_flagged_with_or_without_a_call(samu: Side, priority: str, is_urgent: bool) -> None:
+    what = ARREST | {"details": {"priority": priority}}
+    bare, _ = convert(samu, FIRE, health_case(qualification=what))
+    assert bare.get("freetext") == (["Signalement du SAMU : ATTENTION"] if is_urgent else None)
+    called = {"reception": CALLED, "caller": CALLER, "notes": [{"freetext": "Signalement des pompiers : STANDARD"}]}
+    case, _ = convert(samu, FIRE, health_case(qualification=what, initialAlert=called))
+    assert case["initialAlert"]["reporting"] == ("ATTENTION" if is_urgent else "STANDARD")
+
+
+@pytest.mark.parametrize("target", (V1, V2, Side("v2", FIRE_PERIMETER)), ids=str)
+@pytest.mark.parametrize(
+    ("said", "refused"),
+    (({"step": "ERREUR"}, True), ({"step": "ERREUR", "refused": False}, True), ({"step": "INTEGRE"}, None)),
+)
+def test_an_acknowledgement_that_failed_is_a_refusal_without_its_step(target: Side, said: Body, refused: Any) -> None:
+    answer, made = convert(V3, target, {"reference": {"distributionID": f"{SAMU_B}_1", **said}})
+    assert (answer.get("refused"), set(made.lost), made.filled) == (refused, said.keys(), ())
 
 
 def test_a_vehicle_that_knows_its_destination_has_not_left() -> None:
@@ -127,7 +183,7 @@ def test_a_code_that_the_target_lacks_keeps_its_label(target: Side) -> None:
         "healthMotive": motive | {"code": "M06.04"},
         "riskThreat": [risk | {"code": "R37"}],
     }
-    assert case["medicalNote"][1]["freetext"] == "Motif de recours : Personne en arrêt cardio-respiratoire (M08.02.00)"
+    assert case["medicalNote"][0]["freetext"] == "Motif de recours : Personne en arrêt cardio-respiratoire (M08.02.00)"
     assert "qualification.healthMotive.code" in made.filled
 
 

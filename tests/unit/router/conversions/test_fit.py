@@ -1,0 +1,176 @@
+"""A result is fitted to the schema that its recipient really has."""
+
+from collections.abc import Callable
+from functools import cache
+from typing import Any
+
+import orjson
+import pytest
+
+from router.conversions.convert import FIRE_PERIMETER, HEALTH_PERIMETER, Conversion, Converted, Side
+from router.conversions.refusals import NotConvertible
+from tests.unit.router.conversions.altering import Schema, alter_pack, with_vehicles
+from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, SENT, pack, rules, use_case_in, whole
+from validators import Pack
+
+Body = dict[str, Any]
+HEALTH, FIRE = HEALTH_PERIMETER, FIRE_PERIMETER
+CASE, STATE = f"{SAMU_A}.D1", {"datetime": SENT, "status": "DEPART"}
+WHAT = {"whatsHappen": {"code": "C02.00.00", "label": "Atteinte aux personnes"}}
+HEALTH_CASE: Body = {"caseId": CASE, "creation": SENT, "owner": SAMU_A, "qualification": WHAT, "location": {}}
+FIRE_CASE: Body = {
+    "caseId": CASE,
+    "creation": SENT,
+    "referenceVersion": "2.0",
+    "qualification": WHAT,
+    "location": {"locID": "L1", "country": "FR"},
+}
+
+
+@cache
+def release(name: str) -> Pack:
+    """Return a pack whose RC-RI is that of a published release."""
+    if name == "3.3.2":
+        return with_vehicles("r332", ["SIS", "SMUR", "AUTRE"], without=("operationId", "position"))
+    return with_vehicles("r341", ["SIS", "VECTEUR_SANTE"])
+
+
+def change(root: str, field: str, how: Callable[[Schema], object], generation: str = "v3") -> Pack:
+    """Return a shipped pack in which `how` has changed each class of one use case that has the field."""
+
+    def alter(own_root: str, schema: Schema) -> None:
+        for holder in (schema, *schema.get("definitions", {}).values()):
+            if own_root == root and field in holder.get("properties", {}):
+                how(holder)
+
+    return alter_pack(generation, "site", alter)
+
+
+def without(root: str, field: str, generation: str = "v3") -> Pack:
+    return change(root, field, lambda holder: holder["properties"].pop(field), generation)
+
+
+def convert(use_case: Body, source: Pack, target: Pack, start: str = HEALTH, end: str = HEALTH) -> Converted:
+    """Convert a valid message; each result must be valid."""
+    text = whole(use_case, SDIS if start == FIRE else SAMU_A, SDIS if end == FIRE else SAMU_B)
+    assert source.check_message(text) == ()
+    sides = Side(source.manifest.generation, start), Side(target.manifest.generation, end)
+    made = Conversion(rules(), *sides, target, source).convert(text)
+    assert [fault for message in made.messages for fault in target.check_message(message)] == []
+    return made
+
+
+def body_of(made: Converted) -> Body:
+    (body,) = use_case_in(made.messages[0]).values()
+    return dict(body)
+
+
+def vehicle(name: str, kind: str, **more: Any) -> Body:
+    return {"datetime": SENT, "resourceId": f"{SAMU_A}.resource.{name}", "vehicleType": kind, "state": STATE, **more}
+
+
+def test_a_vehicle_keeps_its_mission_where_the_fire_service_has_no_operation() -> None:
+    smur = vehicle("V1", "SMUR", missionId="M1")
+    listed = {"resourcesInfo": {"caseId": CASE, "resource": [smur | {"state": [STATE]}]}}
+    made = convert(listed, pack("v3"), release("3.3.2"), end=FIRE)
+    assert (body_of(made)["resource"], made.lost) == ([smur], ())
+
+
+@pytest.mark.parametrize(
+    ("name", "types"), (("3.3.2", ["SIS", "SMUR", "AUTRE"]), ("3.4.1", ["SIS", "VECTEUR_SANTE", "VECTEUR_SANTE"]))
+)
+def test_a_vehicle_gets_the_most_exact_type_that_the_fire_service_has(name: str, types: list[str]) -> None:
+    own = [vehicle(f"V{at}", kind, state=[STATE]) for at, kind in enumerate(("SIS.VSAV", "SMUR.VLM", "TSU.AMB"))]
+    made = convert({"resourcesInfo": {"caseId": CASE, "resource": own}}, pack("v3"), release(name), end=FIRE)
+    told = body_of(made)["resource"]
+    assert [each["vehicleType"] for each in told] == types and not made.left_out
+    assert told[1]["freetext"] == ["Type de vecteur : Véhicule Léger Médicalisé (SMUR.VLM)"]
+
+
+@pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
+def test_a_health_vehicle_of_the_fire_services_list_reaches_each_samu(generation: str) -> None:
+    listed = {"resourcesInfoCisu": {"caseId": CASE, "resource": [vehicle("V1", "SIS"), vehicle("V2", "VECTEUR_SANTE")]}}
+    made = convert(listed, release("3.4.1"), pack(generation), start=FIRE)
+    assert len(made.messages) == 3 and b"Type de vecteur : VECTEUR_SANTE" in made.messages[0]
+    assert "resource.vehicleType" in made.lost
+
+
+def test_between_two_releases_of_one_perimeter_a_missing_field_becomes_text() -> None:
+    position = {"datetime": SENT, "coord": {"lat": 46.2, "lon": 5.2}}
+    sent = vehicle("V1", "VECTEUR_SANTE", operationId="O1", position=position)
+    made = convert(
+        {"resourcesInfoCisu": {"caseId": CASE, "resource": [sent]}}, *map(release, ("3.4.1", "3.3.2")), FIRE, FIRE
+    )
+    (told,) = body_of(made)["resource"]
+    assert told["vehicleType"] == "AUTRE" and made.filled == ("resource.vehicleType",)
+    assert told["freetext"][1] == "Identifiant d'opération : O1" and "latitude 46.2" in told["freetext"][2]
+    assert made.lost == ("resource.vehicleType", "resource.operationId", "resource.position")
+
+
+def test_between_two_releases_a_vehicle_without_a_type_there_is_reported() -> None:
+    engine, health = vehicle("V1", "SIS"), vehicle("V2", "VECTEUR_SANTE")
+    both, alone = (
+        convert({"resourcesInfoCisu": {"caseId": CASE, "resource": own}}, release("3.4.1"), pack("v3"), FIRE, FIRE)
+        for own in ([engine, health], [health])
+    )
+    assert body_of(both)["resource"] == [engine] and "delivered, but without" in both.left_out
+    assert alone.messages == () and "not delivered" in alone.left_out
+
+
+def test_a_message_that_fits_another_pack_keeps_its_bytes() -> None:
+    envelope = orjson.loads(whole({"createCase": FIRE_CASE}))
+    text = orjson.dumps(envelope | {"content": envelope["content"] * 2}, option=orjson.OPT_INDENT_2)
+    side = Side("v3", FIRE)
+    assert Conversion(rules(), side, side, release("3.3.2"), pack("v3")).convert(text) == Converted((text,), ())
+
+
+@pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
+def test_a_field_without_a_free_text_near_it_becomes_a_note_about_its_patient(generation: str) -> None:
+    patient = {"patientId": f"{SAMU_A}.patient.1", "detail": {"weight": 72}}
+    target = without("createCaseHealth", "weight", generation)
+    made = convert({"createCaseHealth": HEALTH_CASE | {"patient": [patient]}}, pack("v3"), target)
+    (note,) = body_of(made)["medicalNote"]
+    assert note["freetext"] == "Poids : 72" and patient["patientId"] in note.values()
+    assert "patient.detail.weight" in made.lost
+
+
+def test_a_field_is_filled_only_where_the_target_requires_it() -> None:
+    optional = change("createCase", "country", lambda holder: holder["required"].remove("country"))
+    required = change("createCase", "locLabel", lambda holder: holder["required"].append("locLabel"))
+    case = {"createCaseHealth": HEALTH_CASE | {"location": {"name": "Gare"}}}
+    assert body_of(convert(case, pack("v3"), optional, end=FIRE))["location"].keys() == {"name", "locID"}
+    made = convert(case, pack("v3"), required, end=FIRE)
+    assert body_of(made)["location"]["locLabel"] == "INCONNU" and "location.locLabel" in made.filled
+
+
+def test_a_cancellation_without_a_field_becomes_text() -> None:
+    request = {"requestId": f"{SAMU_A}.request.1", "datetime": SENT, "purpose": "SMUR"}
+    asked = {"resourcesRequest": {"caseId": CASE, "request": request, "status": "ANNULEE"}}
+    made = convert(asked, pack("v3"), without("resourcesRequest", "status"))
+    assert "ANNULEE" in body_of(made)["request"]["freetext"] and made.lost == ("status",)
+
+
+@pytest.mark.parametrize("said", ({"refused": True}, {"step": "ERREUR"}))
+def test_a_refusal_that_the_target_cannot_say_is_not_delivered_as_an_acknowledgement(said: Body) -> None:
+    answer = {"reference": {"distributionID": f"{SAMU_B}_1", **said}}
+    with pytest.raises(NotConvertible) as refused:
+        convert(answer, pack("v3"), without("reference", "refused", "v2"))
+    assert "would change its meaning" in refused.value.cause
+
+
+@pytest.mark.parametrize("generation", ("v2", "v3"))
+def test_a_field_of_a_later_release_does_not_leave_the_health_force_as_text(generation: str) -> None:
+    def add(holder: Schema) -> None:
+        holder["properties"]["occupant"] = {"type": "string"}
+
+    for root, case, start in (("createCaseHealth", HEALTH_CASE, HEALTH), ("createCase", FIRE_CASE, FIRE)):
+        sent = {root: case | {"location": case["location"] | {"occupant": "Verdurel"}}}
+        made = convert(sent, change(root, "geometry", add, generation), pack("v3"), start, FIRE)
+        assert b"Verdurel" not in made.messages[0] and "location.occupant" in made.lost
+
+
+def test_a_custom_map_does_not_become_text_in_a_model_that_may_leave() -> None:
+    custom = {"additionalInformation": {"customMap": [{"key": "nom", "value": "Verdurel"}]}}
+    target = without("createCase", "additionalInformation")
+    made = convert({"createCase": FIRE_CASE | custom}, pack("v3"), target, FIRE, FIRE)
+    assert body_of(made) == FIRE_CASE and made.lost == ("additionalInformation",)
