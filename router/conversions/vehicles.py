@@ -19,7 +19,7 @@ from router.conversions.refusals import SENTENCES, refusal
 from validators.dates import parse_date_time
 
 FLEET_MAX_BYTES: Final = 96 * 1024
-"""The JSON of one case: some 300 vehicles."""
+"""The JSON of one case: some 350 vehicles."""
 NAME_MAX_CHARACTERS: Final = 64
 CLOCK_TOLERANCE_SECONDS: Final = 60.0
 """Two clocks that are both right may differ by this much."""
@@ -40,7 +40,7 @@ class Vehicle(Struct, frozen=True, array_like=True):
     type: str | None = None
     state: Element | None = None
     is_listed: bool = False
-    """False once the engagement has ended. Then only `id` and `changed_at` count."""
+    """False once the engagement has ended. Then it has only its id and its times."""
     mission_hash: str = ""
     """A mission's id may be any text."""
     name: str | None = None
@@ -154,7 +154,7 @@ class _Case:
         clock, known, is_late = self._clock, dict(self.vehicles), self._clock.is_late(self.listed_at)
         if not is_late:
             self.listed_at = clock.sent_at
-            self.vehicles |= {each.id: self._end(each.id) for each in known.values() if each.is_listed}
+            self.vehicles |= {each.id: self._end(each) for each in known.values() if each.is_listed}
         told = {}
         # A vehicle may be listed once for each of its engagements: the record keeps the last.
         for place, element in sorted(enumerate(elements), key=lambda each: _parse_date(each[1])):
@@ -166,8 +166,7 @@ class _Case:
                 self.passed_over[vehicle.id] = None
                 continue
             elif vehicle.id in self.vehicles:
-                dates = map(_parse_date, (element, *element.get("state", ())))
-                vehicle = structs.replace(vehicle, changed_at=clock.sent_at, began_at=min(clock.sent_at, *dates))
+                vehicle = self._begin_anew(vehicle, element.get("state", ()))
             if states := self._pop_states(element):
                 # One that is dated ahead would hide the real ones.
                 limit = clock.sent_at + CLOCK_TOLERANCE_SECONDS
@@ -190,7 +189,7 @@ class _Case:
                 state = before.state  # RC-RI cannot name a vehicle without one
             told.append(_with_state(element, state))
             if not clock.is_late(self.listed_at):
-                self.vehicles[vehicle.id] = self._end(vehicle.id)
+                self.vehicles[vehicle.id] = self._end(before)
             elif vehicle.id in known and not clock.is_late(before.changed_at):
                 self.vehicles[vehicle.id] = self._forget_status(before)
         return told
@@ -234,8 +233,15 @@ class _Case:
         changed_at = vehicle.changed_at if self._clock.is_late(vehicle.changed_at) else self._clock.sent_at
         return structs.replace(vehicle, state=None, changed_at=changed_at, is_date_credible=False)
 
-    def _end(self, identifier: str) -> Vehicle:
-        return Vehicle(identifier, changed_at=self._clock.sent_at)
+    def _begin_anew(self, vehicle: Vehicle, states: Sequence[Element]) -> Vehicle:
+        """Return an engagement that follows another one. A time that both have does not say when it began."""
+        engaged_at, sent_at = _parse_time(vehicle.engaged_at), self._clock.sent_at
+        is_own_time = engaged_at != _parse_time(self.vehicles[vehicle.id].engaged_at)
+        began_at = min(sent_at, engaged_at if is_own_time else inf, *map(_parse_date, states))
+        return structs.replace(vehicle, changed_at=sent_at, began_at=began_at)
+
+    def _end(self, vehicle: Vehicle) -> Vehicle:
+        return Vehicle(vehicle.id, vehicle.engaged_at, changed_at=self._clock.sent_at)
 
     def _pop_states(self, element: Element) -> list[Element]:
         """Remove a vehicle's states, of which RC-RI takes one, and return them by date."""

@@ -17,7 +17,7 @@ from router.conversions.vehicles import Fleet
 
 KEPT_SECONDS: Final = 24 * 3600.0
 CLIENT_MAX_BYTES: Final = 512 * 1024
-"""The memory for one client's records: some 600 cases of two vehicles. Beyond it, the oldest case is forgotten."""
+"""The memory for one client's records: some 500 cases of two vehicles. Beyond it, the oldest case is forgotten."""
 _OVERHEAD_BYTES: Final = 450
 """Python's objects around one record, and more than the JSON around it."""
 _TICK_SECONDS: Final = 0.001

@@ -160,6 +160,8 @@ def test_each_recipient_ends_with_the_last_status_of_each_vehicle(
             assert time.monotonic() < deadline, f"{left}\n{hub.tail()}"
         assert replica.stop() == 0
     reports = [error for party in (*samus, sdis) for error in reported_to(party)]
+    # A message that a fault brings back after a later one is delivered with the newer status, and its sender is told.
+    reports = [error for error in reports if "was delivered. The recipient does not read" not in error["errorCause"]]
     assert not reports, f"{len(reports)} error reports, the first: {reports[0]}\n{hub.tail()}"
     known, seen = dict[str, dict[str, str]](), set[str]()
     for party in (sdis, *samus):

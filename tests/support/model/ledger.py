@@ -18,6 +18,7 @@ from tests.support.model.oracle import (
     KIB,
     LOG,
     NO_INBOX,
+    NOT_CONVERTED,
     PARKING,
     READS_NO_REPORTS,
     WITH_DEADLINE,
@@ -125,9 +126,9 @@ class Ledger:
     def confirmed(self, message: Message, identifier: str, facts: tuple[str, ...], size_bytes: int = 0) -> None:
         self.sent[identifier] = sent = Sent(message, identifier, len(self.sent), facts, size_bytes)
         self._unread_report_bytes += REPORTS_MAX_BYTES * (HOSTILE in (message.client, message.to))
-        # A list of vehicles changes what becomes of an earlier status that is retried.
+        # A message about vehicles changes what becomes of an earlier one that is retried.
         for each in self.sent.values():
-            if each is sent or (message.use_case == "RS-RI" and each.fleet == sent.fleet):
+            if each is sent or (sent.fleet is not None and each.fleet == sent.fleet):
                 self._judge(each)
 
     def confirmed_again(self, sent: Sent, *, must_be_marked: bool) -> None:
@@ -171,6 +172,8 @@ class Ledger:
             sent.inboxes[verdict.inbox] = verdict.use_cases
             may_die = verdict.inbox != LOG and (message.rejected or message.short_lived)
             sent.codes |= {UNDELIVERED} if may_die else set()
+        if message.use_case != "RC-RI" and verdict.use_cases == ("RC-RI",) and self._follows_cancel(sent):
+            sent.codes |= NOT_CONVERTED  # its engagement may have ended, or another vehicle may have no status
         sent.codes |= {400} if message.short_lived else set()
         report_inbox = self.directory.report_inbox(message)
         if report_inbox is not None:
@@ -218,15 +221,19 @@ class Ledger:
         member = self.directory.members.get(client)
         return most_bytes > (BUDGET_BYTES if member is None else member.budget_bytes)
 
+    def _list_same_case(self, sent: Sent) -> list[Sent]:
+        """Return the messages about the vehicles of its case, itself included."""
+        case = sent.fleet, sent.message.exercise
+        return [each for each in self.sent.values() if (each.fleet, each.message.exercise) == case]
+
+    def _follows_cancel(self, sent: Sent) -> bool:
+        """Return whether the hub may convert it after a Cancel about the vehicles of its case."""
+        return any(each.message.kind == "Cancel" for each in self._list_same_case(sent))
+
     def _is_announced(self, status: Sent) -> bool | None:
         """Return whether the hub knows the vehicle that an RS-SR tells of; None if that depends on timing."""
         message = status.message
-        lists = [
-            sent
-            for sent in self.sent.values()
-            if sent.message.use_case == "RS-RI"
-            and (sent.fleet, sent.message.exercise) == (status.fleet, message.exercise)
-        ]
+        lists = [sent for sent in self._list_same_case(status) if sent.message.use_case == "RS-RI"]
         has_it = [sent.message.vehicles >= message.vehicles for sent in lists]
         if not any(has_it):
             return False
@@ -288,6 +295,10 @@ class Ledger:
         elif code == UNDELIVERED and "parked" in cause and not sent.message.short_lived:
             if not sent.is_held_up:
                 raise Violation("nobody is delayed by a third", detail, sent)
+        elif code in NOT_CONVERTED and "The message was delivered" in cause:  # so it must still arrive
+            may_be_late = sent.fleet is not None and self._list_same_case(sent)[-1] is not sent
+            if not (may_be_late or (sent.fleet is not None and self._follows_cancel(sent))):
+                raise Violation("a report is true", detail, sent)
         elif code in sent.codes:
             sent.is_done |= "may still be delivered" not in cause
         else:

@@ -112,11 +112,9 @@ class Sender:
 
     def _former_status(self) -> Message:
         """Tell only now of an engagement that has ended. Its date is all that can tell it from the next one."""
-        now = {each.vehicle: each.at for each in self.engaged}
-        former = [each for each in self.ended if each.at < now.get(each.vehicle, self.clock) - 30]
-        if not former:
+        if not self.ended:
             return self._status()
-        engagement = self.random.choice(former)
+        engagement = self.random.choice(self.ended)
         return Message(self.clock, {engagement: [self._give(engagement, engagement.at + 1)]}, False)
 
     def _cancel_status(self) -> Message:

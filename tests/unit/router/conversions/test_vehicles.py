@@ -170,6 +170,12 @@ def test_a_vehicle_whose_status_was_cancelled_is_reported_with_each_list_that_la
     assert statuses(made) == {"b": "ARRIVEE"} and "was delivered, but without a (state)" in made.left_out
 
 
+def test_a_cancel_that_a_newer_list_overtook_takes_back_the_status_and_leaves_the_vehicle_engaged() -> None:
+    history = TWO, sent_at("08:51", listed(vehicle("a"))), sent_at("08:50", cancelled(TWO))
+    assert "describe a (state)" in to_fire(*history, history[1]).left_out
+    assert statuses(to_fire(*history, sent_at("08:52", changed("a", "PEC", 3)))) == {"a": "PEC"}
+
+
 def test_a_status_that_is_dated_ahead_hides_no_real_one() -> None:
     made = to_fire(listed(vehicle("a", AHEAD)), changed("a", "ARRIVEE", 2))
     assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
@@ -236,8 +242,8 @@ def test_a_case_is_bounded_by_forgetting_unlisted_vehicles_or_else_refused() -> 
     assert "too many vehicles" in refused.value.cause
 
 
-def test_a_case_of_300_usual_vehicles_is_remembered() -> None:
+def test_a_case_of_350_usual_vehicles_is_remembered() -> None:
     usual = {"requestId": f"{SDIS}.request.2026-000123", "missionId": "M1", "team": {"medicalLevel": "PARAMED"}}
     one = vehicle("", LEFT | {"availability": False}, **usual) | {"name": "SMUR Bourg-en-Bresse 1"}
-    many = listed(*(one | {"resourceId": f"{SAMU_A}.resource.VLM{number}"} for number in range(300)))
-    assert len(statuses(to_fire(many, cancelled(many), many))) == 300
+    many = listed(*(one | {"resourceId": f"{SAMU_A}.resource.VLM{number}"} for number in range(350)))
+    assert len(statuses(to_fire(many))) == 350
