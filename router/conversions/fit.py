@@ -4,7 +4,9 @@ Law: the schema decides. A value that it refuses becomes more general or text, a
 only where the schema requires it. What cannot be fitted stays as it is, and the check at the target refuses it.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from functools import lru_cache, partial
+from math import inf
 from typing import Any, Final
 
 from msgspec import Struct
@@ -20,6 +22,8 @@ from validators.patterns import matcher
 
 _TEXT_FIELDS: Final = ("freetext", "FREETEXT")
 _MEDICAL_NOTES: Final = "medicalNote"
+_Check = Callable[[Any], object]
+_IS_TEXT: Final = str.__instancecheck__
 _Holder = tuple[Element, Object]
 """An object of the message, and its class in the target's models."""
 
@@ -31,6 +35,7 @@ class Fill(Struct, frozen=True, forbid_unknown_fields=True):
     label: str = ""
     like: str = ""
     unless: tuple[str, ...] = ()
+    assumed: str = ""
 
 
 class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
@@ -67,26 +72,29 @@ class Fitting:
         self._meanings, self._names, self._root, self._context, self._fills = meanings, names, root, context, fills
         self._holders: list[_Holder] = []
         """From the use case down to the object that is being fitted."""
-        self._texts: list[tuple[Element, str, str]] = []
-        """The arguments of `Context.write_note`. They wait, since no object may grow while it is walked."""
+        self._texts: dict[tuple[int, str], tuple[Element, list[str]]] = {}
+        """The texts for each element and field. They wait, since no object may grow while it is walked."""
 
     def fit(self, model: Object) -> None:
         """Change `context.root` in place. Raises NotConvertible."""
-        self._fit_object(self._context.root, model, ())
-        for element, into, text in self._texts:
-            self._context.write_note(element, into, text)
+        try:
+            self._fit_object(self._context.root, model, ())
+        except RecursionError:
+            raise refusal("too_deep") from None
+        for (_, into), (element, texts) in self._texts.items():
+            # One by one, each line would copy all before it.
+            for text in ["\n".join(texts)] if into in _TEXT_FIELDS else texts:
+                self._context.write_note(element, into, text)
 
     def _fit_object(self, element: Element, model: Object, way: Way) -> None:
         self._holders.append((element, model))
-        fields = model.fields
         for name, value in tuple(element.items()):
-            node = fields.get(name)
-            if type(node) is Text and _admits(node, name, value):  # most fields end here
-                continue
+            node = model.fields.get(name)
             if node is not None:
                 fitted = self._fit_value(value, node, (*way, name), name in model.required)
             elif model.closed:
                 fitted = self._lose(value, (*way, name))
+                self._forget_filled((*way, name))
             else:
                 continue
             if fitted is value:
@@ -101,8 +109,10 @@ class Fitting:
 
     def _fit_value(self, value: Any, node: Node, way: Way, is_required: bool) -> Any:
         """Return the value as the target takes it, or None if it has to go."""
+        if _compile_check(node, way[-1])(value):
+            return value
         if type(node) is Text and type(value) is str:
-            return value if _admits(node, way[-1], value) else self._fit_code(value, node, way, is_required)
+            return self._fit_code(value, node, way, is_required)
         if type(node) is Array and type(value) is list:
             return self._fit_list(value, node, way, is_required)
         if type(node) is Object and type(value) is dict:
@@ -111,8 +121,7 @@ class Fitting:
             was_empty = not value
             self._fit_object(value, node, way)
             return value if value or was_empty or is_required or _find_text_field(node) else None
-        has_other_form = type(node) in (Text, Array, Object) or type(value) in (str, list, dict)
-        return self._lose(value, way) if has_other_form and not is_required else value
+        return value if is_required else self._lose(value, way)  # a list for a single value, or the like
 
     def _fit_list(self, items: list[Any], node: Array, way: Way, is_required: bool) -> list[Any] | None:
         fitted = (self._fit_value(item, node.items, way, False) for item in items[: node.max_items])
@@ -127,7 +136,7 @@ class Fitting:
         """Return whether each required code of an object has a form in the target's models."""
         for name in model.required:
             node, value = model.fields.get(name), element.get(name)
-            if type(node) is Text and type(value) is str and not _admits(node, name, value):
+            if type(node) is Text and type(value) is str and not _compile_check(node, name)(value):
                 if not self._find_general(value, node, name) and not self._find_other(node, (*way, name)):
                     return False
         return True
@@ -167,10 +176,17 @@ class Fitting:
             return None
         if place is not None and name not in UNREADABLE and may_become_text(self._root, way, value):
             if value not in ("", [], {}):
-                self._texts.append((*place, render(label_of(way), name_code(self._names, name, value))))
+                element, into = place
+                _, texts = self._texts.setdefault((id(element), into), (element, []))
+                texts.append(render(label_of(way), name_code(self._names, name, value)))
         elif is_vital:
             raise refusal("meaning_lost", field=".".join(way))
         return None
+
+    def _forget_filled(self, way: Way) -> None:
+        """Take back what an earlier rule has told as filled in a field that the target lacks."""
+        gone = ".".join((*way, ""))
+        self._context.filled = {name: None for name in self._context.filled if not f"{name}.".startswith(gone)}
 
     def _set_flag(self, way: Way) -> bool:
         """Set the flag that says the same as a vital value; return whether the target has one."""
@@ -209,7 +225,7 @@ class Fitting:
         """Return the least committal value of a required field, or None if each value would be a fact."""
         fill, body = self._meanings.find_fill((self._root, *way)) or Fill(), self._context.root
         if fill.like and not _mentions(body, fill.unless) and (same := get(body, _split(fill.like))) is not None:
-            if type(node) is not Text or _admits(node, way[-1], same):
+            if type(node) is not Text or _compile_check(node, way[-1])(same):
                 return same
         if type(node) is Object:
             made = {name: self._make(node.fields[name], (*way, name)) for name in node.fields if name in node.required}
@@ -219,25 +235,44 @@ class Fitting:
         if type(node) is not Text:
             return None
         if node.codes is not None:
-            return self._find_other(node, way)
-        if fill.value:
-            return self._context.expand(fill.value)
+            return self._find_other(node, way) or (fill.assumed if fill.assumed in node.codes else None)
+        if fill.value or fill.assumed:
+            return self._context.expand(fill.value or fill.assumed)
         unknown = self._meanings.unknown[0]
         is_id = way[-1] in KINDS or way[-1].lower().endswith("id")  # two unknown ids would be the same one
         return unknown if not is_id and is_valid_text(unknown, node) else None
 
 
-def _admits(node: Text, name: str, value: Any) -> bool:
-    """Return whether a field takes a text. Ids are folded later, and no other time can stand for a wrong one."""
-    if node.codes is not None:
-        return value in node.codes
-    if type(value) is not str:
-        return False
-    if node.date_time or name in KINDS:
-        return True
+@lru_cache(maxsize=16384)
+def _compile_check(node: Node, name: str) -> _Check:
+    """Build the check of a field. Most of a message passes it, and is not walked."""
+    if isinstance(node, Object):
+        checks: dict[str, _Check] = {}  # filled at first use: a class may contain itself
+
+        def check_object(value: Any) -> bool:
+            if type(value) is not dict or not node.required <= value.keys():
+                return False
+            if not checks:
+                checks.update((own, _compile_check(inner, own)) for own, inner in node.fields.items())
+            for own, inner in value.items():
+                if own not in checks or not checks[own](inner):
+                    return False
+            return True
+
+        return check_object
+    if isinstance(node, Array):
+        check, most = _compile_check(node.items, name), inf if node.max_items is None else node.max_items
+        return lambda value: type(value) is list and len(value) <= most and all(map(check, value))
+    if not isinstance(node, Text):
+        return lambda value: isinstance(value, (int, float))
+    if node.date_time or name in KINDS:  # no other time can stand for a wrong one, and ids are folded later
+        return _IS_TEXT
     if node.limits:
-        return is_valid_text(value, node)
-    return node.pattern is None or bool(matcher(node.pattern)(value))
+        return partial(is_valid_text, node=node)
+    if node.codes is None and node.pattern is None:
+        return _IS_TEXT
+    matches = frozenset(node.codes).__contains__ if node.codes is not None else matcher(node.pattern or "")
+    return lambda value: type(value) is str and matches(value)
 
 
 def _find_text_field(model: Object) -> str:

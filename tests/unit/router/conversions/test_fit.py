@@ -174,3 +174,11 @@ def test_a_custom_map_does_not_become_text_in_a_model_that_may_leave() -> None:
     target = without("createCase", "additionalInformation")
     made = convert({"createCase": FIRE_CASE | custom}, pack("v3"), target, FIRE, FIRE)
     assert body_of(made) == FIRE_CASE and made.lost == ("additionalInformation",)
+
+
+def test_a_class_that_contains_itself_is_fitted() -> None:
+    def nest(holder: Schema) -> None:
+        holder["properties"]["inner"] = {"$ref": "#/definitions/location"}
+
+    target = change("createCaseHealth", "geometry", nest)
+    assert convert({"createCaseHealth": HEALTH_CASE | {"location": {"name": "A"}}}, pack("v3"), target).lost == ()
