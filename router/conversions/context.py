@@ -17,6 +17,7 @@ _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for b
 """Maps each byte to a letter or a digit."""
 MARK: Final = ":hub-"
 """When one message becomes several, the second and later ones have this mark and their number behind its id."""
+_CAN_BEGIN_ID: Final = re.compile(r"[\w-]+(\.[\w-]+){2,7}", re.ASCII).fullmatch
 _MADE: Final = re.compile(rf"{MARK}\d+\Z").search
 
 
@@ -88,6 +89,7 @@ class Context(Struct):
         patient_field, id_field = self.note_ids
         about = {patient_field: patient} if ".patient." in patient else {}
         owner = ".".join(patient.split(".")[:3]) if about else self.root.get("owner") or self.note_owner or self.sender
+        owner = owner if _CAN_BEGIN_ID(owner) else self.note_owner or self.sender
         self.room.take(len(owner) + len(patient))  # each note repeats them
         identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"
         notes.append({**about, id_field: identifier, "freetext": text, "operator": {"role": "INCONNU"}})

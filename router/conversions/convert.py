@@ -186,6 +186,8 @@ class Conversion:
                 if case.vehicles == "spread":
                     use_cases += spread(body)
                 elif case.vehicles == "gather":
+                    if case.becomes not in self._target_models:  # else an RS-SR would be told to send its list first
+                        raise self._refuse(root)
                     gathered = gather(body, context, fleet or Fleet(), cancels, now)
                     use_cases.append((case.becomes, gathered.body))
                 else:

@@ -52,6 +52,18 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
         ends = (".".join(way[start:]) for start in range(len(way)))
         return next((self.fill[end] for end in ends if end in self.fill), None)
 
+    def is_vital(self, field: str, value: Any) -> bool:
+        """Return whether a value, or one inside it, says refused, urgent, exercise or cancelled."""
+        pending = [(field, value)]  # no recursion: free content may be nested deeply
+        for name, each in pending:
+            if type(each) is dict:
+                pending += each.items()
+            elif type(each) is list:
+                pending += ((name, item) for item in each)
+            elif each in self.vital.get(name, ()):
+                return True
+        return False
+
     def generalise(self, field: str, code: str) -> Iterator[str]:
         """Yield the codes that say less than this one, the most exact first."""
         parent, _, last = code.rpartition(".")
@@ -171,7 +183,7 @@ class Fitting:
             return None
         name, place = way[-1], self._find_place()
         self._context.lost[".".join(way)] = None
-        is_vital = value in self._meanings.vital.get(name, ())
+        is_vital = self._meanings.is_vital(name, value)
         if is_vital and self._set_flag(way):
             return None
         if place is not None and name not in UNREADABLE and may_become_text(self._root, way, value):

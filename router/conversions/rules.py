@@ -1,5 +1,6 @@
 """Read the rules of `schemas/conversions/` and compile them into functions (docs/conversions.md#rules)."""
 
+import re
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -166,6 +167,8 @@ class Compiler:
 
     def _read_back(self, options: _Options) -> Rule:
         form = options.pop("form", "[A-Z]+ ?")  # a code; one of v1 ends with a blank
+        if isinstance(node := find_node(self._model, options.field.name), Text) and node.codes:
+            form = "|".join(map(re.escape, node.codes))  # "Pays : SUISSE" is a person's text, and stays one
         return verbs.read_back(options.field, options.pop("label"), options.pop_field("from"), form)
 
     def _to_text(self, options: _Options) -> Rule:

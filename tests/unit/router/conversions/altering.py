@@ -1,0 +1,83 @@
+"""Packs that differ from the shipped ones, as a partner's may."""
+
+import shutil
+from collections.abc import Callable, Iterator
+from functools import cache
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import orjson
+
+from tests.unit.router.conversions.making import SCHEMAS
+from validators import Pack, load_pack
+
+Schema = dict[str, Any]
+RELEASES = {"3.3.2": (["SMUR", "SIS", "AUTRE"], ["operationId", "position"]), "3.4.1": (["VECTEUR_SANTE", "SIS"], [])}
+"""How the published releases differ from v3: the types of a vehicle in RC-RI, and the fields that it lacks."""
+
+
+def alter_pack(generation: str, name: str, alter: Callable[[str, Schema], None]) -> Pack:
+    """Load a copy of a shipped pack in which `alter` has changed each use case, given by root element and schema."""
+    with TemporaryDirectory() as temporary:
+        folder = Path(shutil.copytree(SCHEMAS / generation, Path(temporary) / name))
+        manifest = orjson.loads((folder / "manifest.json").read_bytes())
+        (folder / "manifest.json").write_bytes(orjson.dumps(manifest | {"pack": name}))
+        for case in manifest["use_cases"]:
+            schema = orjson.loads((folder / case["file"]).read_bytes())
+            alter(case["root"], schema)
+            (folder / case["file"]).write_bytes(orjson.dumps(schema))
+        return load_pack(folder)
+
+
+@cache
+def like_release(release: str) -> Pack:
+    """Return v3 with the RC-RI of a published release."""
+    types, without = RELEASES[release]
+
+    def alter(root: str, schema: Schema) -> None:
+        if root == "resourcesInfoCisu":
+            fields = schema["definitions"]["resource"]["properties"]
+            fields["vehicleType"] = {"type": "string", "enum": types}
+            for field in without:
+                del fields[field]
+
+    return alter_pack("v3", f"r{release}", alter)
+
+
+def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
+    """Return a pack in which each use case lacks an optional field or half of a field's codes, or requires one more
+    field. Return also, by root element, the changed field if it is required: only that may make a result invalid."""
+    chance, required = Random(seed), {}
+
+    def alter(root: str, schema: Schema) -> None:
+        choices = list(_list_changes(generation, schema))
+        kinds = sorted({kind for kind, *_ in choices})
+        if not kinds:
+            return
+        wanted = chance.choice(kinds)
+        kind, holder, field, codes = chance.choice([choice for choice in choices if choice[0] == wanted])
+        if kind == "remove":
+            del holder["properties"][field]
+        elif kind == "require":
+            holder["required"] = [*holder.get("required", ()), field]
+        else:
+            holder["properties"][field] = {"type": "string", "enum": chance.sample(codes, len(codes) // 2)}
+        if field in holder.get("required", ()):
+            required[root] = field
+
+    return alter_pack(generation, f"{generation}-{seed}", alter), required
+
+
+def _list_changes(generation: str, schema: Schema) -> Iterator[tuple[str, Schema, str, list[str]]]:
+    for holder in (schema, *schema.get("definitions", {}).values()):
+        for field, node in holder.get("properties", {}).items():
+            if field not in holder.get("required", ()):
+                yield "require", holder, field, []
+                if holder.get("additionalProperties") is False and len(holder["properties"]) > 1:
+                    yield "remove", holder, field, []
+            if node.get("$ref", "").startswith("codes/"):
+                codes = orjson.loads((SCHEMAS / generation / node["$ref"]).read_bytes())["enum"]
+                if len(codes) > 1:
+                    yield "codes", holder, field, codes
