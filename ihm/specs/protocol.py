@@ -219,7 +219,10 @@ ERROR_CODES: Final = (
         600,
         "MESSAGE_CONVERSION_ERROR",
         ("Le format du destinataire ne peut porter ce message.", "The recipient's format cannot carry this message."),
-        ("Voyez errorCause : un caractère, un contenu libre…", "See errorCause: a character, free content…"),
+        (
+            "Voyez errorCause : un caractère, un contenu libre… Pour des véhicules, il dit si le reste a été remis.",
+            "See errorCause: a character, free content… For vehicles, it says whether the rest was delivered.",
+        ),
     ),
     ErrorCode(700, "INTERNAL_CLIENT_ERROR", _BETWEEN_CLIENTS, _ASK),
     ErrorCode(701, "CASE_ALREADY_EXISTS", _BETWEEN_CLIENTS, _ASK),
