@@ -1,7 +1,6 @@
 """A result is fitted to the schema that its recipient really has."""
 
 from collections.abc import Callable
-from functools import cache
 from typing import Any
 
 import orjson
@@ -9,7 +8,7 @@ import pytest
 
 from router.conversions.convert import FIRE_PERIMETER, HEALTH_PERIMETER, Conversion, Converted, Side
 from router.conversions.refusals import NotConvertible
-from tests.unit.router.conversions.altering import Schema, alter_pack, with_vehicles
+from tests.unit.router.conversions.altering import Schema, alter_pack, like_release
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, SENT, pack, rules, use_case_in, whole
 from validators import Pack
 
@@ -25,14 +24,6 @@ FIRE_CASE: Body = {
     "qualification": WHAT,
     "location": {"locID": "L1", "country": "FR"},
 }
-
-
-@cache
-def release(name: str) -> Pack:
-    """Return a pack whose RC-RI is that of a published release."""
-    if name == "3.3.2":
-        return with_vehicles("r332", ["SIS", "SMUR", "AUTRE"], without=("operationId", "position"))
-    return with_vehicles("r341", ["SIS", "VECTEUR_SANTE"])
 
 
 def change(root: str, field: str, how: Callable[[Schema], object], generation: str = "v3") -> Pack:
@@ -72,7 +63,7 @@ def vehicle(name: str, kind: str, **more: Any) -> Body:
 def test_a_vehicle_keeps_its_mission_where_the_fire_service_has_no_operation() -> None:
     smur = vehicle("V1", "SMUR", missionId="M1")
     listed = {"resourcesInfo": {"caseId": CASE, "resource": [smur | {"state": [STATE]}]}}
-    made = convert(listed, pack("v3"), release("3.3.2"), end=FIRE)
+    made = convert(listed, pack("v3"), like_release("3.3.2"), end=FIRE)
     assert (body_of(made)["resource"], made.lost) == ([smur], ())
 
 
@@ -81,7 +72,7 @@ def test_a_vehicle_keeps_its_mission_where_the_fire_service_has_no_operation() -
 )
 def test_a_vehicle_gets_the_most_exact_type_that_the_fire_service_has(name: str, types: list[str]) -> None:
     own = [vehicle(f"V{at}", kind, state=[STATE]) for at, kind in enumerate(("SIS.VSAV", "SMUR.VLM", "TSU.AMB"))]
-    made = convert({"resourcesInfo": {"caseId": CASE, "resource": own}}, pack("v3"), release(name), end=FIRE)
+    made = convert({"resourcesInfo": {"caseId": CASE, "resource": own}}, pack("v3"), like_release(name), end=FIRE)
     told = body_of(made)["resource"]
     assert [each["vehicleType"] for each in told] == types and not made.left_out
     assert told[1]["freetext"] == ["Type de vecteur : Véhicule Léger Médicalisé (SMUR.VLM)"]
@@ -90,7 +81,7 @@ def test_a_vehicle_gets_the_most_exact_type_that_the_fire_service_has(name: str,
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
 def test_a_health_vehicle_of_the_fire_services_list_reaches_each_samu(generation: str) -> None:
     listed = {"resourcesInfoCisu": {"caseId": CASE, "resource": [vehicle("V1", "SIS"), vehicle("V2", "VECTEUR_SANTE")]}}
-    made = convert(listed, release("3.4.1"), pack(generation), start=FIRE)
+    made = convert(listed, like_release("3.4.1"), pack(generation), start=FIRE)
     assert len(made.messages) == 3 and b"Type de vecteur : VECTEUR_SANTE" in made.messages[0]
     assert "resource.vehicleType" in made.lost
 
@@ -99,7 +90,7 @@ def test_between_two_releases_of_one_perimeter_a_missing_field_becomes_text() ->
     position = {"datetime": SENT, "coord": {"lat": 46.2, "lon": 5.2}}
     sent = vehicle("V1", "VECTEUR_SANTE", operationId="O1", position=position)
     made = convert(
-        {"resourcesInfoCisu": {"caseId": CASE, "resource": [sent]}}, *map(release, ("3.4.1", "3.3.2")), FIRE, FIRE
+        {"resourcesInfoCisu": {"caseId": CASE, "resource": [sent]}}, *map(like_release, ("3.4.1", "3.3.2")), FIRE, FIRE
     )
     (told,) = body_of(made)["resource"]
     assert told["vehicleType"] == "AUTRE" and made.filled == ("resource.vehicleType",)
@@ -110,7 +101,7 @@ def test_between_two_releases_of_one_perimeter_a_missing_field_becomes_text() ->
 def test_between_two_releases_a_vehicle_without_a_type_there_is_reported() -> None:
     engine, health = vehicle("V1", "SIS"), vehicle("V2", "VECTEUR_SANTE")
     both, alone = (
-        convert({"resourcesInfoCisu": {"caseId": CASE, "resource": own}}, release("3.4.1"), pack("v3"), FIRE, FIRE)
+        convert({"resourcesInfoCisu": {"caseId": CASE, "resource": own}}, like_release("3.4.1"), pack("v3"), FIRE, FIRE)
         for own in ([engine, health], [health])
     )
     assert body_of(both)["resource"] == [engine] and "delivered, but without" in both.left_out
@@ -121,7 +112,7 @@ def test_a_message_that_fits_another_pack_keeps_its_bytes() -> None:
     envelope = orjson.loads(whole({"createCase": FIRE_CASE}))
     text = orjson.dumps(envelope | {"content": envelope["content"] * 2}, option=orjson.OPT_INDENT_2)
     side = Side("v3", FIRE)
-    assert Conversion(rules(), side, side, release("3.3.2"), pack("v3")).convert(text) == Converted((text,), ())
+    assert Conversion(rules(), side, side, like_release("3.3.2"), pack("v3")).convert(text) == Converted((text,), ())
 
 
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
