@@ -56,6 +56,18 @@ def body_of(made: Converted) -> Body:
     return dict(body)
 
 
+def alert(reporting: str) -> Body:
+    return {
+        "id": "A1",
+        "reception": SENT,
+        "reporting": reporting,
+        "caller": {"callerContact": {"channel": "PERSONNE", "type": "TEL", "detail": "+33199001122"}},
+        "callTaker": {"organization": SDIS, "controlRoom": "CTA"},
+        "location": FIRE_CASE["location"],
+        "qualification": WHAT,
+    }
+
+
 def vehicle(name: str, kind: str, **more: Any) -> Body:
     return {"datetime": SENT, "resourceId": f"{SAMU_A}.resource.{name}", "vehicleType": kind, "state": STATE, **more}
 
@@ -173,3 +185,42 @@ def test_a_class_that_contains_itself_is_fitted() -> None:
 
     target = change("createCaseHealth", "geometry", nest)
     assert convert({"createCaseHealth": HEALTH_CASE | {"location": {"name": "A"}}}, pack("v3"), target).lost == ()
+
+
+def test_an_urgent_call_that_the_target_can_hold_nowhere_is_not_delivered_as_an_ordinary_case() -> None:
+    def narrow(holder: Schema) -> None:
+        for field in {"initialAlert", "freetext"} - set(holder.get("required", ())):
+            holder["properties"].pop(field, None)
+
+    sent = {"createCase": FIRE_CASE | {"initialAlert": alert("ATTENTION")}}
+    target = change("createCase", "freetext", narrow)
+    with pytest.raises(NotConvertible) as refused:
+        convert(sent, pack("v3"), target, FIRE, FIRE)
+    assert "would change its meaning" in refused.value.cause
+
+
+def test_an_assumed_flag_never_replaces_the_senders_own() -> None:
+    def narrow(holder: Schema) -> None:
+        holder["properties"]["reporting"] = {"type": "string", "enum": ["STANDARD"]}
+
+    sent = {"createCase": FIRE_CASE | {"initialAlert": alert("ATTENTION")}}
+    (message,) = convert(sent, pack("v3"), change("createCase", "reporting", narrow), FIRE, FIRE).messages
+    assert b"ATTENTION" in message and b"STANDARD" not in message
+
+
+def test_a_persons_text_about_a_country_is_not_read_as_its_code() -> None:
+    sent = {"createCaseHealth": HEALTH_CASE | {"location": {"freetext": "Pays : SUISSE"}}}
+    assert body_of(convert(sent, pack("v3"), pack("v3"), end=FIRE))["location"]["freetext"] == "Pays : SUISSE"
+
+
+def test_a_note_of_the_hub_has_a_valid_id_whoever_owns_the_case() -> None:
+    sent = {"createCaseHealth": HEALTH_CASE | {"owner": "samu74", "perimeter": "PSY"}}
+    (note,) = body_of(convert(sent, pack("v3"), without("createCaseHealth", "perimeter")))["medicalNote"]
+    assert note["medicalNoteId"].startswith(f"{SAMU_A}.medicalNote.")
+
+
+def test_a_status_for_a_fire_service_without_a_list_of_vehicles_is_not_told_to_send_one() -> None:
+    sent = {"resourcesStatus": {"caseId": CASE, "resourceId": f"{SAMU_A}.resource.V1", "state": STATE}}
+    with pytest.raises(NotConvertible) as refused:
+        convert(sent, pack("v3"), pack("v2"), end=FIRE)
+    assert "RS-SR has no conversion" in refused.value.cause

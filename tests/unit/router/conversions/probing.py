@@ -1,0 +1,96 @@
+"""Find what the compiled rules do to each value, by converting a message that has little else."""
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from router.conversions.context import Way
+from router.conversions.convert import Conversion
+from router.conversions.ids import KINDS
+from tests.unit.router.conversions.generating import (
+    Generator,
+    Leaves,
+    address,
+    as_path,
+    find_leaves,
+    is_text,
+    read_use_case,
+)
+from validators.model import Array, Boolean, Node, Number, Object, Text
+
+
+class Probe(NamedTuple):
+    """The result of one message. `root` is "" if the hub delivers nothing. `lost` has paths, `filled` names."""
+
+    root: str
+    leaves: Leaves
+    lost: tuple[str, ...]
+    filled: tuple[str, ...]
+
+    def find(self, path: str) -> list[Any]:
+        return [value for own, value in self.leaves if own.startswith(path)]
+
+    @property
+    def lines(self) -> set[str]:
+        return {line for path, value in self.leaves if is_text(path) for line in value.splitlines()}
+
+    def tell(self, path: str) -> str:
+        """Return how a field is told: "lost", "filled", both, or ""."""
+        names = {"lost": self.lost, "filled": tuple(map(as_path, self.filled if self.find(path) else ()))}
+        return ", ".join(word for word, told in names.items() if path.startswith(told))
+
+
+def list_fields(node: Node, way: Way = ()) -> Iterator[tuple[Way, Node]]:
+    """Yield the path of each field that holds a plain value, with its node."""
+    node = node.items if isinstance(node, Array) else node
+    if isinstance(node, Object):
+        for name, inner in node.fields.items():
+            yield from list_fields(inner, (*way, name))
+    else:
+        yield way, node
+
+
+def make_plain(node: Node, name: str) -> Any:
+    """Return a value that no rule changes, if the field has one."""
+    if isinstance(node, Text) and name in KINDS:
+        return "fr.health.samuA" if name == "owner" else f"fr.health.samuA.{KINDS[name]}1"
+    if isinstance(node, Text) and "SIS" in (node.codes or ()):  # each pack has this type of vehicle
+        return "SIS"
+    if isinstance(node, Text) and node.nomenclature_codes and not node.codes:
+        return min(node.nomenclature_codes)
+    return Generator(0, 1.0).make(node, name)
+
+
+def make_distinct(node: Node, name: str) -> Any:
+    """Return a value that no other field of a probe has."""
+    generator = Generator(1, 1.0)
+    generator.make(Number())
+    return True if isinstance(node, Boolean) else generator.make(node, name)
+
+
+def make_least(node: Node, name: str, way: Way | None, value: Any) -> Any:
+    """Return a value that has the required fields, and `value` at the path `way`."""
+    if isinstance(node, Array):
+        return [make_least(node.items, name, way, value)]
+    if not isinstance(node, Object):
+        return make_plain(node, name) if way is None else value
+    below = {way[0]: way[1:]} if way else {}
+    wanted = {*node.required, *below, "state"}  # RC-RI has no vehicle without a state
+    return {own: make_least(inner, own, below.get(own), value) for own, inner in node.fields.items() if own in wanted}
+
+
+def flatten(body: Any, sent_root: str) -> Leaves:
+    return [(locate(sent_root, path), value) for path, value in find_leaves(body)]
+
+
+def locate(sent_root: str, path: str) -> str:
+    """Give the fields of an RS-SR the same path in each version, and in the RC-RI that it becomes."""
+    if sent_root != "resourcesStatus":
+        return path
+    return f"state.{path}" if path in ("datetime.", "status.", "availability.") else path.removeprefix("resource.")
+
+
+def probe(conversion: Conversion, root: str, body: Any) -> Probe:
+    """Convert a body; of several results, the first counts. Raises NotConvertible."""
+    made = conversion.convert(*address(conversion, root, body))
+    becomes, result = read_use_case(made.messages[0]) if made.messages else ("", {})
+    return Probe(becomes, flatten(result, root), tuple(locate(root, as_path(name)) for name in made.lost), made.filled)
