@@ -59,10 +59,10 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
     "status_passed_over": (
         "Le destinataire ne lit pas ce que ce message dit de {others} : un statut ou un message plus récent compte à "
         "sa place, ou le statut est daté dans l'avenir ou d'un engagement terminé. Vérifiez les dates, et renvoyez le "
-        "statut actuel s'il manque.",
+        "statut actuel dans un RS-RI s'il manque.",
         "The recipient does not read what this message says of {others}: a newer status or message counts instead, or "
         "the status is dated in the future or in an engagement that has ended. Check the dates, and send the current "
-        "status again if it is missing.",
+        "status in an RS-RI if it is missing.",
     ),
     "unannounced_vehicle": (
         "Le message n'a pas été remis : {vehicle} n'a pas d'engagement en cours dans cette affaire. Envoyez d'abord un "

@@ -23,6 +23,8 @@ FLEET_MAX_BYTES: Final = 96 * 1024
 NAME_MAX_CHARACTERS: Final = 64
 CLOCK_TOLERANCE_SECONDS: Final = 60.0
 """Two clocks that are both right may differ by this much."""
+FINAL_STATUSES: Final = frozenset(("ANNULE", "DESTIN", "FINPEC", "RETOUR", "RET-BASE", "REN-BASE"))
+"""After one of these, a vehicle may be engaged anew."""
 NAMED_MAX: Final = 10
 NAMED_MAX_CHARACTERS: Final = 256
 """A report names at most this many vehicles for each reason, with ids truncated to this length."""
@@ -49,7 +51,7 @@ class Vehicle(Struct, frozen=True, array_like=True):
     changed_at: float = 0
     """When the last message was sent that changed the status, cancelled one, or ended an engagement."""
     began_at: float = 0
-    """A status dated before this belongs to a former engagement. 0 if there was none."""
+    """An RS-SR dated before this belongs to a former engagement. 0 if there was none."""
     is_date_credible: bool = False
     """Whether there is a status, and its date had passed when it was sent."""
 
@@ -157,9 +159,12 @@ class _Case:
             self.vehicles |= {each.id: self._end(each) for each in known.values() if each.is_listed}
         told = {}
         # A vehicle may be listed once for each of its engagements: the record keeps the last.
-        for place, element in sorted(enumerate(elements), key=lambda each: _parse_date(each[1])):
+        order = sorted(enumerate(elements), key=lambda each: (_parse_date(each[1]), "state" not in each[1]))
+        for place, element in order:
             vehicle = _read(element)
             before = known.get(vehicle.id)
+            if (twin := self.vehicles.get(vehicle.id)) is not None and _is_same_engagement(twin, vehicle):
+                before = twin  # this list has the engagement twice
             if before is not None and _is_same_engagement(before, vehicle):
                 vehicle = before if is_late else _describe(before, vehicle)
             elif before is not None and (is_late or (not before.is_listed and clock.is_late(before.changed_at))):
@@ -168,10 +173,11 @@ class _Case:
             elif vehicle.id in self.vehicles:
                 vehicle = self._begin_anew(vehicle, element.get("state", ()))
             if states := self._pop_states(element):
-                # One that is dated ahead would hide the real ones.
+                # One that is dated ahead would hide the real ones, of this list or of an earlier message.
                 limit = clock.sent_at + CLOCK_TOLERANCE_SECONDS
                 real = [each for each in states if _parse_date(each) <= limit]
-                vehicle = self._give(vehicle, (real or states)[-1])
+                if real or not vehicle.is_date_credible:
+                    vehicle = self._give(vehicle, (real or states)[-1])
                 self._check_told(vehicle, states[-1])
             if before is not None or not is_late:
                 self.vehicles[vehicle.id] = vehicle
@@ -185,8 +191,12 @@ class _Case:
         for element in elements:
             vehicle, states = _read(element), self._pop_states(element)
             before, state = known.get(vehicle.id, vehicle), states[-1] if states else None
-            if state is None and _is_same_engagement(before, vehicle):
-                state = before.state  # RC-RI cannot name a vehicle without one
+            is_former = _parse_date(element) < _parse_time(before.engaged_at) or _have_other_ids(before, vehicle)
+            if is_former and before.state not in states:  # else a later RC-RI would repeat the cancelled status
+                told.append(_with_state(element, state))
+                continue
+            if state is None and before.state is not None:  # RC-RI cannot name a vehicle without one
+                element, state = element | {"datetime": before.engaged_at}, before.state
             told.append(_with_state(element, state))
             if not clock.is_late(self.listed_at):
                 self.vehicles[vehicle.id] = self._end(before)
@@ -196,15 +206,18 @@ class _Case:
 
     def take_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
         """Apply an RS-SR."""
-        self.vehicles[vehicle.id] = vehicle = self._give(vehicle, state)
+        if not self._is_outdated(vehicle, state):
+            self.vehicles[vehicle.id] = vehicle = self._give(vehicle, state)
         self._check_told(vehicle, state)
         return self._recall_listed()
 
     def cancel_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
         """Apply a cancelled RS-SR. Its RC-RI has this vehicle alone, or it would cancel the others too."""
-        if vehicle.state is not None and _identify_status(vehicle.state) == _identify_status(state):
+        own, is_outdated = vehicle.state or {}, self._is_outdated(vehicle, state)
+        delay = _parse_date(state) - _parse_date(own)  # a Cancel may have the date of its own sending
+        if own.get("status") == state.get("status") and (delay == 0 or (delay > 0 and not is_outdated)):
             self.vehicles[vehicle.id] = self._forget_status(vehicle)
-        elif self._is_outdated(vehicle, state):
+        elif is_outdated:
             self.passed_over[vehicle.id] = None
             return []
         else:  # the status may yet come, if this message overtook it
@@ -212,10 +225,10 @@ class _Case:
         return [_with_state(self._recall(vehicle), state)]
 
     def _give(self, vehicle: Vehicle, state: Element) -> Vehicle:
-        """Return the vehicle with this status, or as it is if the status is outdated or older than its own."""
+        """Return the vehicle with this status, or as it is if the message is late or the status older than its own."""
         clock, date = self._clock, _parse_date(state)
         is_older = vehicle.is_date_credible and date < _parse_date(vehicle.state or {})
-        if state == vehicle.state or is_older or self._is_outdated(vehicle, state):
+        if state == vehicle.state or is_older or clock.is_late(vehicle.changed_at):
             return vehicle
         is_credible = date <= min(clock.sent_at, clock.horizon)
         return structs.replace(vehicle, state=dict(state), changed_at=clock.sent_at, is_date_credible=is_credible)
@@ -225,7 +238,7 @@ class _Case:
             self.passed_over[vehicle.id] = None
 
     def _is_outdated(self, vehicle: Vehicle, state: Element) -> bool:
-        """Return whether a status was sent before the vehicle's last change, or belongs to a former engagement."""
+        """Return whether an RS-SR was sent before the vehicle's last change, or belongs to a former engagement."""
         clock = self._clock
         return clock.is_late(vehicle.changed_at) or clock.is_before(_parse_date(state), vehicle.began_at)
 
@@ -286,16 +299,24 @@ def _read(element: Element) -> Vehicle:
 
 def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
     """Return a known engagement with the description that a newer list gives."""
+    request_id, mission_hash = (new or old for old, new in _pair_ids(known, listed))
+    known = structs.replace(known, request_id=request_id, mission_hash=mission_hash)
     return structs.replace(known, type=listed.type, name=listed.name, medical_level=listed.medical_level)
 
 
 def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
-    one, other = ((_parse_time(each.engaged_at), each.request_id, each.mission_hash) for each in (known, listed))
-    return known.is_listed and one == other
+    """Return whether a list goes on with an engagement. An id may come later, but not once the vehicle has finished."""
+    has_new_id = any(new and not old for old, new in _pair_ids(known, listed))
+    is_anew = _have_other_ids(known, listed) or (has_new_id and get(known.state, ("status",)) in FINAL_STATUSES)
+    return known.is_listed and _parse_time(known.engaged_at) == _parse_time(listed.engaged_at) and not is_anew
 
 
-def _identify_status(state: Element) -> tuple[float, str | None]:
-    return _parse_date(state), state.get("status")
+def _have_other_ids(known: Vehicle, listed: Vehicle) -> bool:
+    return any(old and new and old != new for old, new in _pair_ids(known, listed))
+
+
+def _pair_ids(known: Vehicle, listed: Vehicle) -> tuple[tuple[str | None, str | None], ...]:
+    return (known.request_id, listed.request_id), (known.mission_hash, listed.mission_hash)
 
 
 def _with_state(element: Element, state: Element | None) -> Element:

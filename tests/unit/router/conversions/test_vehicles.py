@@ -147,6 +147,48 @@ def test_a_vehicle_that_is_engaged_anew_has_no_former_status_even_if_that_comes_
         assert made.messages == () and "not delivered: RC-RI cannot describe a (state)" in made.left_out
 
 
+@pytest.mark.parametrize("field", ("requestId", "missionId"))
+def test_an_id_that_comes_later_or_is_left_out_begins_no_engagement_and_another_one_does(field: str) -> None:
+    first, second = (listed(vehicle("a") | {field: value}) for value in "12")
+    history = TWO, first, changed("a", "ARRIVEE", 2), listed(vehicle("a"))
+    for made, status in ((to_fire(*history[:2]), "DEPART"), (to_fire(*history), "ARRIVEE")):
+        assert (statuses(made), made.left_out) == ({"a": status}, "")
+    assert "describe a (state)" in to_fire(*history, second).left_out
+
+
+def test_a_list_gives_its_engagement_a_status_that_an_rs_sr_could_not() -> None:
+    history = TWO, cancelled(TWO), listed(vehicle("a")), changed("a", "ARRIVEE", 2)
+    assert "send the current status in an RS-RI" in to_fire(*history).left_out
+    made = to_fire(*history, listed(vehicle("a", state("ARRIVEE", 2))))
+    assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
+
+
+@pytest.mark.parametrize("step", (1, -1))
+def test_an_engagement_that_is_listed_twice_keeps_its_status(step: int) -> None:
+    twice = listed(*(vehicle("a", LEFT), vehicle("a"))[::step], vehicle("b", LEFT))
+    made = to_fire(twice, changed("b", "PEC", 3))
+    assert (statuses(made), made.left_out, to_fire(twice).left_out) == ({"a": "DEPART", "b": "PEC"}, "", "")
+
+
+@pytest.mark.parametrize("field", ("datetime", "requestId"))
+def test_a_cancel_of_a_former_engagement_leaves_the_current_one_unless_they_share_a_status(field: str) -> None:
+    former = listed(vehicle("a", LEFT) | {field: LEFT["datetime"]})
+    current = listed(vehicle("a", state("ARRIVEE", 2)) | {field: SENT}, vehicle("b", LEFT))
+    assert statuses(to_fire(former, current, cancelled(former))) == {"a": "DEPART"}
+    made = to_fire(former, current, cancelled(former), changed("b", "PEC", 3))
+    assert statuses(made) == {"a": "ARRIVEE", "b": "PEC"}
+    repeats = listed(vehicle("a", LEFT) | {field: SENT}, vehicle("b", LEFT))
+    assert statuses(to_fire(former, repeats, cancelled(former), changed("b", "PEC", 3))) == {"b": "PEC"}
+
+
+def test_a_cancel_with_a_later_date_of_its_own_takes_back_what_it_names() -> None:
+    made = to_fire(TWO, cancelled(listed(vehicle("a", datetime="2026-01-12T08:42:11+00:00"))))
+    assert (read(made), made.left_out) == ({"a": read(to_fire(TWO))["a"]}, "")
+    made = to_fire(TWO, cancelled(changed("a", "DEPART", 2)), changed("b", "PEC", 3))
+    assert statuses(made) == {"b": "PEC"} and "without a (state)" in made.left_out
+    assert statuses(to_fire(TWO, cancelled(changed("a", "DEPART", 0)), changed("b", "PEC", 3)))["a"] == "DEPART"
+
+
 @pytest.mark.parametrize("end", (listed(vehicle("b")), cancelled(TWO)), ids=("released", "cancelled"))
 def test_a_status_of_a_vehicle_that_is_no_longer_engaged_is_refused(end: bytes) -> None:
     with pytest.raises(NotConvertible) as refused:
@@ -179,6 +221,8 @@ def test_a_cancel_that_a_newer_list_overtook_takes_back_the_status_and_leaves_th
 def test_a_status_that_is_dated_ahead_hides_no_real_one() -> None:
     made = to_fire(listed(vehicle("a", AHEAD)), changed("a", "ARRIVEE", 2))
     assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
+    made = to_fire(listed(vehicle("a", AHEAD)), changed("a", "ARRIVEE", 2), listed(vehicle("a", AHEAD)))
+    assert statuses(made) == {"a": "ARRIVEE"} and "says of a:" in made.left_out
     for states in ((AHEAD, state("ARRIVEE", 2)), (state("ARRIVEE", 2), AHEAD)):
         made = to_fire(listed(vehicle("a", *states)))
         assert statuses(made) == {"a": "ARRIVEE"} and "says of a:" in made.left_out
