@@ -95,7 +95,8 @@ class Conversion:
         self.changes_perimeter = source.perimeter != target.perimeter
         self._changes_nothing = source == target and pack is source_pack
         self._rules, self._target_models, self._pack_name = rules, pack.classes()[2], pack.name
-        self._leaving, self._entering = compile_maps(source_pack, pack, self.changes_perimeter and target.is_fire)
+        to_fire = self.changes_perimeter and target.is_fire
+        self._leaving, self._entering = compile_maps(source_pack, pack, rules.meanings, to_fire)
         self._steps = _compile_steps(rules, _plan_steps(source, target), self._target_models)
         types = find_node(self._target_models.get(_VEHICLE_LIST), "resource.vehicleType")
         self._vehicle_types = types.codes if isinstance(types, Text) else None

@@ -108,6 +108,45 @@ CROSSING: Final[Mapping[str, Crossing]] = {
 """By model."""
 BY_ROOT: Final = {crossing.root: crossing for crossing in CROSSING.values()}
 
+HEALTH_ROOTS: Final = (
+    "createCaseHealth",
+    "createCaseHealthUpdate",
+    "resourcesInfo",
+    "resourcesStatus",
+    "resourcesEngagement",
+    "rpis",
+    "interventionReport",
+    "documentLink",
+    "appointment",
+)
+PATIENT_FIELDS: Final = (
+    "administrativeFile",
+    "age",
+    "birthDate",
+    "birthName",
+    "careLevel",
+    "externalId",
+    "generalPractitioner",
+    "hypothesis",
+    "idPat",
+    "identity",
+    "mainDiagnosis",
+    "medicalHistory",
+    "medicalNote",
+    "nonStrictFeatures",
+    "otherDiagnosis",
+    "patient",
+    "patientId",
+    "residentialAddress",
+    "rppsId",
+    "sex",
+    "strictFeatures",
+    "treatment",
+    "weight",
+)
+"""The health models' names for patient data, which no model in `CROSSING` uses."""
+_PRIVATE: Final = frozenset(name.lower() for name in (*HEALTH_ROOTS, *PATIENT_FIELDS))
+
 NO_CAUSE: Final = (
     "Le motif ne quitte pas la force santé : appelez l'émetteur de ce rapport. / "
     "The cause does not leave the health force: call the sender of this report."
@@ -146,18 +185,24 @@ def limit_fields(root: str) -> tuple[Rule, ...]:
 def may_become_text(root: str, way: Way, value: Any) -> bool:
     """Return whether a value may be written as text. In a model that can leave, only a field that may leave does:
     no later check would find the others there."""
-    shape = BY_ROOT[root].fields if root in BY_ROOT else None
-    for name in way:
-        if shape is None:
-            return True
-        if name not in shape:
-            return False
-        shape = shape[name]
-    if shape is None or type(value) not in (dict, list):
-        return True
+    for name in reversed(way):
+        value = {name: value}
+    return root not in BY_ROOT or _may_leave(value, BY_ROOT[root].fields)
+
+
+def _may_leave(value: Any, shape: Shape | None) -> bool:
     if type(value) is list:
-        return all(may_become_text(root, way, item) for item in value)
-    return all(may_become_text(root, (*way, name), inner) for name, inner in value.items())
+        return all(_may_leave(item, shape) for item in value)
+    for name, inner in value.items() if type(value) is dict else ():
+        is_listed = name.lower() not in _PRIVATE if shape is None else name in shape
+        if not is_listed or not _may_leave(inner, shape and shape[name]):
+            return False
+    return True
+
+
+def stays_in_case(root: str, field: str) -> bool:
+    """Return whether this part of a SAMU's case never leaves the health force, as the patients and the notes."""
+    return root in ("createCaseHealth", "createCaseHealthUpdate") and field not in _CASE
 
 
 def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:

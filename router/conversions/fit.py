@@ -12,7 +12,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from router.conversions.context import ALERT_NOTES, Context, Element, Way, get
-from router.conversions.crossing import may_become_text
+from router.conversions.crossing import may_become_text, stays_in_case
 from router.conversions.ids import KINDS
 from router.conversions.notes import UNREADABLE, Names, label_of, name_code, render
 from router.conversions.refusals import refusal
@@ -86,6 +86,8 @@ class Fitting:
         """From the use case down to the object that is being fitted."""
         self._texts: dict[tuple[int, str], tuple[Element, list[str]]] = {}
         """The texts for each element and field. They wait, since no object may grow while it is walked."""
+        self._others: dict[Way, str | None] = {}
+        """What `_find_other` has found: a list may have thousands of codes that the target lacks."""
 
     def fit(self, model: Object) -> None:
         """Change `context.root` in place. Raises NotConvertible."""
@@ -129,7 +131,7 @@ class Fitting:
             return self._fit_list(value, node, way, is_required)
         if type(node) is Object and type(value) is dict:
             if not self._can_fit(value, node, way):
-                return value if is_required or self._find_place() is None else self._lose(value, way)
+                return value if is_required or self._find_place(way) is None else self._lose(value, way)
             was_empty = not value
             self._fit_object(value, node, way)
             return value if value or was_empty or is_required or _find_text_field(node) else None
@@ -139,7 +141,7 @@ class Fitting:
         fitted = (self._fit_value(item, node.items, way, False) for item in items[: node.max_items])
         kept = [item for item in fitted if item is not None]
         if node.max_items is not None and (surplus := items[node.max_items :]):
-            if self._find_place() is None:  # a vehicle or a position may not vanish
+            if self._find_place(way) is None:  # a vehicle or a position may not vanish
                 return [*kept, *surplus]
             self._lose(surplus, way)
         return kept if kept or not items else items if is_required else None
@@ -171,9 +173,11 @@ class Fitting:
 
     def _find_other(self, node: Text, way: Way) -> str | None:
         """Return the least committal code of a closed list, if it has one."""
-        fill = self._meanings.find_fill((self._root, *way))
-        choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))
-        return next((each for each in choices if each in (node.codes or ())), None)
+        if way not in self._others:
+            fill = self._meanings.find_fill((self._root, *way))
+            choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))
+            self._others[way] = next((each for each in choices if each in (node.codes or ())), None)
+        return self._others[way]
 
     # ---- what the target lacks -----------------------------------------------------------------------
 
@@ -181,7 +185,7 @@ class Fitting:
         """Name a value as lost, write it as text, and return None. Raises NotConvertible if a vital one has no form."""
         if value is None:
             return None
-        name, place = way[-1], self._find_place()
+        name, place = way[-1], self._find_place(way)
         self._context.lost[".".join(way)] = None
         is_vital = self._meanings.is_vital(name, value)
         if is_vital and self._set_flag(way):
@@ -210,7 +214,7 @@ class Fitting:
         element[flag] = True
         return True
 
-    def _find_place(self) -> tuple[Element, str] | None:
+    def _find_place(self, way: Way) -> tuple[Element, str] | None:
         """Return the element and the field for a text: the nearest free text, else a medical note, else the free text
         of the use case's main part. Return None if the model has none of these."""
         for element, model in reversed(self._holders):
@@ -219,6 +223,9 @@ class Fitting:
         body, model = self._holders[0]
         if _MEDICAL_NOTES in model.fields:  # the note names the patient of the outermost part, if that has one
             return self._holders[:2][-1][0], ""
+        # The place's free text leaves with the case. What the fire service wrote (`note_owner`) is no secret to it.
+        if stays_in_case(self._root, way[0]) and not self._context.note_owner:
+            return None
         for name, node in model.fields.items():
             if type(node) is Object and type(body.get(name)) is dict and (into := _find_text_field(node)):
                 return body[name], into

@@ -10,9 +10,12 @@ from typing import Final
 from msgspec import Struct
 
 from router.conversions.context import Context, Element, Rule
+from router.conversions.fit import Meanings
 from router.conversions.notes import render
+from router.conversions.rules import find_node
 from validators import Pack
 from validators.code_maps import ENTERING, FIELDS, LEAVING, Rows
+from validators.model import Text
 
 RulesByRoot = Mapping[str, tuple[Rule, ...]]
 _ORIGIN: Final = " (code d'origine "
@@ -49,13 +52,13 @@ _PLACES_TO_FIRE: Final = {**_PLACES, "createCaseHealth": (_Place("qualification"
 """No medical note reaches the fire service. The case's qualification does, so its text goes where an RC-EDA has one."""
 
 
-def compile_maps(source: Pack, target: Pack, to_fire: bool = False) -> tuple[RulesByRoot, RulesByRoot]:
+def compile_maps(source: Pack, target: Pack, meanings: Meanings, to_fire: bool) -> tuple[RulesByRoot, RulesByRoot]:
     """Return the rules for what leaves the source's vhost, and for what enters the target's. A field for which both
     have the same maps gets none. `to_fire`: an RS-EDA becomes an RC-EDA on this way."""
     fields = [field for field in FIELDS if _find_maps(source, field) != _find_maps(target, field)]
-    leaving = {field: _find_maps(source, field) for field in fields}
+    leaving = {field: _find_leaving_maps(source, target, field) for field in fields}
     entering = {field: _find_maps(target, field)[::-1] for field in fields}
-    return _compile(leaving, _PLACES_TO_FIRE if to_fire else _PLACES), _compile(entering, _PLACES)
+    return _compile(leaving, _PLACES_TO_FIRE if to_fire else _PLACES, meanings), _compile(entering, _PLACES, meanings)
 
 
 def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
@@ -63,17 +66,29 @@ def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
     return pack.code_maps.get(LEAVING[field], {}), pack.code_maps.get(ENTERING[field], {})
 
 
-def _compile(maps: Mapping[str, tuple[Rows, Rows]], places_by_root: Mapping[str, tuple[_Place, ...]]) -> RulesByRoot:
+def _find_leaving_maps(source: Pack, target: Pack, field: str) -> tuple[Rows, Rows]:
+    """Return the source's maps, without each row that turns a code of the target's list into one that it lacks."""
+    rows, back = _find_maps(source, field)
+    node = find_node(target.classes()[2].get("createCase"), f"qualification.{field}.code")
+    if isinstance(node, Text) and node.codes and not any(_find_maps(target, field)):
+        known = {"", *node.codes}  # a row without a new code drops the old one for everybody
+        rows = {code: row for code, row in rows.items() if code not in known or row[0] in known}
+    return rows, back
+
+
+def _compile(
+    maps: Mapping[str, tuple[Rows, Rows]], places_by_root: Mapping[str, tuple[_Place, ...]], meanings: Meanings
+) -> RulesByRoot:
     """Compile a rule for each use case and each field that has rows for this way or for the way back."""
     used = {field: both for field, both in maps.items() if any(both)}
     return {
-        root: tuple(_map_field(field, places, *both) for field, both in used.items())
+        root: tuple(_map_field(field, places, *both, meanings) for field, both in used.items())
         for root, places in places_by_root.items()
         if used
     }
 
 
-def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows) -> Rule:
+def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows, meanings: Meanings) -> Rule:
     ways = [(place, place.path.split(".")) for place in places]
 
     def rule(body: Element, context: Context) -> None:
@@ -82,7 +97,7 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows) -
             for holder in _find_objects(body, way):
                 kept = []
                 for item in _find_objects(holder, [field]):
-                    new = _restore(item, rows, back) or _translate(item, rows, back)
+                    new = _restore(item, rows, back, field, meanings) or _translate(item, rows, back)
                     if new is not item:
                         context.lost[f"{place.path}.{field}"] = None
                     if new is not None:
@@ -120,9 +135,14 @@ def _translate(item: Element, rows: Rows, back: Rows) -> Element | None:
     return {**item, "code": new, "label": f"{label or own}{_ORIGIN}{origin})"}
 
 
-def _restore(item: Element, rows: Rows, back: Rows) -> Element | None:
-    """Return the item as it was before `_translate` made it with the rows `back`; None if they did not make it."""
+def _restore(item: Element, rows: Rows, back: Rows, field: str, meanings: Meanings) -> Element | None:
+    """Return the item as it was before `_translate` made it with the rows `back`; None if they did not make it.
+    Fitting may since have given it a more general code, or the one for "other"."""
     label, _, origin = item.get("label", "").partition(_ORIGIN)
     code, has_label, own = origin.removesuffix(")").partition(" : ")
     first = {**item, "code": code, "label": own if has_label else label}
-    return first if origin and _translate(first, back, rows) == item else None
+    if not origin or (made := _translate(first, back, rows)) is None or made["label"] != item["label"]:
+        return None
+    other = meanings.find_fill((field, "code"))
+    codes = (made["code"], *meanings.generalise("code", made["code"]), other and other.value)
+    return first if item.get("code") in codes else None

@@ -100,14 +100,17 @@ def drop(field: Field) -> Rule:
 
 
 def to_text(field: Field, note: Note, unless: Any, one_each: bool) -> Rule:
-    """Replace a field by text, or each element of a list by its own text. The value `unless` needs no text."""
-    way = field.way
+    """Replace a field by text, or each element of a list by its own text. The value `unless` needs no text,
+    except where the sender's own text has a line with this label, which `read_back` would take for the hub's."""
+    way, into = field.way, tuple(note.into.split("."))
 
     def rule(element: Element, context: Context) -> None:
         if (value := take(element, way)) is None:
             return
         context.lost[field.name] = None
         usual = context.sender if unless == "{sender}" else unless
+        if type(own := get(element, into)) is str and f"{note.label} : " in own:
+            usual = None
         for item in value if one_each else (value,):
             if item != usual and (item or item == 0):
                 note.write(item, element, context)

@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from router.conversions.crossing import CROSSING
+from router.conversions.crossing import CROSSING, HEALTH_ROOTS, PATIENT_FIELDS
 from router.core.clients import Client
 from router.core.envelope import Reading
 from router.core.error_codes import cause
@@ -24,44 +24,6 @@ INSTEAD: Final[Mapping[str, tuple[str, ...]]] = {
     "RS-ER": RESOURCES,
 }
 """The models to send to another force instead: the first that the pack has. For all others it is `CASE`."""
-
-HEALTH_ROOTS: Final = (
-    "createCaseHealth",
-    "createCaseHealthUpdate",
-    "resourcesInfo",
-    "resourcesStatus",
-    "resourcesEngagement",
-    "rpis",
-    "interventionReport",
-    "documentLink",
-    "appointment",
-)
-PATIENT_FIELDS: Final = (
-    "administrativeFile",
-    "age",
-    "birthDate",
-    "birthName",
-    "careLevel",
-    "externalId",
-    "generalPractitioner",
-    "hypothesis",
-    "idPat",
-    "identity",
-    "mainDiagnosis",
-    "medicalHistory",
-    "medicalNote",
-    "nonStrictFeatures",
-    "otherDiagnosis",
-    "patient",
-    "patientId",
-    "residentialAddress",
-    "rppsId",
-    "sex",
-    "strictFeatures",
-    "treatment",
-    "weight",
-)
-"""The health models' names for patient data, which no model in `MAY_LEAVE` uses."""
 
 _NAMES: Final = "|".join((*HEALTH_ROOTS, *PATIENT_FIELDS)).lower()
 _NAMED: Final = re.compile(

@@ -224,3 +224,36 @@ def test_a_status_for_a_fire_service_without_a_list_of_vehicles_is_not_told_to_s
     with pytest.raises(NotConvertible) as refused:
         convert(sent, pack("v3"), pack("v2"), end=FIRE)
     assert "RS-SR has no conversion" in refused.value.cause
+
+
+def test_a_medical_note_that_the_target_lacks_becomes_no_text_that_goes_on_to_the_fire_service() -> None:
+    note = {"medicalNoteId": f"{SAMU_A}.medicalNote.1", "operator": {"role": "MEDECIN"}, "freetext": "VIH"}
+    target = without("createCaseHealth", "medicalNote")
+    made = convert({"createCaseHealth": HEALTH_CASE | {"medicalNote": [note]}}, pack("v3"), target)
+    assert (body_of(made), made.lost) == (HEALTH_CASE, ("medicalNote",))
+    made = convert({"createCase": FIRE_CASE | {"freetext": ["Chien méchant"]}}, pack("v3"), target, start=FIRE)
+    assert "Chien méchant" in body_of(made)["location"]["freetext"]
+
+
+@pytest.mark.parametrize("extra", ({"Patient": "Durand"}, {"more": [{"birthName": "Durand"}]}))
+def test_a_patient_in_an_open_part_becomes_no_text_that_the_perimeters_check_would_miss(extra: Body) -> None:
+    source = change("emsi", "MAIN_EVENT_ID", lambda holder: holder.pop("additionalProperties"))
+    context = {"ID": "1", "MODE": "ACTUAL", "MSGTYPE": "ALERT"}
+    sent = {"emsi": {"CONTEXT": context, "EVENT": {"ID": "1", "weather": "neige", **extra}}}
+    (message,) = convert(sent, source, pack("v3"), end=FIRE).messages
+    assert b"neige" in message and b"Durand" not in message
+
+
+def test_a_senders_own_line_does_not_come_back_as_its_country() -> None:
+    where = {"locID": "L1", "country": "FR", "freetext": "Pays : IT"}
+    case = body_of(convert({"createCase": FIRE_CASE | {"location": where}}, pack("v3"), pack("v3"), start=FIRE))
+    back = body_of(convert({"createCaseHealth": case}, pack("v3"), pack("v3"), end=FIRE))
+    assert back["location"] | {"locID": "L1"} == where
+
+
+def test_a_patient_gets_the_unknown_sex_where_the_target_requires_one() -> None:
+    target = change("createCaseHealth", "sex", lambda holder: holder.update(required=["sex"]))
+    patient = {"patientId": f"{SAMU_A}.patient.1", "identity": {"strictFeatures": {"birthName": "Durand"}}}
+    made = convert({"createCaseHealth": HEALTH_CASE | {"patient": [patient]}}, pack("v3"), target)
+    assert body_of(made)["patient"][0]["identity"]["strictFeatures"]["sex"] == "UN"
+    assert made.filled == ("patient.identity.strictFeatures.sex",)

@@ -13,11 +13,10 @@ import orjson
 import pytest
 
 from router.conversions.convert import Converted, Side
-from router.conversions.crossing import BY_ROOT
+from router.conversions.crossing import BY_ROOT, PATIENT_FIELDS
 from router.conversions.notes import LABELS, UNREADABLE
 from router.conversions.refusals import NotConvertible
 from router.conversions.to_xml import write_xml
-from router.core.perimeter import PATIENT_FIELDS
 from tests.support.scale import Scale
 from tests.unit.router.conversions.generating import (
     ANNOUNCED,

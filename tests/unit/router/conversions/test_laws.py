@@ -8,8 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from router.conversions.convert import PERIMETERS, Conversion, Side
+from router.conversions.crossing import PATIENT_FIELDS
 from router.conversions.refusals import NotConvertible
-from router.core.perimeter import PATIENT_FIELDS
 from tests.unit.router.conversions.making import SAMU_A, SDIS, after, conversion, pack, rules, whole
 from tests.unit.validators.generate import value_of
 

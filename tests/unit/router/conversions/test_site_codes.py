@@ -1,6 +1,7 @@
 """A vhost's code maps apply to all that leaves and enters it, and the recipient can read what the sender wrote."""
 
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -164,3 +165,24 @@ def test_no_map_lets_a_patients_motive_out(packs: dict[str, Pack]) -> None:
     case, _ = send("createCaseHealth", sent, (Side("v1"), packs["old"]), (FIRE, packs["site"]))
     assert "Secret" not in str(case) and "Intime" not in str(case)
     assert "Motif de recours : Malaise (M02.01)" in case["freetext"]
+
+
+OLDER_LISTS: Mapping[str, Rows] = {
+    "from_cisu_to_rs_whats_happen": {"C02.05.03": ("C02.18.00", "Problème psychiatrique")},
+    "from_cisu_to_rs_health_motive": {"M22.11": ("M08.02.00", "Arrêt cardio-respiratoire")},
+}
+
+
+@pytest.mark.parametrize("generation", ("v1", "v2"))
+def test_a_samu_with_closed_lists_gets_the_code_that_it_knows_and_returns_the_one_that_it_lacks(
+    generation: str, tmp_path: Path
+) -> None:
+    fire = FIRE, load_pack(copy_with_maps("v3", tmp_path / "site", OLDER_LISTS))
+    samu = Side(generation), making.pack(generation)
+    sent = {"whatsHappen": {"code": "C02.05.03", "label": "Psy"}, "healthMotive": {"code": "M22.11", "label": "ACR"}}
+    case, _ = send("createCase", rc_eda(**sent), fire, samu)
+    told = case["qualification"]
+    assert (told["whatsHappen"], told["healthMotive"]["code"]) == (sent["whatsHappen"], "M06.04")
+    assert send("createCaseHealth", case, samu, fire)[0]["qualification"] == sent
+    told["healthMotive"]["code"] = "M01.01"
+    assert send("createCaseHealth", case, samu, fire)[0]["qualification"]["healthMotive"]["code"] == "M01.01"

@@ -8,13 +8,13 @@ import orjson
 import pytest
 
 from router.conversions.convert import FIRE_PERIMETER, Side
-from router.conversions.crossing import NO_CAUSE
+from router.conversions.crossing import HEALTH_ROOTS, NO_CAUSE, PATIENT_FIELDS
 from router.core.clients import Client, Format
 from router.core.decide import decide
 from router.core.decisions import Convert, Decision, Forward, Refuse, Relay
 from router.core.directory import Directory
 from router.core.error_codes import Code
-from router.core.perimeter import HEALTH_ROOTS, MAY_LEAVE, PATIENT_FIELDS
+from router.core.perimeter import MAY_LEAVE
 from router.core.relay import convert_for_reader
 from router.core.sharing import Policy, Sharing, SharingRule
 from tests.support.perimeter import CANARY, full
