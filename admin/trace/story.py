@@ -90,11 +90,12 @@ def describe(status: Status) -> Message:
     subject, last = status.subject, status.last
     since_last = (*status.events[status.events.index(last) :], status.answer or last)
     recorded = next((event for event in reversed(since_last) if event.unreported), None)
+    has_cause = recorded or last.action == Action.FORWARDED or status.state in (State.REFUSED, State.PARKED)
     return Message(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
         outcome=status.state,
-        cause=(recorded or last).cause if recorded or status.state in (State.REFUSED, State.PARKED) else "",
+        cause=(recorded or last).cause if has_cause else "",
         unreported=_untold(recorded) if recorded else "",
         vhost=subject.vhost,
         inbox_vhost=subject.inbox_vhost,
@@ -213,7 +214,7 @@ LIST_COLUMNS: Final = 80
 
 
 def message_text(message: Message) -> str:
-    """Format a message: its state, the cause of a refusal, its parties, then a line for each stage."""
+    """Format a message: its state, the cause of a report, its parties, then a line for each stage."""
     heading = f"{printable(message.distribution_id) or '(no distributionID)'}\n  {printable(message.state)}"
     parties = f"{message.sender} → {message.recipient}" if message.sender or message.recipient else ""
     facts = (

@@ -189,6 +189,8 @@ class Recorder:
             _traceparent(delivery),
             decision.expiration_ms or 0,
         )
+        if isinstance(decision, Relay) and decision.left_out is not None:
+            event.status_code, event.cause = int(decision.left_out.code), _logged(decision.left_out)
         self._write(event if delivery.unreported is None else self._as_record(event, delivery))
 
     def write_records(self) -> None:

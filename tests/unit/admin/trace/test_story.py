@@ -179,6 +179,12 @@ def test_the_cause_of_a_refusal_is_shown_in_english() -> None:
     assert only(refused, *passed("a_1", 2.0)).cause == "", "it was corrected and sent again"
 
 
+def test_a_delivered_message_shows_the_report_about_what_it_lacks() -> None:
+    told = {"status_code": 600, "cause": "Sans lui. / Without it.", "queue": INBOX}
+    (message,) = describe_messages([message_event("forwarded", at=at(9), **common("a_1") | told)])
+    assert (message.cause, message.unreported, message.stages[0].detail) == (told["cause"], "", "600")
+
+
 def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any) -> MessageEvent:
     untold = {"unreported": Untold.INBOX_FULL, "unreported_to": SDIS, "status_code": 500, "cause": "Non. / No."}
     return message_event(action, at=at(seconds), **common(identifier) | untold | fields)

@@ -88,6 +88,11 @@ def test_a_report_is_either_counted_in_its_inbox_or_recorded_with_its_code_and_c
         assert line["log.level"] != "info" and line.get("hubex.queue") != SAMU.inbox("info")
 
 
+def test_a_forwarded_message_is_logged_with_the_report_about_what_it_lacks(tmp_path: Path) -> None:
+    (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, "forwarded", None))
+    assert (line["event.outcome"], line["hubex.status_code"], line["hubex.cause"]) == ("success", 500, "why")
+
+
 def test_a_clients_own_report_is_recorded_under_the_client_that_missed_it(tmp_path: Path) -> None:
     deaf = replace(SDIS, reports=False)
 
