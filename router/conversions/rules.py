@@ -185,6 +185,7 @@ _VERBS: Final[Mapping[str, Callable[[Compiler, _Options], Rule | None]]] = {
     "flag": lambda own, rule: verbs.flag(rule.way, rule.pop_field("to"), own._rows(rule), own._note(rule)),
     "read": Compiler._read_back,
     "each": lambda own, rule: verbs.each(rule.way, own.compile(rule.pop("rules"), f"{rule.field.name}.")),
+    "erase": lambda _, rule: verbs.erase(rule.field, rule.pop("label")),
     "drop": lambda _, rule: verbs.drop(rule.field),
     "entry": lambda _, rule: verbs.add_entry(rule.way, rule.pop("key"), rule.pop("label")),
     "join": lambda _, rule: verbs.join(rule.field),

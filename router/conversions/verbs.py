@@ -168,6 +168,21 @@ def read_back(field: Field, label: str, source: Field, form: str) -> Rule:
     return rule
 
 
+def erase(field: Field, label: str) -> Rule:
+    """Remove from a list of texts those that an earlier conversion wrote under this label."""
+
+    def rule(element: Element, context: Context) -> None:
+        if type(texts := get(element, field.way)) is not list:
+            return
+        if (kept := [text for text in texts if not text.startswith(f"{label} : ")]) != texts:
+            context.lost[field.name] = None
+            take(element, field.way)
+            if kept:
+                put(element, field.way, kept)
+
+    return rule
+
+
 def each(way: Way, rules: Sequence[Rule]) -> Rule:
     """Apply rules to each element of a list, or to one object."""
     leaf = way[0] if len(way) == 1 else None

@@ -304,6 +304,8 @@ def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
     match verb:
         case "read":
             return f'the hub\'s line "{line["label"]} : …"', "the value in that line", "filled"
+        case "erase":
+            return f'the hub\'s line "{line["label"]} : …"', "nothing", "lost"
         case "differ":
             return (
                 "any value",

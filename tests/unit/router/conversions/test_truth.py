@@ -257,6 +257,18 @@ def test_only_the_code_and_the_id_of_an_error_report_leave() -> None:
     assert {each.code: each.name for each in ERROR_CODES} == STATUS_NAMES
 
 
+@pytest.mark.parametrize("samu", (V1, V2), ids=str)
+def test_a_patients_id_that_became_text_does_not_leave_with_the_list(samu: Side) -> None:
+    state = {"datetime": "2026-01-01T10:00:00+01:00", "status": "DEPART"}
+    vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "vehicleType": "SMUR", "state": [state], "freetext": ["nuit"]}
+    listed, _ = convert(
+        V3, samu, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle | {"patientId": "Verdurel"}]}}
+    )
+    assert b"Verdurel" in orjson.dumps(listed)
+    passed, made = convert(samu, FIRE, {"resourcesInfo": listed})
+    assert passed["resource"][0]["freetext"] == ["nuit"] and made.filled == ()
+
+
 def test_a_senders_custom_map_stays_in_the_health_force() -> None:
     custom = {"additionalInformation": {"customMap": [{"key": "nom", "value": "Verdurel"}]}}
     for use_case in (health_case(**custom), fire_case(**custom)):
