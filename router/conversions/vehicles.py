@@ -307,7 +307,7 @@ def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
 def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
     """Return whether a list goes on with an engagement. An id may come later, but not once the vehicle has finished."""
     has_new_id = any(new and not old for old, new in _pair_ids(known, listed))
-    is_anew = _have_other_ids(known, listed) or (has_new_id and get(known.state, ("status",)) in FINAL_STATUSES)
+    is_anew = _have_other_ids(known, listed) or (has_new_id and (known.state or {}).get("status") in FINAL_STATUSES)
     return known.is_listed and _parse_time(known.engaged_at) == _parse_time(listed.engaged_at) and not is_anew
 
 
