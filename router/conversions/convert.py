@@ -146,7 +146,7 @@ class Conversion:
         folded = self._fold_ids(use_cases, context) if has_folded_ids or root not in self._ids_fit else use_cases
         messages = _write_messages(envelope, message, folded, room)
         filled = tuple(context.filled)
-        if self.target.is_fire:  # a medical note that an earlier step wrote has stayed behind
+        if self.changes_perimeter and self.target.is_fire:  # a medical note of an earlier step has stayed behind
             filled = tuple(name for name in filled if not name.startswith("medicalNote."))
         return Converted(messages, tuple(context.lost), gathered.fleet if gathered else None, filled, left_out)
 

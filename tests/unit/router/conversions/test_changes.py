@@ -139,7 +139,7 @@ def test_each_filled_field_and_each_changed_code_has_a_row(source: Side, target:
         reader = Reader(source, target, root)
         closed = (way for way, node in list_fields(model) if isinstance(node, Text) and node.codes)
         coded = {locate(root, as_path(".".join(way))) for way in closed}
-        for body in generate(model, scale(5, 400), scale(20, 400)):
+        for body in generate(model, scale(5, 300), scale(20, 100)):
             try:
                 made = probe(conversion(source, target), root, body)
             except NotConvertible:

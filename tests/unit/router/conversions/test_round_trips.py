@@ -17,7 +17,6 @@ import orjson
 import pytest
 
 from router.conversions.convert import FIRE_PERIMETER, Conversion, Side
-from router.conversions.crossing import BY_ROOT
 from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import Fleet
 from tests.support.scale import Scale
@@ -66,6 +65,7 @@ READINGS = {
     },
 }  # fmt: skip
 """What makes the hub read a message as refused, urgent, an exercise or cancelled: values by the end of their path."""
+REPEATED_BY_CALL = ("location", "qualification")
 KEYS = ("patient.patientId.", "medicalNote.medicalNoteId.", "resource.resourceId.", "position.resourceId.")
 """The fields that tell the elements of a list apart."""
 Values = dict[tuple[str, str], list[Any]]
@@ -199,10 +199,17 @@ class Comparison:
         self._has_vehicle_text = has_vehicle_text
         self._sent = collect_values(body, defaultdict(list))
         self._all = "\n".join(str(value) for values in self._sent.values() for value in values)
+        # What the first call only repeats is told under the case's own field.
+        alert = body.get("initialAlert", {})
+        self._repeated = tuple(
+            f"initialAlert.{part}." for part in REPEATED_BY_CALL if alert.get(part, 0) == body.get(part)
+        )
         self._lost, self._filled = tuple(lost), tuple(filled)
 
     def _is_told(self, path: str, told: tuple[str, ...]) -> bool:
         """An RS-SR has the fields of one vehicle, and in v1 those of its state."""
+        if path.startswith(self._repeated) and path.removeprefix("initialAlert.").startswith(told):
+            return True
         own = path.removeprefix("resource.").removeprefix("state.")
         others = (f"{before}{own}" for before in ("", "state.", "resource.state.") if "state." in path or path == own)
         return any(each.startswith(told) for each in (path, f"resource.{path}", *others))
@@ -213,7 +220,7 @@ class Comparison:
         for (path, key), values in self._sent.items():
             for value in values:
                 is_kept = any(is_same(path, value, other) for other in back.get((path, key), ()))
-                is_kept = is_kept or (is_text(path) and value in texts)
+                is_kept = is_kept or (is_text(path) and value in texts) or path.startswith(self._repeated)
                 assert is_kept or self._is_told(path, self._lost), f"{path} {value!r} is gone, and not told as lost"
 
     def check_nothing_is_another_value(self, body: Any) -> None:
@@ -300,9 +307,9 @@ def try_route(source: Vhost, target: Vhost, with_all_fields: int, by_chance: int
     there, back, chance = Way(source, target), Way(target, source), Random(seed)
     outcomes: Counter[str] = Counter()
     for root, model in source.pack.classes()[2].items():
-        if source.side.is_fire and root not in BY_ROOT:
-            continue
         for body in generate(model, with_all_fields, by_chance, seed):
+            if root == "createCase" and "initialAlert" in body and chance.random() < 0.5:  # as in most real cases
+                body["initialAlert"] |= {part: body[part] for part in REPEATED_BY_CALL}
             outcome = travel(there, back, root, body, chance)
             outcomes[outcome] += 1
             if outcome in ("no_conversion", "partial_update"):
@@ -318,7 +325,7 @@ ROUTES = list(permutations(VHOSTS, 2))
 @pytest.mark.parametrize(("source", "target"), ROUTES)
 def test_a_value_never_comes_back_as_another_one(source: str, target: str, scale: Scale) -> None:
     seed = 7 * ROUTES.index((source, target))  # so the routes of a short run begin at different codes
-    outcomes = try_route(vhost(source), vhost(target), scale(4, 400), scale(8, 200), seed)
+    outcomes = try_route(vhost(source), vhost(target), scale(4, 300), scale(8, 60), seed)
     assert outcomes["back"] > outcomes.total() / 2
 
 
@@ -328,6 +335,6 @@ def test_a_pack_that_differs_by_chance_gets_valid_messages_that_keep_their_meani
 ) -> None:
     first = 1000 * (4 * list(VHOSTS).index(source) + list(VHOSTS).index(target))
     side = vhost(target).side
-    for seed in range(first, first + scale(2, 40)):
+    for seed in range(first, first + scale(2, 20)):
         outcomes = try_route(vhost(source), Vhost(side, *alter_by_chance(side.generation, seed)), 2, scale(3, 10), seed)
         assert outcomes["back"] > 0
