@@ -47,6 +47,9 @@ def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
     clients = (SAMU_OLD, SAMU_NEW, SDIS, SAMU_MAPPED)
     folder = tmp_path_factory.mktemp("hub")
     copy_with_maps("v3", folder / "packs" / "site", MAPS)
+    schema = json.loads((file := folder / "packs" / "site" / "RC-RI.schema.json").read_bytes())
+    schema["definitions"]["resource"]["properties"]["vehicleType"] = {"type": "string", "enum": ["SIS", "AUTRE"]}
+    file.write_text(json.dumps(schema))
     with Hub(cluster, folder, clients, vhost=OLD, pack="v1", other_vhosts=others, topology=room) as made:
         made.apply()
         made.start()
@@ -127,6 +130,16 @@ def test_a_vhosts_code_maps_apply_within_its_perimeter_both_ways(hub: Hub) -> No
         way, _, fields = headers["x-hub-conversion"].partition("lost")
         assert way.startswith("v3 15-18 > v3 15-18") and "qualification.whatsHappen" in fields
         assert acknowledges(recipient, whole, sender) == whole["distributionID"]
+
+
+def test_within_a_perimeter_a_vehicle_that_the_other_pack_cannot_say_is_reported(hub: Hub) -> None:
+    sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
+    engine = {**SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0], "vehicleType": "SIS"}
+    other = {**engine, "resourceId": f"{SAMU_MAPPED.id}.resource.other", "vehicleType": "AUTRE"}
+    for vehicles, said in (([other], "was not delivered"), ([engine, other], "was delivered, but without")):
+        mapped.send(holding(mapped, sdis, {"resourcesInfoCisu": {"caseId": CASE, "resource": vehicles}}))
+        mapped.report(600, said, other["resourceId"])
+    assert taken(sdis)[1]["resourcesInfoCisu"]["resource"] == [engine]
 
 
 def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
