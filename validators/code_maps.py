@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import Struct
 
 from validators.explain import is_valid_text
-from validators.model import Array, Object, Text
+from validators.model import Object, Text, find_node
 
 CODE_MAPS: Final = "code_maps.json"
 COLUMNS: Final = ("from", "to", "to_label")
@@ -107,18 +107,11 @@ def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
         if name not in _FIELD_OF:
             faults.append(f"{name} is none of {', '.join(_FIELD_OF)}")
             continue
-        way = ("qualification", _FIELD_OF[name], "code")
-        node = _find_code(use_cases.get("createCase") or use_cases.get("createCaseHealth"), way)
-        if node is None:
-            faults.append(f"{name}: the pack has no case with {'.'.join(way)}")
+        path = f"qualification.{_FIELD_OF[name]}.code"
+        node = find_node(use_cases.get("createCase") or use_cases.get("createCaseHealth"), path)
+        if not isinstance(node, Text):
+            faults.append(f"{name}: the pack has no case with {path}")
         elif refused := [(code, new) for code, (new, _) in rows.items() if new and not is_valid_text(new, node)]:
             (code, new), more = refused[0], f", like {len(refused) - 1} more" if refused[1:] else ""
             faults.append(f"{name}: {code} becomes {new}, which the models refuse{more}")
     return faults
-
-
-def _find_code(node: object, way: tuple[str, ...]) -> Text | None:
-    for name in way:
-        node = node.fields.get(name) if isinstance(node, Object) else None
-        node = node.items if isinstance(node, Array) else node
-    return node if isinstance(node, Text) else None

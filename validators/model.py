@@ -57,3 +57,11 @@ class Object:
 
 
 Node = Text | Number | Boolean | Array | Object
+
+
+def find_node(model: Node | None, path: str) -> Node | None:
+    """Return the node of a field, or of its elements if it is a list; None if the model lacks the field."""
+    for name in path.split("."):
+        model = model.fields.get(name) if isinstance(model, Object) else None
+        model = model.items if isinstance(model, Array) else model
+    return model

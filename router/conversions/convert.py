@@ -17,12 +17,12 @@ from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, lim
 from router.conversions.fit import Fitting
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.room import Room
-from router.conversions.rules import Compiler, Models, Rules, UseCaseRules, find_node
+from router.conversions.rules import Compiler, Models, Rules, UseCaseRules
 from router.conversions.site_codes import compile_maps
 from router.conversions.vehicles import Fleet, Gathered, gather, leave_out, spread
 from router.conversions.whitelist import keep
 from validators import Pack
-from validators.model import Object, Text
+from validators.model import Object, Text, find_node
 from validators.xml import MAX_WRITTEN_BYTES
 
 HEALTH_PERIMETER: Final = "15-15"

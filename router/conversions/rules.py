@@ -15,7 +15,7 @@ from router.conversions.fit import Meanings
 from router.conversions.notes import Names
 from router.conversions.verbs import CodeMap, Field, Note
 from validators import load_pack
-from validators.model import Array, Node, Object, Text
+from validators.model import Array, Node, Object, Text, find_node
 from validators.nomenclatures import Nomenclature
 
 CODES: Final = "codes.toml"
@@ -90,14 +90,6 @@ def _find_nomenclatures(field: str, node: Node) -> Iterator[tuple[str, str]]:
             yield from _find_nomenclatures(name, inner)
     elif isinstance(node, Text) and node.nomenclature and node.nomenclature.startswith("HubSante."):
         yield field, node.nomenclature
-
-
-def find_node(model: Node | None, path: str) -> Node | None:
-    """Return the node of a field, or of its elements if it is a list; None if the model lacks the field."""
-    for name in path.split("."):
-        model = model.fields.get(name) if isinstance(model, Object) else None
-        model = model.items if isinstance(model, Array) else model
-    return model
 
 
 class _Options:

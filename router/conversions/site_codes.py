@@ -11,20 +11,13 @@ from msgspec import Struct
 
 from router.conversions.context import Context, Element, Rule
 from router.conversions.fit import Meanings
-from router.conversions.notes import render
-from router.conversions.rules import find_node
+from router.conversions.notes import label_of, render
 from validators import Pack
 from validators.code_maps import ENTERING, FIELDS, LEAVING, Rows
-from validators.model import Text
+from validators.model import Text, find_node
 
 RulesByRoot = Mapping[str, tuple[Rule, ...]]
 _ORIGIN: Final = " (code d'origine "
-_TITLES: Final = {
-    "whatsHappen": "Nature de fait",
-    "healthMotive": "Motif de recours",
-    "riskThreat": "Risque",
-    "locationKind": "Type de lieu",
-}
 _FREETEXT: Final = "/freetext[]"
 _MEDICAL_NOTE: Final = ""
 
@@ -104,7 +97,7 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows, m
                         kept.append(new)
                     elif place.into is not None and ((text := render("", item)) not in told or place is _PATIENT):
                         told.add(text)
-                        context.write_note(holder, place.into, f"{_TITLES[field]}{place.where} : {text}")
+                        context.write_note(holder, place.into, f"{label_of((field,))}{place.where} : {text}")
                 if kept:
                     holder[field] = kept if type(holder[field]) is list else kept[0]
                 elif holder.get(field):

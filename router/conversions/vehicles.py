@@ -70,7 +70,7 @@ class Gathered(Struct, frozen=True):
     body: Element
     fleet: Fleet
     passed_over: tuple[str, ...] = ()
-    """The ids of the vehicles of which the body does not have what the message said."""
+    """The ids of the vehicles for which the hub did not take what the message said."""
 
 
 class _Clock(Struct, frozen=True):

@@ -130,7 +130,8 @@ def differ(field: Field, like: Way, note: Note, rows: Mapping[str, str] | None) 
             own = {name: inner for name, inner in own.items() if (other or {}).get(name) != inner}
         if own or rows is not None:
             context.lost[field.name] = None
-        if own.keys() - UNREADABLE if type(own) is dict else own:
+        readable = own.keys() - UNREADABLE if type(own) is dict else own
+        if readable:
             note.write(own, element, context)
         take(element, field.way)
 
