@@ -10,12 +10,12 @@ import typer
 from admin.trace.live import Following, events_after
 from admin.trace.search import MOST_EVENTS, by_filters, by_id, find_events
 from admin.trace.story import Message, describe_messages, list_text, message_text, stage_of, stage_text
-from admin.watch.api import EventsError, Query, WatchClient
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from client.messages import printable
 from router.settings.config import Config
+from watch.api import EventsError, Query, WatchClient
 
 _UNIT_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 

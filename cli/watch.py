@@ -20,9 +20,9 @@ def run(config: ConfigFile = None) -> None:
 
     Run one for each hub. It may be killed and started again at any time."""
     # SQLite and the HTTP server are loaded for this command only.
-    from admin.watch.pages import MOST_CONNECTIONS, REQUEST_SECONDS
-    from admin.watch.run import watch
     from router.status.http import HttpServer
+    from watch.pages import MOST_CONNECTIONS, REQUEST_SECONDS
+    from watch.run import watch
 
     with failing():
         settings = settings_of(config)

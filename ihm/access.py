@@ -15,8 +15,8 @@ from typing import Final
 from msgspec import Struct, json
 from msgspec.structs import replace
 
-from admin.watch.database import open_database
 from router.observe.person import Person, Source
+from watch.database import open_database
 
 VALID_SECONDS: Final = 7 * 86_400
 TOKEN_BYTES: Final = 24

@@ -15,7 +15,6 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from admin.trace.story import describe
-from admin.watch.state import State, Status
 from client.acknowledge import RECEIVED, acknowledgement, answer_to
 from client.connect import ClientError
 from client.messages import summary
@@ -42,6 +41,7 @@ from router.settings.strict import SettingsError
 from validators import Pack
 from validators.documents import Format, convert_document, judge, verdict
 from validators.xml.writing import Unwritable
+from watch.state import State, Status
 
 PING_SECONDS: Final = 15.0
 TOGETHER_SECONDS: Final = 0.25

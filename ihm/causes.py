@@ -9,8 +9,6 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch.api import ClientDay, Inbox
-from admin.watch.daily import BY_BUDGET
 from router.broker.monitor import QueueDepth
 from router.core.clients import Client
 from router.core.overdue import Reason
@@ -19,6 +17,8 @@ from router.names import INFO, MESSAGE, SHARD_QUEUE_PREFIX
 from router.status.health import Health, HealthReport, Part, PartKind
 from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
+from watch.api import ClientDay, Inbox
+from watch.daily import BY_BUDGET
 
 NOT_KNOWN: Final = "not known: "
 ASK_THE_BROKER: Final = frozenset(

@@ -11,8 +11,6 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from admin.watch.api import EventsError, WatchClient
-from admin.watch.state import STATE_AFTER, State
 from client.connect import ClientError
 from ihm.access import Access
 from ihm.history import History
@@ -20,6 +18,8 @@ from ihm.parties import Parties
 from router.names import reader_of
 from router.observe.events import Action, MessageEvent
 from router.settings.strict import SettingsError
+from watch.api import EventsError, WatchClient
+from watch.state import STATE_AFTER, State
 
 AGAIN_SECONDS: Final = 2.0
 SOURCE: Final = "watch"

@@ -18,11 +18,11 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from admin.watch import recent
-from admin.watch.database import Transaction, open_database
-from admin.watch.state import State, Status, is_answer, statuses
 from router.core.message_ids import redact
 from router.observe.events import Action, MessageEvent
+from watch import recent
+from watch.database import Transaction, open_database
+from watch.state import State, Status, is_answer, statuses
 
 KEPT_SECONDS: Final = 7 * 86_400
 MAX_BYTES: Final = 500_000_000

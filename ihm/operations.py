@@ -12,14 +12,14 @@ from starlette.responses import Response
 
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import Message as Traced
-from admin.watch.api import EventsError, Query
-from admin.watch.index import is_named
-from admin.watch.state import State
 from ihm.access import Guest
 from ihm.event_stream import EventStream
 from ihm.hub import Hub
 from ihm.requests import ApiError, answer, guest_of, hub_of, number_of
 from router.settings.config import Config
+from watch.api import EventsError, Query
+from watch.index import is_named
+from watch.state import State
 
 MAP_SECONDS: Final = 0.25
 

@@ -11,14 +11,14 @@ from typing import Final
 from msgspec import Struct
 
 from admin.health import fetch_health
-from admin.watch.api import ClientDay, EventsError, Minute, Totals, WatchClient
-from admin.watch.presence import find_connected
 from ihm.causes import BROKER, BrokerView, Call, Cause, Passing, SenderCall, find_calls, find_causes, find_sender_calls
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
 from router.core.version import Content
 from router.names import CASES, DIRECTORY, PARKED, PROBE
 from router.settings.config import Config
+from watch.api import ClientDay, EventsError, Minute, Totals, WatchClient
+from watch.presence import find_connected
 
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0

@@ -4,7 +4,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Final
 
-from admin.watch.database import open_database
+from watch.database import open_database
 
 _SCHEMA: Final = "CREATE TABLE IF NOT EXISTS player (client TEXT PRIMARY KEY, player TEXT NOT NULL) WITHOUT ROWID;"
 

@@ -13,8 +13,8 @@ from typing import IO, Final
 
 import msgspec
 
-from admin.watch.api import EventsError
 from router.observe.events import MessageEvent, read_line
+from watch.api import EventsError
 
 PACKED: Final = ".gz"
 CHUNK_BYTES: Final = 4 * 1024 * 1024

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from admin.trace.story import logged_forms
-from admin.watch.api import EventsError, WatchClient
 from router.observe.events import MessageEvent
+from watch.api import EventsError, WatchClient
 
 RETRY_SECONDS: Final = 1.0
 

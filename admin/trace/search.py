@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from admin.trace.files import LocalLogs
 from admin.trace.inboxes import with_inboxes
 from admin.trace.story import Message, describe_messages, find_related_events
-from admin.watch.api import IDS_MAX, OVERDUE, EventsError, Query, WatchClient
-from admin.watch.state import STATE_AFTER, State, statuses
 from router.broker.management import monitor_api
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
+from watch.api import IDS_MAX, OVERDUE, EventsError, Query, WatchClient
+from watch.state import STATE_AFTER, State, statuses
 
 MOST_EVENTS: Final = 5000
 """The most events that a search by parties returns. Most messages have two."""

@@ -7,12 +7,12 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch.state import State, Status, statuses
 from client.messages import printable
 from router import names
 from router.core.delivery import Untold
 from router.core.message_ids import ERROR_STEP, redact
 from router.observe.events import Action, MessageEvent
+from watch.state import State, Status, statuses
 
 IN_INBOX: Final = "in inbox, nothing has shown that it was read"
 WHY_UNTOLD: Final[dict[str, str]] = {

@@ -14,7 +14,6 @@ import msgspec
 
 from admin.health import fetch_health
 from admin.trace.story import describe
-from admin.watch.state import State
 from client.connect import ClientError
 from client.inboxes import Received
 from client.messages import Summary, summary
@@ -28,6 +27,7 @@ from ihm.recette.values import CASE, case_of
 from ihm.robot.partner import Claim, Robots, surviving
 from router.settings.strict import SettingsError
 from router.status.health import Health
+from watch.state import State
 
 TICK_SECONDS: Final = 1.0
 IDLE_SECONDS: Final = 3600.0

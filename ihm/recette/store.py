@@ -7,9 +7,9 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from admin.watch.database import Transaction, open_database
 from ihm.recette.book import Book
 from ihm.recette.run import Run, Verdict, verdict_of
+from watch.database import Transaction, open_database
 
 EVERYBODY: Final = ""
 CLIENT_MAX_BYTES: Final = 50_000_000

@@ -50,7 +50,7 @@ def test_the_story_of_a_fixed_seed_with_every_rule_keeps_the_invariants(make_wor
     assert any(sent.needs_notice for sent in world.ledger.sent.values())
 
 
-@pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "admin/watch", "tests/support/model")
+@pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "watch", "tests/support/model")
 def test_stories_of_new_seeds_keep_the_invariants(
     make_world: MakeWorld, pytestconfig: pytest.Config, capsys: pytest.CaptureFixture[str], nightly: bool
 ) -> None:

@@ -10,8 +10,6 @@ from typing import NamedTuple
 import pytest
 from pamqp import commands
 
-from admin.watch.notices import _find_unread
-from admin.watch.presence import find_connected
 from deploy.local import LocalCluster
 from ihm.public.health import Reading, national_health
 from ihm.public.serving import ask_broker
@@ -26,6 +24,8 @@ from tests.support.messages import encoded, message
 from tests.support.needs import RABBITMQ_4
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
+from watch.notices import _find_unread
+from watch.presence import find_connected
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
 

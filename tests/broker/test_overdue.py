@@ -124,7 +124,7 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
     assert hub.events("notice", level="error") == []
 
 
-@pytest.mark.covers("admin/watch", "router/observe")
+@pytest.mark.covers("watch", "router/observe")
 @pytest.mark.parametrize("away", ("router", "watch"))
 def test_no_notice_is_sent_about_an_acknowledgement_that_waits_unread(hub: Hub, watch: Watch, away: str) -> None:
     """The deadline passes while the router is away with the acknowledgement in its queue, or while the watch is away

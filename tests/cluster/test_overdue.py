@@ -23,7 +23,7 @@ from tests.support.watch import Watch
 
 pytestmark = [
     pytest.mark.needs(RABBITMQ),
-    pytest.mark.covers("admin/watch", "router/core/overdue.py", "router/observe"),
+    pytest.mark.covers("watch", "router/core/overdue.py", "router/observe"),
 ]
 
 HEALTH, FIRE = "overdue-15-15", "overdue-15-18"

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from admin.watch.api import IndexedEvent, WatchClient
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HubexProcess
@@ -24,6 +23,7 @@ from tests.support.messages import encoded, inner
 from tests.support.pages import Guest
 from tests.support.policies import Policies
 from tests.support.watch import Watch
+from watch.api import IndexedEvent, WatchClient
 
 MESSAGES = 1000
 SENDERS = tuple(f"fr.health.samu{number:03d}" for number in range(1, 9))

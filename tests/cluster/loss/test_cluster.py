@@ -166,7 +166,7 @@ def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
     assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))
 
 
-@pytest.mark.covers("admin/watch", "router/observe")
+@pytest.mark.covers("watch", "router/observe")
 def test_the_watch_misses_nothing_while_it_restarts_and_each_node_dies(hub: Hub, trio: LocalCluster) -> None:
     """One of the nodes leads the queue of events, and one has each worker's connection."""
     trio.up()

@@ -6,8 +6,6 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from admin.watch.api import ClientDay, Inbox
-from admin.watch.daily import BY_BUDGET, BY_POLICY
 from ihm import causes
 from ihm.causes import BrokerView, Call, find_calls, find_causes, find_sender_calls
 from router.broker.monitor import Node, QueueDepth
@@ -19,6 +17,8 @@ from router.core.vhosts import PartnerLink
 from router.status.health import Health, Part, PartKind, report
 from router.status.members import member_parts
 from router.status.nodes import Nodes
+from watch.api import ClientDay, Inbox
+from watch.daily import BY_BUDGET, BY_POLICY
 
 PAGES = Path(causes.__file__).parent / "pages"
 AWAY = BrokerView(error="cannot be reached", is_unreachable=True)

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from admin.watch.state import State
 from ihm import history as history_module
 from ihm.history import KEPT_SECONDS, PAGE_ROWS, History, Message, Software, id_of_digest
 from router.observe.events import MessageEvent
+from watch.state import State
 
 SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
 

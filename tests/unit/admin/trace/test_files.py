@@ -9,9 +9,9 @@ import pytest
 from admin.trace import files
 from admin.trace.files import LocalLogs, files_of
 from admin.trace.story import describe_messages, find_related_events
-from admin.watch.api import EventsError
 from tests.support.scale import Scale
 from tests.unit.admin.trace.making import acknowledged, common, passed, write
+from watch.api import EventsError
 
 
 def ids(logs: LocalLogs, *wanted: str) -> list[tuple[str, str]]:

@@ -11,16 +11,16 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from admin.watch.api import ClientDay, Inbox, Query
-from admin.watch.daily import DAY_SECONDS, SLOT_SECONDS
-from admin.watch.index import is_named
-from admin.watch.metrics import DayMetrics
-from admin.watch.presence import Presence, find_connected
-from admin.watch.store import Store
 from router.core.clients import Client, Naming
 from router.core.overdue import Reason
 from router.core.version import Content
 from router.observe.events import MessageEvent, message_event
+from watch.api import ClientDay, Inbox, Query
+from watch.daily import DAY_SECONDS, SLOT_SECONDS
+from watch.index import is_named
+from watch.metrics import DayMetrics
+from watch.presence import Presence, find_connected
+from watch.store import Store
 
 NOW = float(int(time.time()))
 SAMU = Client("fr.health.samu050", vhosts=("v",))

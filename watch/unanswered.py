@@ -11,15 +11,15 @@ from typing import Final
 
 import msgspec
 
-from admin.watch.api import IDS_MAX, OVERDUE, Inbox, Query
-from admin.watch.index import named_as, with_names
-from admin.watch.owed import OwedMessages
-from admin.watch.state import State, Status
 from router import names
 from router.core.clients import Client
 from router.core.overdue import UNREAD_SECONDS, Reason, deadline_seconds
 from router.core.version import Content
 from router.observe.events import Action
+from watch.api import IDS_MAX, OVERDUE, Inbox, Query
+from watch.index import named_as, with_names
+from watch.owed import OwedMessages
+from watch.state import State, Status
 
 KEPT_SECONDS: Final = 86_400.0
 ROWS_MAX: Final = 200_000

@@ -17,11 +17,11 @@ from zlib import crc32
 
 from msgspec.structs import asdict
 
-from admin.watch.api import MOST_EVENTS, Events, IndexedEvent, Query, Totals
-from admin.watch.database import Transaction
-from admin.watch.listening import Batch
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent, decode_event
+from watch.api import MOST_EVENTS, Events, IndexedEvent, Query, Totals
+from watch.database import Transaction
+from watch.listening import Batch
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000

@@ -10,12 +10,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from admin.watch.database import Transaction
-from admin.watch.store import Store
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.core.version import Content
 from router.status.links import link_states
+from watch.database import Transaction
+from watch.store import Store
 
 PERIOD_SECONDS: Final = 5.0
 GAP_SECONDS: Final = 30.0

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from admin.watch.notices import ROUND_MAX_MESSAGES, TURN_MAX_REQUESTS, in_turns
-from admin.watch.owed import SILENT_SECONDS
-from admin.watch.store import Store
 from router.core.overdue import Overdue, Reason
 from router.observe.events import Action, MessageEvent, message_event
 from router.observe.stream import ENDED
+from watch.notices import ROUND_MAX_MESSAGES, TURN_MAX_REQUESTS, in_turns
+from watch.owed import SILENT_SECONDS
+from watch.store import Store
 
 A, B, INBOX = "fr.health.a", "fr.health.b", "fr.health.b.in.message"
 

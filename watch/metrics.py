@@ -12,12 +12,12 @@ from prometheus_client import Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
-from admin.watch.api import ClientDay
-from admin.watch.index import Index
-from admin.watch.listening import Listener
-from admin.watch.notices import Notices
-from admin.watch.store import AGES_SECONDS, Store
 from router.observe.catalogue import METRICS, Home, MetricType
+from watch.api import ClientDay
+from watch.index import Index
+from watch.listening import Listener
+from watch.notices import Notices
+from watch.store import AGES_SECONDS, Store
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """Software acknowledges in seconds, people in minutes."""

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from admin.watch.listening import Listener
 from client.connect import Login
 from router.broker import backoff
+from watch.listening import Listener
 
 
 def test_a_broker_that_is_away_is_told_once_and_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:

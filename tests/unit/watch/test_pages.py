@@ -9,19 +9,19 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from admin.watch.api import EventsError, WatchClient
-from admin.watch.index import Index
-from admin.watch.listening import BLIND_SECONDS, Listener
-from admin.watch.metrics import WatchMetrics
-from admin.watch.notices import Notices
-from admin.watch.pages import OPEN_PATHS, WatchPages, require_token
-from admin.watch.store import Store
 from client.connect import Login
 from router.observe.catalogue import METRICS, Home
 from router.observe.events import message_event
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.shell import Shell
+from watch.api import EventsError, WatchClient
+from watch.index import Index
+from watch.listening import BLIND_SECONDS, Listener
+from watch.metrics import WatchMetrics
+from watch.notices import Notices
+from watch.pages import OPEN_PATHS, WatchPages, require_token
+from watch.store import Store
 
 
 @pytest.fixture

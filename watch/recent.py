@@ -7,8 +7,8 @@ from zlib import crc32
 
 import msgspec
 
-from admin.watch.state import Status, statuses
 from router.observe.events import MessageEvent, decode_event
+from watch.state import Status, statuses
 
 EVENTS_MAX: Final = 64
 """The limit for each id and publisher, so that a client that repeats an id pushes out only its own events."""

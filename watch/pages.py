@@ -18,13 +18,13 @@ from starlette.responses import Response
 from starlette.routing import Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from admin.watch.api import WAIT_SECONDS_MAX, Events, Query, Summary
-from admin.watch.index import Index
-from admin.watch.listening import Listener
-from admin.watch.metrics import DayMetrics, WatchMetrics
-from admin.watch.store import LATE_SECONDS, PAIRS_MAX, Store
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
+from watch.api import WAIT_SECONDS_MAX, Events, Query, Summary
+from watch.index import Index
+from watch.listening import Listener
+from watch.metrics import DayMetrics, WatchMetrics
+from watch.store import LATE_SECONDS, PAIRS_MAX, Store
 
 MOST_CONNECTIONS: Final = 64
 REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0

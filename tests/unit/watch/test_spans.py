@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from admin.watch import spans as spans_module
-from admin.watch.spans import Spans
 from router.observe.events import message_event
 from router.settings.sections import OtlpConfig
 from tests.support.collector import Collector
 from tests.support.listening import free_port
 from tests.support.shell import Shell
 from tests.unit.admin.trace.making import BEGAN, common, passed
+from watch import spans as spans_module
+from watch.spans import Spans
 
 TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 AWAY = "http://127.0.0.1:1"
@@ -56,7 +56,7 @@ def test_spans_that_no_collector_takes_are_counted(monkeypatch: pytest.MonkeyPat
 def test_without_the_sdk_the_watch_says_what_to_install(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setitem(sys.modules, "admin.watch.spans", None)
+    monkeypatch.setitem(sys.modules, "watch.spans", None)
     config = tmp_path / "hubex.toml"
     config.write_text(f'[otlp]\nurl = "{AWAY}"\n[watch]\nport = {free_port()}\n')
     code, _, error = Shell(tmp_path, capsys)("watch", "--config", str(config))

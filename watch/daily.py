@@ -11,11 +11,11 @@ from collections.abc import Iterable, Mapping
 from itertools import accumulate
 from typing import Final
 
-from admin.watch.api import ClientDay, Minute
 from router import names
 from router.core.delivery import Untold
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
+from watch.api import ClientDay, Minute
 
 DAY_SECONDS: Final = 86_400
 SLOT_SECONDS: Final = 900

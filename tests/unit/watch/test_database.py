@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from admin.watch.database import open_database
 from router.settings.strict import SettingsError
+from watch.database import open_database
 
 SCHEMA = "CREATE TABLE IF NOT EXISTS heard (word TEXT)"
 WRITE = """
 import sys
 from pathlib import Path
-from admin.watch.database import open_database
+from watch.database import open_database
 database = open_database(Path(sys.argv[1]), "a.file", "")
 database.execute("INSERT INTO heard VALUES (?)", (sys.argv[2],))
 database.close()

@@ -1,6 +1,6 @@
 """The messages that wait for their functional acknowledgement, in SQLite. Survives kill -9 and repeated events.
 
-A message waits while its state (`admin.watch.state`) is `DELIVERED`. Rows are limited by age and number. A waiting
+A message waits while its state (`watch.state`) is `DELIVERED`. Rows are limited by age and number. A waiting
 message that is dropped for room counts as forgotten.
 """
 
@@ -11,12 +11,12 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch import daily, owed, recent, unanswered
-from admin.watch.api import ClientDay
-from admin.watch.database import Transaction, open_database
-from admin.watch.state import State, Status
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
+from watch import daily, owed, recent, unanswered
+from watch.api import ClientDay
+from watch.database import Transaction, open_database
+from watch.state import State, Status
 
 LATE_SECONDS: Final = 300.0
 """A message without acknowledgement for so long is late."""

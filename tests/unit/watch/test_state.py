@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from admin.watch.state import State, statuses
-from admin.watch.store import Store
 from ihm.history import History
 from router.observe.events import ACTIONS, MessageEvent, message_event
 from tests.unit.admin.trace.making import SAMU, SDIS, at, common, passed
+from watch.state import State, statuses
+from watch.store import Store
 
 OTHER = "fr.health.samu770"
 

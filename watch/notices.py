@@ -19,9 +19,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 from pamqp.commands import Basic
 
-from admin.watch.database import Transaction
-from admin.watch.listening import Listener
-from admin.watch.owed import Owed, OwedMessages
 from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, connected, refusals
 from router import names
 from router.broker.directory_reader import DirectoryLink
@@ -32,6 +29,9 @@ from router.core.overdue import Overdue, Reason, Situation, deadline_seconds, ha
 from router.core.version import Content, Version
 from router.settings.tls import next_context
 from router.status.links import link_states
+from watch.database import Transaction
+from watch.listening import Listener
+from watch.owed import Owed, OwedMessages
 
 ROUND_SECONDS: Final = 0.25
 READERS_SECONDS: Final = 2.0

@@ -11,20 +11,20 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from admin.watch import index as index_module
-from admin.watch.api import Events, IndexedEvent, Query, WatchClient
-from admin.watch.index import KEPT_SECONDS, NEW_FILE_SECONDS, Index
-from admin.watch.listening import Batch, Listener
-from admin.watch.metrics import WatchMetrics
-from admin.watch.notices import Notices
-from admin.watch.pages import WatchPages
-from admin.watch.run import Watch
-from admin.watch.store import Store
 from client.connect import Login
 from router.observe.events import MessageEvent
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
+from watch import index as index_module
+from watch.api import Events, IndexedEvent, Query, WatchClient
+from watch.index import KEPT_SECONDS, NEW_FILE_SECONDS, Index
+from watch.listening import Batch, Listener
+from watch.metrics import WatchMetrics
+from watch.notices import Notices
+from watch.pages import WatchPages
+from watch.run import Watch
+from watch.store import Store
 
 T0 = 1_800_000_000.0
 A, B = "fr.health.a", "fr.fire.b"

@@ -12,10 +12,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from admin.watch.recent import EVENTS_MAX
-from admin.watch.store import AGES_SECONDS, ENDED_SECONDS, LATE_SECONDS, WAITING_SECONDS, Pair, Store
 from router.observe.events import MessageEvent, message_event
 from router.settings.strict import SettingsError
+from watch.recent import EVENTS_MAX
+from watch.store import AGES_SECONDS, ENDED_SECONDS, LATE_SECONDS, WAITING_SECONDS, Pair, Store
 
 T0 = 1_800_000_000.0
 A, B, C = "fr.health.a", "fr.fire.b", "fr.fire.c"
@@ -187,7 +187,7 @@ def test_a_batch_that_fails_leaves_nothing_of_itself(store: Store) -> None:
 
 KILLED = """
 import os, signal, sys
-from tests.unit.admin.watch.test_store import *
+from tests.unit.watch.test_store import *
 store = Store(Path(sys.argv[1]))
 store.take([sent(number) for number in range(50)])
 os.kill(os.getpid(), signal.SIGKILL)

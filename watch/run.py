@@ -12,14 +12,6 @@ from contextlib import closing, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from admin.watch.database import Transaction
-from admin.watch.index import Index
-from admin.watch.listening import Batch, Listener
-from admin.watch.metrics import WatchMetrics
-from admin.watch.notices import Notices
-from admin.watch.pages import WatchPages, require_token
-from admin.watch.presence import Presence
-from admin.watch.store import Store
 from client.connect import watch_login
 from router.broker.connection import cancel_all
 from router.broker.monitor import monitor_of
@@ -28,9 +20,17 @@ from router.settings.config import Config
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
 from router.status.http import HttpServer
+from watch.database import Transaction
+from watch.index import Index
+from watch.listening import Batch, Listener
+from watch.metrics import WatchMetrics
+from watch.notices import Notices
+from watch.pages import WatchPages, require_token
+from watch.presence import Presence
+from watch.store import Store
 
 if TYPE_CHECKING:
-    from admin.watch.spans import Spans
+    from watch.spans import Spans
 
 TRIM_SECONDS: Final = 10.0
 
@@ -114,7 +114,7 @@ def _spans(settings: OtlpConfig) -> "Spans | None":
     if not settings.url:
         return None
     try:
-        from admin.watch.spans import Spans
+        from watch.spans import Spans
     except ImportError:
         fault = SettingsFault("otlp.url", "needs the OpenTelemetry SDK", "no value, or install requirements-otel.lock")
         raise SettingsError(fault) from None

@@ -8,13 +8,13 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.watch.recent import read_events
-from admin.watch.state import State, Status, is_answer
 from router.conversions.context import own_id
 from router.core.overdue import DEADLINE_MAX_SECONDS
 from router.names import REASON_REPORT_REFUSED
 from router.observe.events import Action, MessageEvent
 from router.observe.stream import ENDED, STALL_SECONDS
+from watch.recent import read_events
+from watch.state import State, Status, is_answer
 
 SILENT_SECONDS: Final = 20.0
 """A worker that stands still while the others go on for so long is dead or cut off: the watch waits no longer."""
