@@ -26,7 +26,8 @@ PARKED: Final = "hub.parked"  # fanout -> queue of the same name
 UNREADABLE: Final = "hub.unreadable"  # fanout -> queue of the same name, which nobody consumes
 OVERDUE: Final = "hub.overdue"  # fanout -> queue of the same name; the watch's requests for notices
 PROBE: Final = "hub.probe"  # fanout -> queue of the same name
-EVENTS: Final = "hub.events"  # fanout -> queue of the same name, in the hub's own vhost; `hubex watch` reads it
+EVENTS: Final = "hub.events"  # fanout -> stream of the same name, in the hub's own vhost; `hubex watch` reads it
+EVENTS_LOCK: Final = "hub.events.lock"  # exclusive queue of the one watch that sends the notices
 
 # ---- queues that are not named as their exchange -------------------------------------------------
 UNKNOWN_QUEUE: Final = "dispatch.unknown"

@@ -1,4 +1,4 @@
-"""The HTTP API of `hubex watch` (`/events`, `/totals`, `/pairs`, `/summary`), and its client.
+"""The HTTP API of `hubex watch` (`/events`, `/totals`, `/summary`), and its client.
 
 Other programs read these pages: add fields, never rename them. They send `Authorization: Bearer <watch.token>`.
 """
@@ -13,6 +13,7 @@ from urllib.request import Request
 import msgspec
 from msgspec import Meta, Struct
 
+from router.core.overdue import Reason
 from router.observe.events import MessageEvent
 from router.settings.http_client import opener
 from router.settings.sections import ConfigError, WatchConfig, host_and_port
@@ -87,19 +88,6 @@ class Totals(Struct, frozen=True):
     latency: dict[str, float]
 
 
-class WaitingPair(Struct, frozen=True):
-    """A row of `/pairs`, as far as `hubex trace` shows it."""
-
-    sender: str
-    recipient: str
-    late: int
-    oldest_seconds: float
-
-
-class _Pairs(Struct, frozen=True):
-    pairs: list[WaitingPair]
-
-
 class ClientDay(Struct, frozen=True):
     """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in which the watch knew.
 
@@ -130,30 +118,38 @@ class Minute(Struct, frozen=True, array_like=True):
     refused: int
 
 
-class Inbox(Struct, frozen=True, omit_defaults=True):
-    """A client's inbox for messages. Times are epoch seconds; `absent_since` and `unread_since` are when the watch
-    first saw it so. `cases` counts the cases, and `overdue` the messages, that the client has not acknowledged."""
+class Verdict(Struct, frozen=True):
+    """Whether a client is served on `vhosts`, or why not, and what waits for it there (docs/delivery.md#the-verdict).
 
-    vhost: str
+    `messages` lie in its inboxes for messages (None: not known). It has not acknowledged `cases` cases, and `overdue`
+    messages are late. The reason has held at least `since` then, in epoch seconds; None while it is served."""
+
     client: str
-    absent_since: float | None = None
-    unread_since: float | None = None
+    reason: Reason
+    vhosts: tuple[str, ...]
+    since: float | None = None
+    messages: int | None = 0
     cases: int = 0
     overdue: int = 0
-    overdue_delivered_at: float | None = None
-    """Of the oldest overdue message."""
-    held: int = 0
-    """If a notice said that the client does not read: while that lasts, the inbox has at least so many messages."""
+    phone: str = ""
+    is_test: bool = False
+
+    @property
+    def waiting(self) -> int:
+        """How many messages wait because the client is not served."""
+        return 0 if self.reason is Reason.SERVED else max(self.messages or 0, self.overdue)
 
 
 class Summary(Struct, frozen=True):
-    """The answer of `/summary`: the last day, and what waits now. Unless the watch `hears`, it is out of date."""
+    """The answer of `/summary`: the last day, and what waits now. Unless the watch `hears`, it has no verdicts.
+
+    Each client has one verdict, or one for each reason if messages wait for several. The most urgent comes first."""
 
     hears: bool
     last_forwarded_at: float | None
     minutes: list[Minute]
     clients: list[ClientDay]
-    inboxes: list[Inbox]
+    verdicts: list[Verdict]
 
 
 class WatchClient:
@@ -180,9 +176,6 @@ class WatchClient:
 
     def totals(self) -> Totals:
         return self._get("totals", Totals)
-
-    def pairs(self) -> list[WaitingPair]:
-        return self._get("pairs", _Pairs).pairs
 
     def summary(self) -> Summary:
         return self._get("summary", Summary)

@@ -1,13 +1,12 @@
 """The overdue notice: when a sender is told that its message is not acknowledged, and why (docs/delivery.md#overdue).
 
-`hubex watch` judges each message with `judge`, and asks a worker for the notice. The worker reports it like all else.
+`hubex watch` judges each client, and asks a worker for the notice. The worker reports it like all else.
 """
 
 from collections.abc import Iterable
 from datetime import UTC, datetime
 from enum import StrEnum
 from fnmatch import fnmatchcase
-from math import inf
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
@@ -15,13 +14,7 @@ from msgspec import Meta, Struct
 from router.cause import Cause
 from router.core.message_ids import DIGEST
 
-UNREAD_SECONDS: Final = 10.0
-"""The time for a message whose inbox nobody reads, or whose link is down."""
 DEADLINE_MAX_SECONDS: Final = 3600
-PARTNER_SECONDS: Final = 5.0
-"""A partner hub that has taken a message knows better why it is late. Its own notice gets so long to come first."""
-EXPIRY_SECONDS: Final = 0.5
-"""A message that expires at the head of its inbox is reported for good within this time, and needs no notice."""
 ANSWERS: Final = ("RC-REF", "RS-ERROR")
 
 
@@ -48,55 +41,18 @@ def has_deadlines(own: tuple[Deadline, ...]) -> bool:
 
 
 class Reason(StrEnum):
+    """The verdict on a client (docs/delivery.md#the-verdict), and why the watch asks for a report."""
+
+    SERVED = "served"
+    BLOCKED = "blocked"
     NOT_CONNECTED = "not_connected"
-    NOT_READING = "not_reading"
-    TAKEN = "taken"
     LINK_DOWN = "link_down"
+    NOT_READING = "not_reading"
+    NOT_ACKNOWLEDGING = "not_acknowledging"
     UNKNOWN = "unknown"
-    """The broker's figures do not tell where the message is."""
-
-
-class Situation(Struct, frozen=True):
-    """What is known of an unacknowledged message. Times are seconds since 1970.
-
-    `in_inbox` is None when it is not known. `unread_since` is None while its inbox has a consumer and its link is up.
-    `is_linked`: a partner hub reads the inbox.
-    """
-
-    delivered_at: float
-    deadline_at: float
-    in_inbox: bool | None = None
-    unread_since: float | None = None
-    is_linked: bool = False
-    is_connected: bool = True
-    acknowledges: bool = True
-    expires_at: float = inf
-
-    @property
-    def due_at(self) -> float:
-        """The earliest time for a notice. A client that reconnects within `UNREAD_SECONDS` causes none."""
-        at = self.deadline_at
-        if self.in_inbox is False:
-            at += PARTNER_SECONDS * self.is_linked
-        elif self.unread_since is not None:
-            at = min(at, max(self.delivered_at, self.unread_since) + UNREAD_SECONDS)
-        return min(at, self.expires_at + EXPIRY_SECONDS)
-
-
-def judge(case: Situation, now: float) -> Reason | None:
-    """Return why the sender must be told now; None if it need not."""
-    if now < case.due_at:
-        return None
-    is_unread = case.unread_since is not None
-    if case.in_inbox or (is_unread and case.in_inbox is None):
-        if case.is_linked:
-            return Reason.LINK_DOWN
-        return Reason.NOT_CONNECTED if is_unread and not case.is_connected else Reason.NOT_READING
-    if not case.acknowledges:
-        return None
-    if is_unread and case.is_linked:  # the acknowledgement cannot come back
-        return Reason.LINK_DOWN
-    return Reason.UNKNOWN if case.in_inbox is None else Reason.TAKEN
+    """The broker does not say."""
+    LOST = "lost"
+    """No verdict: the broker has lost its data since it stored the message."""
 
 
 class Overdue(Struct, frozen=True):
@@ -112,6 +68,8 @@ class Overdue(Struct, frozen=True):
     use_case: str = ""
     case_id: str = ""
     delivered_at: int = 0
+    has_left: bool = False
+    """Its inbox was empty after it had arrived there. That proves no reception: somebody may have purged it."""
 
 
 _WHY: Final = {
@@ -123,7 +81,7 @@ _WHY: Final = {
         "{recipient} est connecté mais ne lit pas ses messages.",
         "{recipient} is connected and does not read its messages.",
     ),
-    Reason.TAKEN: (
+    Reason.NOT_ACKNOWLEDGING: (
         "Le message a été pris pour {recipient}. Le hub n'a pas trace d'un acquittement.",
         "The message was taken for {recipient}. The hub has no record of an acknowledgement.",
     ),

@@ -94,6 +94,10 @@ class Action:
     EXPIRED: Final = "expired"
     UNREPORTED: Final = "unreported"
     """No outcome of a delivery: an overdue notice was recorded instead of sent. Its message keeps its state."""
+    NOTICED: Final = "noticed"
+    """The same for a notice that was sent. `reason` is the verdict on the recipient."""
+    LOST: Final = "lost"
+    """The broker has lost its data, and the sender was told to send the message again (or that was recorded)."""
 
 
 ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
@@ -105,6 +109,8 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
     Action.DISCARDED: ("info", "input settled without an output", ""),
     Action.EXPIRED: ("warning", "parked message expired", "failure"),
     Action.UNREPORTED: ("warning", "message overdue, its sender not told", "failure"),
+    Action.NOTICED: ("info", "message overdue, its sender told", ""),
+    Action.LOST: ("error", "message unacknowledged when the broker lost its data, its sender told", "failure"),
 }
 """The level, text and ECS outcome of each action."""
 LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
