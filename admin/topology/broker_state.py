@@ -7,7 +7,7 @@ import msgspec
 from msgspec import Struct, field
 
 from router.broker.management import Management, NotFound
-from router.broker.objects import Binding, Policy, Rights, Shovel, TopicRights, UserLimits, policies_in
+from router.broker.objects import Binding, Policy, Queue, Rights, Shovel, TopicRights, UserLimits, policies_in
 
 
 class ActualQueue(Struct, frozen=True):
@@ -20,6 +20,10 @@ class ActualQueue(Struct, frozen=True):
     messages: int | None = None
     message_bytes: int | None = None
     consumers: int = 0
+
+    def is_as(self, wanted: Queue) -> bool:
+        """Return whether all that cannot be changed in place is as wanted."""
+        return self.durable and not self.auto_delete and self.arguments == wanted.arguments
 
 
 class ActualExchange(Struct, frozen=True):

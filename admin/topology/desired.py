@@ -11,7 +11,7 @@ from router import names
 from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights
 from router.broker.queues import (
     DIRECTORY_STREAM,
-    events_policy,
+    EVENTS_STREAM,
     hub_exchanges,
     hub_policies,
     hub_queues,
@@ -56,11 +56,16 @@ def desired_vhosts(config: Config, version: Version) -> list[DesiredVhost]:
 
 
 def _own_vhost(config: Config) -> DesiredVhost:
-    """Return the vhost of the directory and of the watch's queue. No client has rights in it."""
+    """Return the vhost of the directory and of the events. No client has rights in it."""
     rights = (
         Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
         Rights(config.broker.user, NOTHING, EVENTS_ONLY, DIRECTORY_READ),
-        Rights(config.watch.user, NOTHING, NOTHING, names.exactly(names.EVENTS, names.DIRECTORY)),
+        Rights(
+            config.watch.user,
+            names.exactly(names.EVENTS_LOCK),
+            EVENTS_ONLY,
+            names.exactly(names.EVENTS, names.DIRECTORY),
+        ),
         *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
     )
     return DesiredVhost(
@@ -68,10 +73,9 @@ def _own_vhost(config: Config) -> DesiredVhost:
         clients={},
         logins={},
         exchanges=(Exchange(names.EVENTS, "fanout"),),
-        # Two watches would get half of the events each.
-        queues=(DIRECTORY_STREAM, Queue(names.EVENTS, single_active=True)),
+        queues=(DIRECTORY_STREAM, EVENTS_STREAM),
         bindings=(Binding(names.EVENTS, names.EVENTS, ""),),
-        policies=(events_policy(),),
+        policies=(),
         rights=rights,
         topic_rights=(),
         shovels=(),

@@ -31,7 +31,7 @@ from admin.topology.rights import is_client_permission, login_rights, login_topi
 from router import names
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Binding, Rights, UserLimits
-from router.broker.queues import INBOX_PATTERN, POLICY_PREFIX
+from router.broker.queues import EVENTS_STREAM, INBOX_PATTERN, POLICY_PREFIX
 from router.core.assignment import shard_number
 from router.core.version import Version, content_of
 from router.settings.config import Config
@@ -82,6 +82,9 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     overruling: list[SettingsFault] = []
     for vhost in desired:
         now = actual.vhosts[vhost.name]
+        if _has_old_events(vhost, now):
+            making.append(operations.DeleteOldEvents(vhost.name, names.EVENTS))
+            now = _without_queue(now, names.EVENTS)
         faults += vhost_faults(vhost, now, is_first=before is None)
         if resharding:
             now = replace(now, bindings=frozenset(each for each in now.bindings if not is_dispatching(each)))
@@ -109,6 +112,18 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
         overruled=tuple(overruling),
         left_alone=tuple(left_alone),
     )
+
+
+def _has_old_events(desired: DesiredVhost, actual: ActualVhost) -> bool:
+    """Return whether `hub.events` is of an earlier release. No other queue is replaced: this one holds no messages."""
+    there = (queue for queue in actual.queues if queue.name == names.EVENTS)
+    return EVENTS_STREAM in desired.queues and any(not queue.is_as(EVENTS_STREAM) for queue in there)
+
+
+def _without_queue(actual: ActualVhost, name: str) -> ActualVhost:
+    """Return a vhost as it is after a queue was deleted, which takes its bindings with it."""
+    queues = tuple(queue for queue in actual.queues if queue.name != name)
+    return replace(actual, queues=queues, bindings=frozenset(each for each in actual.bindings if each.queue != name))
 
 
 def _logins_that_gain(version: Version, before: Version | None) -> set[str]:
@@ -313,7 +328,7 @@ def _users_to_delete(config: Config, actual: Actual, version: Version, before: V
 
 
 def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
-    known = {queue.name for queue in desired.queues}
+    known = {names.DIRECTORY_LOCK, names.EVENTS_LOCK, *(queue.name for queue in desired.queues)}
     unwanted = _unwanted_queues(desired, actual)
     for queue in unwanted:
         if _in_use(queue):

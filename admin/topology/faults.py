@@ -8,7 +8,13 @@ from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.desired import MONITORING, DesiredVhost
 from admin.topology.rights import is_client_permission, named_in
 from router import names
-from router.broker.queues import CASES_MAX_BYTES, DIRECTORY_MAX_BYTES, OVERDUE_MAX_BYTES, PROBE_MAX_BYTES
+from router.broker.queues import (
+    CASES_MAX_BYTES,
+    DIRECTORY_MAX_BYTES,
+    EVENTS_MAX_BYTES,
+    OVERDUE_MAX_BYTES,
+    PROBE_MAX_BYTES,
+)
 from router.core.assignment import shard_number
 from router.core.clients import Client
 from router.core.version import Content
@@ -89,7 +95,7 @@ def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Se
     queues = {queue.name: queue for queue in actual.queues}
     for queue in desired.queues:
         there = queues.get(queue.name)
-        if there and not (there.durable and not there.auto_delete and there.arguments == queue.arguments):
+        if there and not there.is_as(queue):
             shown = {"durable": there.durable, "auto_delete": there.auto_delete, **there.arguments}
             allowed = f"durable with {_shown(queue.arguments)}; delete it, once it is empty, and apply again"
             yield SettingsFault(f"[{desired.name}] queue {queue.name}", f"exists with {_shown(shown)}", allowed)
@@ -131,7 +137,7 @@ def own_max_bytes(config: Config, content: Content) -> int:
         + PROBE_MAX_BYTES
         + CASES_MAX_BYTES
     )
-    return one_vhost * len(content.vhosts) + DIRECTORY_MAX_BYTES
+    return one_vhost * len(content.vhosts) + DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES
 
 
 def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[SettingsFault]:

@@ -111,6 +111,15 @@ class DeleteQueue(_Delete, frozen=True):
     kind, paths = "queue", ("queues",)
 
 
+class DeleteOldEvents(_Delete, frozen=True):
+    """Deletes a `hub.events` that is not this release's stream, whatever it holds and whoever reads it."""
+
+    kind, paths = "queue", ("queues",)
+
+    def __str__(self) -> str:
+        return f"{super().__str__()}, with its events (no messages): a stream replaces it"
+
+
 class Bind(Operation, frozen=True):
     plural = "bindings"
     vhost: str

@@ -29,8 +29,9 @@ OVERDUE_MAX_BYTES: Final = 16 * MIB
 DIRECTORY_MAX_BYTES: Final = 16 * MIB
 """Some hundred versions of a directory with a thousand clients."""
 DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
-EVENTS_MAX_BYTES: Final = 128 * MIB
-"""The events of some 80 000 messages: nine minutes at 150 messages/s."""
+EVENTS_MAX_BYTES: Final = 256 * MIB
+"""All that a watch without its file can learn. The oldest events go first, so a hub without a watch is not held up."""
+EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, stream_max_age="1D")
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
 
@@ -97,13 +98,6 @@ def hub_policies(config: Config) -> Iterable[Policy]:
         **a_day,
     )
     yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
-
-
-def events_policy() -> Policy:
-    """Return the policy of the watch's queue. It drops the oldest events, so a hub without a watch is not held up."""
-    limits: dict[str, str | int] = {"overflow": "drop-head", "message-ttl": names.KEPT_MAX_MS}
-    limits["max-length"] = 500_000  # heartbeats have no body, so the byte limit does not bound them
-    return _queue_policy("events", names.exactly(names.EVENTS), EVENTS_MAX_BYTES, **limits)
 
 
 def partner_policies(config: Config, clients: Iterable[Client]) -> Iterable[Policy]:

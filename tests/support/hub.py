@@ -65,7 +65,7 @@ SMALL_LIMITS = {
     "rung_max_bytes": 32 * MIB,
     "parked_max_bytes": 64 * MIB,
     "inbox_max_bytes": 64 * MIB,
-    "disk_budget_bytes": 2304 * MIB,
+    "disk_budget_bytes": 2560 * MIB,
 }
 
 A = "fr.health.hub.samu050"

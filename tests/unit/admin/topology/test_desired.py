@@ -200,9 +200,13 @@ def test_the_hubs_own_vhost_has_the_directory_and_the_events_and_least_rights() 
     events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY)
     assert (admin.user, router.user, watch.user) == ("hubex-admin", "hubex-router", "hubex-watch")
     assert (router.configure, router.write, router.read) == ("^$", events, directory)
-    assert (watch.configure, watch.write, watch.read) == ("^$", "^$", r"^(hub\.events|hub\.directory)$")
+    assert (watch.configure, watch.write, watch.read) == (
+        r"^hub\.events\.lock$",
+        events,
+        r"^(hub\.events|hub\.directory)$",
+    )
     (elsewhere,) = (rights for rights in other.rights if rights.user == watch.user)
     assert (elsewhere.configure, elsewhere.write, elsewhere.read) == ("^$", r"^hub\.overdue$", "^$")
-    (policy,) = own.policies
-    assert policy.pattern == events and policy.definition["overflow"] == "drop-head"
-    assert policy.definition["max-length-bytes"]
+    stream = own.queues[1].arguments
+    assert (stream["x-queue-type"], stream["x-max-length-bytes"], stream["x-max-age"]) == ("stream", 256 << 20, "1D")
+    assert own.policies == ()

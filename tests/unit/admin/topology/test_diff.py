@@ -79,10 +79,10 @@ def test_an_empty_broker_gets_everything_in_a_safe_order(config: Config) -> None
     actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
     assert not result.faults and not result.lock_out and not result.take_away
-    own = [type(each).__name__ for each in result.make[:10]]
-    assert own[:7] == ["CreateVhost", "SetRights", "PutPolicy", "CreateExchange", "CreateQueue", "CreateQueue", "Bind"]
-    assert own[7:] == ["CreateUser", "CreateUser", "SetRights"] and names.DIRECTORY in str(result.make[4])
-    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[10:]))
+    own = [type(each).__name__ for each in result.make[:9]]
+    assert own[:6] == ["CreateVhost", "SetRights", "CreateExchange", "CreateQueue", "CreateQueue", "Bind"]
+    assert own[6:] == ["CreateUser", "CreateUser", "SetRights"] and names.DIRECTORY in str(result.make[3])
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[9:]))
     assert order[:2] == ["CreateVhost", "SetRights"]  # without rights of its own the administrator declares nothing
     assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind"]
     # Before the version is written nobody publishes whom it does not name.
@@ -100,6 +100,37 @@ def test_a_new_client_is_just_the_difference(config: Config) -> None:
     assert [type(each) for each in result.make] == [CreateQueue] * 3 + [Bind] * 3
     assert [type(each) for each in result.let_in] == [Bind] * 3 + [CreateUser, SetTopicRights, SetRights]
     assert all(C.id in text for text in texts(result.operations)) and not result.take_away
+
+
+def with_own(config: Config, *queues: ActualQueue, **parts: Any) -> Actual:
+    """Return an applied broker whose own vhost has these queues, beside or in place of its own."""
+    actual = applied(config, version(A))
+    own = actual.vhosts[config.hub.vhost]
+    there = tuple({queue.name: queue for queue in (*own.queues, *queues)}.values())
+    return replace(actual, vhosts={**actual.vhosts, own.name: replace(own, queues=there, **parts)})
+
+
+def test_a_quorum_queue_of_events_is_replaced_by_the_stream_although_it_is_in_use(config: Config) -> None:
+    old = ActualQueue(names.EVENTS, arguments=Queue(names.EVENTS, True).arguments, messages=7, consumers=1)
+    policy = Policy("hub-events", names.exactly(names.EVENTS), "queues", 100, {"overflow": "drop-head"})
+    result = repaired(config, with_own(config, old, policies=(policy,)), A)
+    assert not result.faults
+    assert [text.replace(f" [{config.hub.vhost}]", "") for text in texts(result.operations)] == [
+        "- queue hub.events, with its events (no messages): a stream replaces it",
+        "+ queue hub.events (stream)",
+        "+ binding hub.events -> hub.events",
+        "- policy hub-events",
+    ]
+
+
+def test_a_directory_of_another_kind_is_refused_and_not_replaced(config: Config) -> None:
+    result = repaired(config, with_own(config, ActualQueue(names.DIRECTORY)), A)
+    assert result.operations == () and names.DIRECTORY in refusals(result)[0]
+
+
+def test_a_plan_says_nothing_of_the_locks_of_the_watch_and_of_commands(config: Config) -> None:
+    locks = (ActualQueue(name, durable=False) for name in (names.EVENTS_LOCK, names.DIRECTORY_LOCK))
+    assert repaired(config, with_own(config, *locks), A) == Plan()
 
 
 def test_a_user_of_two_vhosts_is_made_once() -> None:

@@ -15,8 +15,8 @@ LIMITS = {
     "inbox_max_bytes": 300 * MIB,
 }
 ONE_VHOST = (4 * 100 + 3 * 10 + 4 * 5 + 20 + 4 + 16 + 1 + 16) * MIB
-DIRECTORY = 16 * MIB
-WHOLE = ONE_VHOST + DIRECTORY
+OWN_VHOST = (16 + 256) * MIB
+WHOLE = ONE_VHOST + OWN_VHOST
 
 
 def refusals(config: Config, free: int | None, *queues: ActualQueue) -> list[str]:
@@ -26,7 +26,7 @@ def refusals(config: Config, free: int | None, *queues: ActualQueue) -> list[str
 
 def test_all_of_the_hubs_own_queues_of_all_vhosts_count() -> None:
     assert own_max_bytes(config_in(**LIMITS), content(shards=4)) == WHOLE
-    assert own_max_bytes(config_in(**LIMITS), content(shards=4, vhosts="vw")) == 2 * ONE_VHOST + DIRECTORY
+    assert own_max_bytes(config_in(**LIMITS), content(shards=4, vhosts="vw")) == 2 * ONE_VHOST + OWN_VHOST
 
 
 def test_they_fit_in_half_of_the_free_disk_or_are_refused() -> None:
@@ -44,9 +44,9 @@ def test_what_already_lies_in_them_counts_as_free() -> None:
 
 
 def test_one_full_inbox_fits_too_though_all_together_need_not() -> None:
-    config = config_in(**{**LIMITS, "inbox_max_bytes": 530 * MIB})
-    assert refusals(config, 1060 * MIB) == []
-    assert refusals(config, 1059 * MIB) == ["topology.inbox_max_bytes"]
+    config = config_in(**{**LIMITS, "inbox_max_bytes": 800 * MIB})
+    assert refusals(config, 1600 * MIB) == []
+    assert refusals(config, 1599 * MIB) == ["topology.inbox_max_bytes"]
 
 
 def test_a_budget_of_ones_own_wins_over_the_disk() -> None:
