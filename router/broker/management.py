@@ -11,6 +11,7 @@ import socket
 import ssl
 import urllib.error
 import urllib.request
+from email.utils import parsedate_to_datetime
 from typing import Any, Final
 from urllib.parse import quote, urlencode
 
@@ -67,6 +68,14 @@ class Management:
         """Send a GET and return the decoded answer. Each part of `path` is URL-encoded. Raises ManagementError."""
         return self._request("GET", path, None, f"?{urlencode(query)}" if query else "")
 
+    def clock(self) -> float:
+        """Return the time of the node that answers, in whole seconds since 1970. Raises ManagementError."""
+        _, date = self._exchange("GET", ("whoami",), None)
+        try:
+            return parsedate_to_datetime(date).timestamp()
+        except ValueError:
+            raise Unreachable(f"the management API at {self.url} does not say its time (no Date header)") from None
+
     def put(self, *path: str, body: object) -> None:
         self._request("PUT", path, body)
 
@@ -82,6 +91,10 @@ class Management:
             self.delete(*path)
 
     def _request(self, method: str, path: tuple[str, ...], body: object, query: str = "") -> Any:
+        return self._exchange(method, path, body, query)[0]
+
+    def _exchange(self, method: str, path: tuple[str, ...], body: object, query: str = "") -> tuple[Any, str]:
+        """Return the decoded answer, and its Date header."""
         what = f"{method} {'/'.join(path)}"
         request = urllib.request.Request(
             f"{self.url}/api/{'/'.join(quote(part, safe='') for part in path)}{query}",
@@ -92,7 +105,7 @@ class Management:
         request.add_header("Content-Type", "application/json")
         try:
             with self._opener().open(request, timeout=self._timeout_seconds) as answer:
-                content = answer.read()
+                content, date = answer.read(), answer.headers.get("Date", "")
         except urllib.error.HTTPError as error:
             with error:
                 raise self._blamed(what, error.code, _reason(error)) from None
@@ -101,7 +114,7 @@ class Management:
         except (OSError, http.client.HTTPException) as error:
             raise Unreachable(f"the management API at {self.url} broke off {what}: {_plain(error)}") from None
         try:
-            return json.loads(content) if content else None
+            return (json.loads(content) if content else None), date
         except ValueError:
             raise Unreachable(f"{self.url} does not answer as a management API ({what} gave no JSON)") from None
 

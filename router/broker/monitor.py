@@ -4,6 +4,7 @@ Each request names the columns that it uses: with 300 clients the whole list of 
 and raises ManagementError.
 """
 
+import time
 from typing import Any, Final, TypeVar
 
 import msgspec
@@ -14,9 +15,13 @@ from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
 """The application in whose description a node's guard publishes its facts (deploy/rabbitmq/hubex_guard.escript)."""
-HUB_QUEUES: Final = r"^(dispatch\.|hub\.(?!events\.))"
+HUB_QUEUES: Final = r"^(dispatch\.|hub\.)"
+MESSAGE_INBOXES: Final = r"\.message$"
 PAGE_SIZE: Final = 500
-"""The API's largest page. A vhost has 100 dispatch queues at most, and a dozen others of the hub."""
+"""The API's largest page."""
+LIST_ATTEMPTS: Final = 3
+CLOCK_TOLERANCE_SECONDS: Final = 5
+"""Clocks that differ by less agree."""
 
 Row = TypeVar("Row", bound=Struct)
 
@@ -106,12 +111,20 @@ class Counters(Struct, frozen=True):
 
 
 class QueueFlow(Struct, frozen=True):
-    """One of the hub's own queues. The figures are some seconds old, and 0 while its leader reports none."""
+    """A queue and its traffic. The figures are some seconds old, and 0 while its leader reports none."""
 
     name: str
     messages_ready: int = 0
     messages_unacknowledged: int = 0
     message_stats: Counters = Counters()
+    messages: int | None = None
+    """Ready and unacknowledged together. None: they were not counted."""
+
+
+class _Page(Struct, frozen=True):
+    items: tuple[dict[str, Any], ...] = ()
+    page_count: int = 1
+    filtered_count: int = 0
 
 
 class QueueDepth(Struct, frozen=True):
@@ -173,22 +186,15 @@ class Monitor:
 
     def hub_queues(self, vhost: str) -> list[QueueFlow]:
         """Return the hub's own queues. The broker gathers no figures of the others."""
-        columns = "name,messages_ready,messages_unacknowledged,message_stats.ack"
-        only = {"page": "1", "page_size": str(PAGE_SIZE), "name": HUB_QUEUES, "use_regex": "true"}
-        page = self._api.get("queues", vhost, columns=columns, **only)
-        return _rows(QueueFlow, page.get("items") if isinstance(page, dict) else None)
+        return self._flows(vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack")
+
+    def inboxes(self, vhost: str) -> list[QueueFlow]:
+        """Return every `message` inbox, with `messages` and `message_stats` only."""
+        return self._flows(vhost, MESSAGE_INBOXES, "name,messages,message_stats.ack")
 
     def all_queues(self, vhost: str) -> list[QueueDepth]:
         """Return every queue with its depth. This is the expensive question: ask it rarely."""
         return self._list(QueueDepth, "queues", vhost)
-
-    def depth(self, vhost: str, queue: str) -> int | None:
-        """Return the ready and unacknowledged messages of a queue, as counted up to 5 s ago; None if it was not."""
-        try:
-            messages = self._api.get("queues", vhost, queue, columns="messages").get("messages")
-        except NotFound:
-            return None
-        return messages if isinstance(messages, int) else None
 
     def queue_names(self, vhost: str) -> list[str]:
         return [queue.name for queue in self._list(Named, "queues", vhost, disable_stats="true")]
@@ -216,6 +222,24 @@ class Monitor:
             return self._list(ShovelState, "shovels", vhost)
         except NotFound:  # the broker lacks the plugins
             return []
+
+    def clock_ahead_seconds(self) -> int:
+        """Return how far this machine's clock is ahead of that of the node that answers; 0 if they agree."""
+        started = time.monotonic()
+        theirs = self._api.clock()
+        ahead = time.time() - theirs
+        return round(ahead) if abs(ahead) > CLOCK_TOLERANCE_SECONDS + time.monotonic() - started else 0
+
+    def _flows(self, vhost: str, pattern: str, columns: str) -> list[QueueFlow]:
+        """Return the queues whose names match. One that is deleted between two pages would hide another: begin anew."""
+        query = {"columns": columns, "page_size": str(PAGE_SIZE), "name": pattern, "use_regex": "true"}
+        for _ in range(LIST_ATTEMPTS):
+            pages: list[_Page] = []
+            while not pages or len(pages) < pages[-1].page_count:
+                pages += _rows(_Page, [self._api.get("queues", vhost, page=str(len(pages) + 1), **query)])
+            if len({page.filtered_count for page in pages}) == 1:
+                return _rows(QueueFlow, [item for page in pages for item in page.items])
+        raise Unreachable(f"the queues of {vhost} changed each time that they were listed")
 
     def _list(self, row: type[Row], *path: str, **query: str) -> list[Row]:
         return _rows(row, self._api.get(*path, columns=",".join(row.__struct_fields__), **query))
