@@ -132,7 +132,7 @@ REASON_NOTICE_FAILED: Final = "notice_failed"
 # ---- reasons for discarding that the log and the metrics distinguish ------------------------------
 REASON_PARKED_EXPIRED: Final = "parked_expired"
 REASON_OVERDUE: Final = "overdue"
-"""The watch's request for an overdue notice."""
+"""The request of hubex 1.0 for an overdue notice."""
 REASON_DEAD_REPORT: Final = "dead_report"
 """An error report that is a dead letter."""
 REASON_READS_NO_REPORTS: Final = "reads_no_reports"

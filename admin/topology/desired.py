@@ -138,7 +138,7 @@ def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
     ):
         yield Binding(name, name, "")
     # Retry queues dead-letter each message back to the queue that it came from.
-    for name in (*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES):
+    for name in (*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):
         yield Binding(names.SHARD_EXCHANGE, name, name)
 
 

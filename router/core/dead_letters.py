@@ -16,7 +16,7 @@ from router.core.envelope import is_error_report, read_envelope, reference_id, s
 from router.core.error_codes import Code, cause
 from router.core.formats import written_in
 from router.core.message_ids import redact
-from router.core.overdue import Overdue, overdue_cause
+from router.core.overdue import Overdue, Reason, overdue_cause
 from router.core.parking import death_cause, owner_of, park, reported_to
 from router.core.poison import is_poison
 
@@ -75,20 +75,22 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Make the notice that the watch asks for (docs/delivery.md#overdue)."""
+    """Make the notice or final report that the watch asks for (docs/delivery.md#overdue).
+
+    The request has its ids from an event, so they are redacted already. They go unchanged into the next event, by which
+    every watch knows that the sender was told."""
     asked = delivery.properties.text(names.HEADER_NOTICE_1_0) if delivery.properties is not None else ""
     if asked not in ("", names.REASON_OVERDUE):
         return _from_1_0(delivery, rules, asked)
     overdue, clients = msgspec.json.decode(delivery.body, type=Overdue), rules.directory.routes.clients
     client, client_id = reported_to(delivery, rules)
-    reference = overdue.distributionID
-    facts = Facts(redact(reference), redact(overdue.senderID), redact(overdue.recipient))
-    if client is None:
-        return Discard(names.REASON_OVERDUE, client_id, facts)
-    phone = clients[overdue.recipient].phone if overdue.recipient in clients else ""
-    text, identity = overdue_cause(overdue, phone), f"{reference} {overdue.recipient}"
-    notice = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", False, identity)
-    return Discard(names.REASON_OVERDUE, client_id, facts, notice)
+    reference, recipient, is_lost = overdue.distributionID, overdue.recipient, overdue.reason is Reason.LOST
+    facts = Facts(reference, overdue.senderID, recipient, use_case=overdue.use_case, case_id=overdue.case_id)
+    text = overdue_cause(overdue, clients[recipient].phone if recipient in clients else "")
+    # A message that was sent again may be lost again, and that report is no duplicate.
+    identity = f"{reference} {recipient}" + f" lost {overdue.delivered_at}" * is_lost
+    report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", is_lost, identity)
+    return Discard(overdue.reason.value, client_id, facts, report)
 
 
 def _from_1_0(delivery: Delivery, rules: Rules, parked_for: str) -> Decision:
@@ -97,4 +99,4 @@ def _from_1_0(delivery: Delivery, rules: Rules, parked_for: str) -> Decision:
     facts, is_dead = Facts(redact(reference)), delivery.death()[1].endswith(names.KINDS)
     text = death_cause(delivery) if is_dead else cause("parked", reason=parked_for)
     notice = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, is_final=is_dead)
-    return Discard(names.REASON_OVERDUE, client_id, facts, None if client is None else notice)
+    return Discard(names.REASON_OVERDUE, client_id, facts, notice)

@@ -17,7 +17,7 @@ class OutputKind(StrEnum):
     FORWARD = "forward"
     """The message to its recipient's inbox."""
     REPORT = "report"
-    """An RS-ERROR that takes the place of its message, to the sender's info inbox."""
+    """An RS-ERROR that takes the place of its message, or of one that the broker lost, to the sender's info inbox."""
     NOTICE = "notice"
     """An RS-ERROR about a message that is stored: it is parked, overdue, or relayed without a vehicle or a status."""
     RELAY = "relay"

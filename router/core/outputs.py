@@ -13,11 +13,12 @@ from router.amqp.headers import entry
 from router.amqp.properties import CONVERSION_MAX_BYTES, encode_halves, own, pack_number, with_content_type
 from router.conversions.context import own_id
 from router.core.clients import Client
-from router.core.decisions import Forward, Park, Refuse, Relay, Rules
+from router.core.decisions import Discard, Forward, Park, Refuse, Relay, Rules
 from router.core.delivery import Delivery, Role
 from router.core.envelope import read_envelope, scan_sender
 from router.core.formats import CONTENT_TYPE, written_in
 from router.core.outcomes import Outcome, OutputKind
+from router.core.overdue import Reason
 from router.core.poison import is_poison
 from router.core.report import Report, report, report_id
 from validators import Pack
@@ -218,7 +219,8 @@ def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> in
 def build_report(delivery: Delivery, said: Refuse, client: Client, rules: Rules, now: float) -> Output:
     """Return the publish of an error report to the client that published the message. If that client is a partner hub,
     address the report to the sender behind it."""
-    is_stored = isinstance(delivery.decision, Park | Relay) or delivery.role is Role.OVERDUE
+    is_lost = isinstance(delivery.decision, Discard) and delivery.decision.reason == Reason.LOST
+    is_stored = isinstance(delivery.decision, Park | Relay) or (delivery.role is Role.OVERDUE and not is_lost)
     kind = OutputKind.NOTICE if is_stored else OutputKind.REPORT
     code, cause, reference = said.code, said.cause, said.reference
     directory = rules.home_directory(delivery.home)

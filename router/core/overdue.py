@@ -54,10 +54,15 @@ class Reason(StrEnum):
     LOST = "lost"
     """No verdict: the broker has lost its data since it stored the message."""
 
+    @classmethod
+    def _missing_(cls, value: object) -> "Reason | None":
+        """Read the request of a watch of an older version, whose "taken" was a guess."""
+        return cls.UNKNOWN if value == "taken" else None
+
 
 class Overdue(Struct, frozen=True):
     """The watch's request for a notice. Its first two fields are named as in an envelope, where reports look for them.
-    `since` is that of NOT_CONNECTED and LINK_DOWN. Times are seconds since 1970."""
+    `since` is that of NOT_CONNECTED, BLOCKED and LINK_DOWN. Times are seconds since 1970."""
 
     distributionID: str
     senderID: str
@@ -72,33 +77,45 @@ class Overdue(Struct, frozen=True):
     """Its inbox was empty after it had arrived there. That proves no reception: somebody may have purged it."""
 
 
+_NOT_CONNECTED: Final = (
+    "{recipient} n'est pas connecté, au moins depuis {since}.",
+    "{recipient} is not connected, at least since {since}.",
+)
 _WHY: Final = {
-    Reason.NOT_CONNECTED: (
-        "{recipient} n'est pas connecté, au moins depuis {since}.",
-        "{recipient} is not connected, at least since {since}.",
-    ),
+    Reason.NOT_CONNECTED: _NOT_CONNECTED,
+    Reason.BLOCKED: _NOT_CONNECTED,  # why an operator keeps a client out is no sender's business
     Reason.NOT_READING: (
         "{recipient} est connecté mais ne lit pas ses messages.",
         "{recipient} is connected and does not read its messages.",
     ),
     Reason.NOT_ACKNOWLEDGING: (
-        "Le message a été pris pour {recipient}. Le hub n'a pas trace d'un acquittement.",
-        "The message was taken for {recipient}. The hub has no record of an acknowledgement.",
+        "{recipient} est connecté. Le hub n'a pas trace d'un acquittement.",
+        "{recipient} is connected. The hub has no record of an acknowledgement.",
     ),
     Reason.LINK_DOWN: (
         "La liaison vers {recipient} est coupée ou bloquée, au moins depuis {since}.",
         "The link to {recipient} is down or blocked, at least since {since}.",
     ),
-    Reason.UNKNOWN: (
-        "Le hub n'a pas trace d'un acquittement de {recipient}.",
-        "The hub has no record of an acknowledgement by {recipient}.",
-    ),
 }
 """None says that the recipient has not acknowledged: a killed worker may have lost that event."""
+_NO_RECORD_BY: Final = (
+    "Le hub n'a pas trace d'un acquittement de {recipient}.",
+    "The hub has no record of an acknowledgement by {recipient}.",
+)
+_NO_RECORD: Final = ("Le hub n'a pas trace d'un acquittement.", "The hub has no record of an acknowledgement.")
+_LOST: Final = (
+    "Le broker du hub a perdu des données depuis qu'il a accepté ce message.",
+    "The hub's broker has lost data since it accepted this message.",
+)
+_SEND_AGAIN: Final = ("Renvoyez le message.", "Send it again.")
 _MAY_ARRIVE: Final = ("Le message peut encore arriver.", "The message may still arrive.")
 _EXPIRED: Final = (
     "Le message peut encore arriver, mais seulement s'il a déjà été pris : il a expiré.",
     "The message may still arrive, but only if it was taken already: it has expired.",
+)
+_LEFT: Final = (
+    "Le message n'est plus dans sa file, et seul un acquittement prouve la réception : téléphonez, ou renvoyez-le.",
+    "The message is no longer in the inbox, and only an acknowledgement proves reception: telephone, or send it again.",
 )
 _WHICH: Final = (
     "Il s'agit du message {use_case} passé par le hub à {delivered_at}. Son distributionID a des caractères"
@@ -111,12 +128,17 @@ _CALL: Final = ("Téléphone : {phone}.", "Telephone: {phone}.")
 
 
 def overdue_cause(overdue: Overdue, phone: str) -> Cause:
-    """Return the notice's `errorCause`. `phone` is the recipient's telephone number, or ""."""
-    sentences = [_WHY[overdue.reason], _EXPIRED if overdue.has_expired else _MAY_ARRIVE]
+    """Return the report's `errorCause`. `phone` is the recipient's telephone number, or ""."""
+    if overdue.reason is Reason.LOST:
+        sentences = [_LOST, _NO_RECORD_BY if overdue.recipient else _NO_RECORD, _SEND_AGAIN]
+    else:
+        outlook = _LEFT if overdue.has_left else _EXPIRED if overdue.has_expired else _MAY_ARRIVE
+        sentences = [_WHY.get(overdue.reason, _NO_RECORD_BY), outlook]
     if overdue.distributionID.startswith(DIGEST):
         sentences += [_WHICH, _CASE] if overdue.case_id else [_WHICH]
     french, english = map(" ".join, zip(*sentences, *[_CALL] * bool(phone), strict=True))
-    facts = {"recipient": overdue.recipient, "use_case": overdue.use_case, "case_id": overdue.case_id, "phone": phone}
+    use_case = overdue.use_case or "EDXL-DE"  # a parked message may never have been decoded
+    facts = {"recipient": overdue.recipient, "use_case": use_case, "case_id": overdue.case_id, "phone": phone}
     times = {"since": _utc(overdue.since), "delivered_at": _utc(overdue.delivered_at)}
     return Cause.of_sentences((french, english), facts | times)
 

@@ -121,6 +121,7 @@ UNTOLD_TEXTS: Final = {
     Action.PARKED: "message parked, its sender not told",
     Action.DISCARDED: "error report recorded, its recipient not told",
     Action.EXPIRED: "parked message expired, its sender not told",
+    Action.LOST: "message unacknowledged when the broker lost its data, its sender not told",
 }
 """The texts of the actions whose error report was recorded instead of sent."""
 
@@ -180,7 +181,8 @@ class MessageEvent(Event):
     status_code: int = 0
     """The code of the error report to its sender."""
     reason: str = ""
-    """The name of that code, the broker's reason for a dead letter, or why it was retried, parked or discarded."""
+    """The name of that code, the broker's reason for a dead letter, why it was retried, parked or discarded, or
+    the verdict in a notice."""
     cause: str = ""
     """The report's `errorCause`, shortened, and without anything that the sender wrote (`router.cause`)."""
     rule: str = ""

@@ -24,6 +24,7 @@ from router.core.delivery import Delivery, Role, Untold
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cut
 from router.core.message_ids import redact
 from router.core.outcomes import Outcome, OutputKind
+from router.core.overdue import Reason
 from router.core.parking import report_due
 from router.observe import events
 from router.observe.crash_output import traceback_of
@@ -142,8 +143,6 @@ class Recorder:
             inbox_vhost = ""
         else:
             converted, inbox_vhost = decision.conversion, decision.vhost
-            if decision.left_out is not None and delivery.unreported is None:
-                self._tallies.told(decision.client)
         if converted:
             self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
@@ -242,19 +241,18 @@ class Recorder:
         elif isinstance(decision, Retry):
             delay = names.RETRY_QUEUES[min(delivery.attempt, len(names.RETRY_QUEUES) - 1)].name
             self._counts.cell("hubex_messages_retried_total", self._vhost, delay).n += 1
+            if delivery.role is _OVERDUE:
+                return  # the watch's request is retried, not the message that it names
             event = self._event(Action.RETRIED, delivery, decision.reason, delay)
         elif decision.reason == names.REASON_PARKED_EXPIRED:
             self._expired.n += 1
             event = self._discarded(Action.EXPIRED, delivery, decision)
         elif delivery.role is not _OVERDUE:
             event = self._discarded(Action.DISCARDED, delivery, decision)
-        elif delivery.unreported is not None:
-            event = self._event(Action.UNREPORTED, delivery, decision.reason)
         else:
-            self._noticed(decision)
-            return
+            event = self._requested(delivery, decision)
         if delivery.role is not _OVERDUE:
-            self._tallies.ended(decision, is_told=delivery.unreported is None)
+            self._tallies.ended(decision)
         event.duration_ns = duration_ns
         self._write(event if delivery.unreported is None else self._as_record(event, delivery))
 
@@ -310,13 +308,16 @@ class Recorder:
         self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
         return self._event(action, delivery, decision.reason)
 
-    def _noticed(self, decision: Discard) -> None:
-        """Log an overdue notice that was sent. It is no step of its message, whose state stays."""
-        if decision.report is not None and decision.report.client is not None:
-            self._tallies.told(decision.report.client)
-            self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
-            facts = {"distribution_id": decision.facts.distribution_id, "client": cut(decision.client_id)}
-            self.notice("info", decision.reason, "a sender was told that its message has not arrived yet", **facts)
+    def _requested(self, delivery: Delivery, decision: Discard) -> MessageEvent:
+        """Count the report that the watch asked for, and return its event."""
+        report, is_sent = decision.report, delivery.unreported is None
+        action = Action.LOST if decision.reason == Reason.LOST else Action.NOTICED if is_sent else Action.UNREPORTED
+        event = self._event(action, delivery, decision.reason)
+        event.body_bytes = 0  # the body is the request's
+        if is_sent and report is not None and report.client is not None:
+            self._tallies.told(report.client)
+            event.status_code, event.cause = int(report.code), _logged(report)
+        return event
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
         """Count the outcome of a publish."""

@@ -203,7 +203,9 @@ class Pipeline:
         shared, said = self._shared, parking.report_due(delivery)
         if said is None:
             self._settle(delivery)
-        elif said.client is None and not (said.is_over_budget or delivery.has_met_parking):
+        elif said.client is None and not (
+            said.is_over_budget or delivery.has_met_parking or delivery.role is Role.OVERDUE
+        ):
             self._carry_out(delivery, parking.park_refused_report(said), shared.wall())
         elif said.client is None or not said.client.reports:
             self._record(delivery, Untold.NOBODY if said.client is None else Untold.READS_NO_REPORTS)

@@ -227,7 +227,7 @@ def test_of_what_expired_while_parked_nobody_is_told(given: Delivery) -> None:
     assert isinstance(decision, Discard) and decision.report is None
 
 
-OVERDUE_REQUEST = msgspec.json.encode(Overdue(REFERENCE, SAMU.id, SDIS.id, Reason.TAKEN))
+OVERDUE_REQUEST = msgspec.json.encode(Overdue(REFERENCE, SAMU.id, SDIS.id, Reason.NOT_ACKNOWLEDGING))
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,5 @@
 """When a sender is told that its message is overdue, and what it is told (docs/delivery.md#overdue)."""
 
-from typing import Any
-
 import msgspec
 import orjson
 import pytest
@@ -13,50 +11,13 @@ from router.core.decide import decide
 from router.core.decisions import Discard
 from router.core.delivery import Role
 from router.core.message_ids import redact
-from router.core.overdue import (
-    Deadline,
-    Overdue,
-    Reason,
-    Situation,
-    deadline_seconds,
-    has_deadlines,
-    judge,
-    overdue_cause,
-)
+from router.core.overdue import Deadline, Overdue, Reason, deadline_seconds, has_deadlines, overdue_cause
 from tests.support.party import error_of
 from tests.unit.router.conversions.making import pack
 from tests.unit.router.core.making import NOW, decoded, delivery, report_for, rules
 
 SENDER, RECIPIENT = "fr.fire.sdis", "fr.health.samu"
-
-
-@pytest.mark.parametrize(
-    ("facts", "first_at", "reason"),
-    [
-        ({"in_inbox": True, "unread_since": -500, "is_connected": False}, 10, Reason.NOT_CONNECTED),
-        ({"in_inbox": True, "unread_since": 25, "is_connected": False}, 35, Reason.NOT_CONNECTED),
-        ({"in_inbox": True, "unread_since": 55, "is_connected": False}, 60, Reason.NOT_CONNECTED),
-        ({"in_inbox": True, "unread_since": -500}, 10, Reason.NOT_READING),
-        ({"in_inbox": True, "unread_since": -500, "is_linked": True}, 10, Reason.LINK_DOWN),
-        ({"in_inbox": True, "is_linked": True}, 60, Reason.LINK_DOWN),
-        ({"in_inbox": False, "is_linked": True}, 65, Reason.TAKEN),
-        ({"in_inbox": False, "is_linked": True, "unread_since": 1}, 65, Reason.LINK_DOWN),
-        ({"in_inbox": True, "expires_at": 7}, 7.5, Reason.NOT_READING),
-        ({"in_inbox": True}, 60, Reason.NOT_READING),
-        ({"in_inbox": False}, 60, Reason.TAKEN),
-        ({"in_inbox": False, "unread_since": 1, "is_connected": False}, 60, Reason.TAKEN),
-        ({}, 60, Reason.UNKNOWN),
-        ({"in_inbox": True, "acknowledges": False}, 60, Reason.NOT_READING),
-    ],
-)
-def test_the_time_and_the_reason(facts: dict[str, Any], first_at: float, reason: Reason) -> None:
-    case = Situation(delivered_at=0, deadline_at=60, **facts)
-    assert (judge(case, first_at - 0.1), judge(case, first_at)) == (None, reason)
-
-
-@pytest.mark.parametrize("in_inbox", (False, None))
-def test_a_recipient_that_never_acknowledges_owes_nothing_for_what_it_took(in_inbox: bool | None) -> None:
-    assert judge(Situation(0, 60, in_inbox, acknowledges=False), 1000) is None
+VERDICTS = [reason for reason in Reason if reason not in (Reason.SERVED, Reason.LOST)]
 
 
 def test_a_site_changes_the_default_deadlines() -> None:
@@ -67,20 +28,22 @@ def test_a_site_changes_the_default_deadlines() -> None:
     assert has_deadlines(()) and has_deadlines(own) and not has_deadlines(own[:1])
 
 
-def notice(reason: Reason, version: str, form: Format, now: float = NOW, sender: str = SENDER) -> outputs.Output:
+def asked(body: bytes, version: str = "v3", form: Format = Format.JSON, now: float = NOW) -> outputs.Output:
     clients = (Client(SENDER, format=form, speaks_for=("fr.fire",)), Client(RECIPIENT, phone="02 33 00 00 15"))
     in_force = rules(pack(version), clients)
-    body = msgspec.json.encode(Overdue("its-id", sender, RECIPIENT, reason, int(NOW)))
-    headers = {names.HEADER_CLIENT: SENDER}
-    given = delivery(body, "", role=Role.OVERDUE, exchange=names.OVERDUE, headers=headers)
-    decision = decide(given, in_force, now)
+    given = delivery(body, "", role=Role.OVERDUE, exchange=names.OVERDUE, headers={names.HEADER_CLIENT: SENDER})
+    given.decision = decision = decide(given, in_force, now)
     assert isinstance(decision, Discard) and decision.report is not None
     made = report_for(given, decision, in_force, now)
     assert made is not None
     return made
 
 
-@pytest.mark.parametrize("reason", Reason)
+def notice(reason: Reason, version: str, form: Format, now: float = NOW, sender: str = SENDER) -> outputs.Output:
+    return asked(msgspec.json.encode(Overdue("its-id", sender, RECIPIENT, reason, int(NOW))), version, form, now)
+
+
+@pytest.mark.parametrize("reason", VERDICTS)
 @pytest.mark.parametrize("form", Format)
 @pytest.mark.parametrize("version", ("v1", "v2", "v3"))
 def test_a_notice_is_a_valid_500_that_is_not_final(version: str, form: Format, reason: Reason) -> None:
@@ -96,16 +59,70 @@ def test_a_notice_is_a_valid_500_that_is_not_final(version: str, form: Format, r
 def test_a_repeated_notice_has_the_same_id_and_goes_to_the_sender_behind_a_partner() -> None:
     first, again = (
         orjson.loads(notice(reason, "v3", Format.JSON, now, "fr.fire.behind").body)
-        for reason, now in ((Reason.NOT_CONNECTED, NOW), (Reason.TAKEN, NOW + 30))
+        for reason, now in ((Reason.NOT_CONNECTED, NOW), (Reason.NOT_ACKNOWLEDGING, NOW + 30))
     )
     assert first["distributionID"] == again["distributionID"]
     assert first["descriptor"]["explicitAddress"]["explicitAddressValue"] == "fr.fire.behind"
 
 
-@pytest.mark.parametrize("reason", (Reason.TAKEN, Reason.UNKNOWN))
+@pytest.mark.parametrize("reason", (Reason.NOT_ACKNOWLEDGING, Reason.UNKNOWN))
 def test_a_notice_claims_only_that_no_acknowledgement_is_known(reason: Reason) -> None:
     text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason), "")
     assert "n'a pas trace d'un acquittement" in text and "has no record of an acknowledgement" in text
+
+
+@pytest.mark.parametrize(
+    ("reason", "words"),
+    [
+        (Reason.NOT_CONNECTED, "is not connected, at least since 1970-01-01 00:01:30 UTC"),
+        (Reason.BLOCKED, "is not connected, at least since 1970-01-01 00:01:30 UTC"),
+        (Reason.LINK_DOWN, f"The link to {RECIPIENT} is down or blocked, at least since 1970-01-01 00:01:30 UTC"),
+        (Reason.NOT_READING, "is connected and does not read"),
+        (Reason.NOT_ACKNOWLEDGING, "is connected. The hub has no record"),
+    ],
+)
+def test_a_notice_gives_the_verdict_and_never_says_that_the_message_was_taken(reason: Reason, words: str) -> None:
+    text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason, 90), "")
+    assert words in text and "taken" not in text
+
+
+@pytest.mark.parametrize("has_expired", (False, True))
+@pytest.mark.parametrize("reason", VERDICTS)
+def test_a_notice_promises_nothing_of_a_message_that_has_left_its_inbox(reason: Reason, has_expired: bool) -> None:
+    text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason, has_expired=has_expired, has_left=True), "")
+    assert "no longer in the inbox" in text and "send it again" in text and "arrive" not in text
+
+
+@pytest.mark.parametrize("recipient", (RECIPIENT, ""))
+def test_lost_data_gives_a_final_500_that_asks_to_send_again(recipient: str) -> None:
+    made = asked(msgspec.json.encode(Overdue("its-id", SENDER, recipient, Reason.LOST)))
+    error = error_of(orjson.loads(made.body))
+    assert pack("v3").check_message(made.body) == () and error["errorCode"]["statusCode"] == 500
+    assert names.HEADER_NOT_FINAL not in (decoded(made.first, made.last).headers or {})
+    text = error["errorCause"]
+    assert all(word in text for word in ("lost data", "no record of an acknowledgement", "Send it again", recipient))
+    assert not [word for word in ("arrive", "deliver", " .") if word in text]
+
+
+def test_each_loss_of_a_message_has_one_id_which_is_not_that_of_its_notice() -> None:
+    def report_id(reason: Reason, delivered_at: int, now: float) -> str:
+        request = Overdue("its-id", SENDER, RECIPIENT, reason, delivered_at=delivered_at)
+        return str(orjson.loads(asked(msgspec.json.encode(request), now=now).body)["distributionID"])
+
+    assert report_id(Reason.LOST, 1, NOW) == report_id(Reason.LOST, 1, NOW + 30)
+    assert len({report_id(Reason.LOST, 1, NOW), report_id(Reason.LOST, 2, NOW), report_id(Reason.UNKNOWN, 1, NOW)}) == 3
+
+
+def test_the_request_of_an_older_watch_gives_a_notice_without_its_guess() -> None:
+    request = {"distributionID": "its-id", "senderID": SENDER, "recipient": RECIPIENT, "reason": "taken"}
+    text = error_of(orjson.loads(asked(orjson.dumps(request)).body))["errorCause"]
+    assert "no record of an acknowledgement" in text and "taken" not in text
+
+
+def test_the_ids_of_a_request_reach_its_event_unchanged() -> None:
+    ids = redact("its id"), "fr.fire.sdis é", "fr.health.samu é"
+    facts = asked(msgspec.json.encode(Overdue(*ids, Reason.UNKNOWN))).delivery.decision.facts
+    assert (facts.distribution_id, facts.sender, facts.recipient) == ids
 
 
 def test_a_notice_about_an_expired_message_says_so() -> None:
@@ -115,7 +132,9 @@ def test_a_notice_about_an_expired_message_says_so() -> None:
 
 @pytest.mark.parametrize("case_id", ("", "fr.health.case-1"))
 def test_a_notice_describes_a_message_whose_id_the_watch_does_not_know(case_id: str) -> None:
-    known = Overdue("its-id", SENDER, RECIPIENT, Reason.TAKEN, use_case="RS-DR", case_id=case_id, delivered_at=90)
+    known = Overdue(
+        "its-id", SENDER, RECIPIENT, Reason.NOT_ACKNOWLEDGING, use_case="RS-DR", case_id=case_id, delivered_at=90
+    )
     hidden = msgspec.structs.replace(known, distributionID=redact("its id"))
     for language in overdue_cause(hidden, "").split(" / "):
         assert all(word in language for word in ("RS-DR", "1970-01-01 00:01:30 UTC", "SHA-256", case_id))
@@ -123,6 +142,6 @@ def test_a_notice_describes_a_message_whose_id_the_watch_does_not_know(case_id: 
 
 
 def test_a_client_cannot_ask_for_a_notice() -> None:
-    body = msgspec.json.encode(Overdue("its-id", SENDER, RECIPIENT, Reason.TAKEN))
+    body = msgspec.json.encode(Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_ACKNOWLEDGING))
     given = delivery(body, headers={names.HEADER_CLIENT: SENDER})
     assert not isinstance(decide(given, rules(), NOW), Discard)

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from router.cause import Cause
 from router.core.clients import Format
 from router.core.decide import decide
-from router.core.decisions import Decision, Discard, Facts, Park, Refuse, Relay
+from router.core.decisions import Decision, Discard, Facts, Park, Refuse, Relay, Retry
 from router.core.delivery import Role, Unreported, Untold
 from router.core.envelope import Unread, read_xml
 from router.core.error_codes import Code, cause, cause_of
@@ -55,7 +55,8 @@ WITH_REPORT: dict[str, tuple[Role, Decision]] = {
     "refused": (Role.SHARD, REPORT),
     "parked": (Role.SHARD, Park("poison", FACTS.distribution_id, SAMU, SAMU.id, FACTS)),
     "expired": (Role.DEAD_PARKED, Discard("parked_expired", SAMU.id, FACTS, REPORT)),
-    "unreported": (Role.OVERDUE, Discard("overdue", SAMU.id, FACTS, REPORT)),
+    "unreported": (Role.OVERDUE, Discard("not_reading", SAMU.id, FACTS, REPORT)),
+    "lost": (Role.OVERDUE, Discard("lost", SAMU.id, FACTS, REPORT)),
     "forwarded": (Role.SHARD, Relay("w", "q", None, (), Format.JSON, "", (), SAMU, SAMU.id, FACTS, left_out=REPORT)),
 }
 """Each action of an input that has a report, with its queue's role and its decision."""
@@ -86,6 +87,23 @@ def test_a_report_is_either_counted_in_its_inbox_or_recorded_with_its_code_and_c
         assert (line["hubex.unreported_to"], line["hubex.status_code"]) == (SAMU.id, 500)
         assert line["hubex.cause"] and "Dupont" not in str(line)
         assert line["log.level"] != "info" and line.get("hubex.queue") != SAMU.inbox("info")
+
+
+@pytest.mark.parametrize(("asked", "said"), (("unreported", ("noticed", "not_reading")), ("lost", ("lost", "lost"))))
+def test_a_report_that_the_watch_asked_for_is_an_event_of_its_message(
+    tmp_path: Path, asked: str, said: tuple[str, str]
+) -> None:
+    (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, asked, None))
+    assert (line["event.action"], line["event.reason"]) == said and line["event.dataset"] == "hubex.message"
+    ids = [line[f"hubex.{key}"] for key in ("distribution_id", "client", "sender", "recipient")]
+    assert ids == [FACTS.distribution_id, SAMU.id, SAMU.id, SDIS.id]
+
+
+def test_a_retried_request_of_the_watch_is_no_event_of_its_message() -> None:
+    log, taken = Mock(), delivery(body(), role=Role.OVERDUE)
+    taken.decision = Retry("report_failed", SAMU.id, FACTS)
+    Recorder(log, Counts(), 0, "v").settled(taken, 0.001)
+    log.event.assert_not_called()
 
 
 def test_a_forwarded_message_is_logged_with_the_report_about_what_it_lacks(tmp_path: Path) -> None:

@@ -213,7 +213,7 @@ def test_slow_dead_letters_and_notices_cost_their_client_nothing() -> None:
     stage = with_budget(2, Stage(decision_seconds=BUSY_SECONDS * 0.35))
     assert decided(stage, 1) == ["forward"]
     overdue_requests = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
-    request = msgspec.json.encode(Overdue(f"{SAMU.id}_a", SAMU.id, SDIS.id, Reason.TAKEN))
+    request = msgspec.json.encode(Overdue(f"{SAMU.id}_a", SAMU.id, SDIS.id, Reason.NOT_ACKNOWLEDGING))
     stage.deliver(overdue_requests, *[request] * 5, key="", exchange=names.OVERDUE, headers=published_by())
     while stage.flow.must_read:
         stage.resume()

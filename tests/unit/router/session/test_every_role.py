@@ -37,7 +37,7 @@ from tests.unit.router.session.two_vhosts import (
 )
 
 VEHICLE, INFO, PREFETCH = vehicle("a", "DEPART"), SAMU.inbox("info"), 8
-REQUEST = msgspec.json.encode(Overdue(f"{SAMU.id}_1", SAMU.id, FIRE.id, Reason.TAKEN))
+REQUEST = msgspec.json.encode(Overdue(f"{SAMU.id}_1", SAMU.id, FIRE.id, Reason.NOT_ACKNOWLEDGING))
 SENT = (
     listed("1", VEHICLE),
     listed("2", VEHICLE, AMBULANCE),

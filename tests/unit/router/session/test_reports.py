@@ -48,14 +48,18 @@ def ended(stage: Stage) -> Pipeline:
     return pipeline
 
 
-def overdue(stage: Stage) -> Pipeline:
+def overdue(stage: Stage, reason: Reason = Reason.NOT_ACKNOWLEDGING) -> Pipeline:
     pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
-    request = msgspec.json.encode(Overdue(f"{SAMU.id}_a", SAMU.id, SDIS.id, Reason.TAKEN))
+    request = msgspec.json.encode(Overdue(f"{SAMU.id}_a", SAMU.id, SDIS.id, reason))
     stage.deliver(pipeline, request, key="", exchange=names.OVERDUE, headers=HEADERS)
     return pipeline
 
 
-FINAL, NOTICES = (refused, dead, ended), (parked, overdue)
+def lost(stage: Stage) -> Pipeline:
+    return overdue(stage, Reason.LOST)
+
+
+FINAL, NOTICES = (refused, dead, ended, lost), (parked, overdue)
 Begin = Callable[[Stage], Pipeline]
 
 
@@ -168,6 +172,13 @@ def test_an_unknown_key_without_parking_or_inbox_is_recorded(stage: Stage) -> No
     stage.confirm(1, pipeline=pipeline, stored=False)
     stage.give_back(stage.last)
     assert stage.unreported == [("who.knows", Untold.NO_INBOX)] and stage.acked_tags(pipeline) == [1]
+
+
+def test_a_request_for_a_report_to_nobody_is_recorded_and_not_parked() -> None:
+    pipeline = (stage := Stage()).pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
+    request = msgspec.json.encode(Overdue("a", "", "", Reason.LOST))
+    stage.deliver(pipeline, request, key="", exchange=names.OVERDUE, headers={names.HEADER_CLIENT: "no client"})
+    assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [("no client", Untold.NOBODY)], [1])
 
 
 def test_a_request_that_cannot_be_read_is_recorded_and_not_parked() -> None:
