@@ -8,8 +8,8 @@ import msgspec
 import typer
 
 from admin.trace.live import Following, events_after
-from admin.trace.search import MOST_EVENTS, by_filters, by_id, find_events
-from admin.trace.story import Message, describe_messages, list_text, message_text, stage_of, stage_text
+from admin.trace.search import MOST_EVENTS, NOT_HEARING, by_filters, by_id, find_events
+from admin.trace.story import Message, describe_messages, list_text, message_text, stage_of, stage_text, verdict_text
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
@@ -32,9 +32,9 @@ def trace(
     recipient: Annotated[str, typer.Option("--to", metavar="CLIENT", help="Without ID: list what is for it.")] = "",
     since: Annotated[str, typer.Option(metavar="TIME", help="Without ID: of the last 30m, 2h …")] = "24h",
     late: Annotated[
-        bool, typer.Option("--late", help="Without ID: list who has not acknowledged whose messages for five minutes.")
+        bool, typer.Option("--late", help="Without ID: list the clients for which something is late, and why.")
     ] = False,
-    json: Annotated[bool, typer.Option("--json", help="One JSON object a message, or a stage when following.")] = False,
+    json: Annotated[bool, typer.Option("--json", help="One JSON object a message, stage or client.")] = False,
     follow: Annotated[bool, typer.Option("--follow", help="Keep showing new events, until interrupted.")] = False,
     log: Annotated[
         Path | None,
@@ -80,13 +80,14 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
 
 
 def _list_late(settings: Config, json: bool) -> None:
-    pairs = [pair for pair in WatchClient(settings.watch).pairs() if pair.late]
-    for pair in pairs:
-        parties = f"{printable(pair.sender)} to {printable(pair.recipient)}"
-        text = f"{parties}: {pair.late} late, the oldest for {pair.oldest_seconds / 60:.0f} min"
-        say(msgspec.json.encode(pair).decode() if json else text)
-    if not pairs:
-        tell("no acknowledgement is late")
+    summary = WatchClient(settings.watch).summary()
+    if not summary.hears:
+        fail(f"{NOT_HEARING}, so it does not know what is late: see `hubex health`")
+    late = [verdict for verdict in summary.verdicts if verdict.waiting or verdict.overdue]
+    for verdict in late:
+        say(msgspec.json.encode(verdict).decode() if json else verdict_text(verdict) + "\n")
+    if not late:
+        tell("nothing is late")
         raise typer.Exit(1)
 
 
@@ -106,4 +107,4 @@ def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> 
         if json:
             typer.echo(msgspec.json.encode({"distribution_id": event.distribution_id, **msgspec.to_builtins(stage)}))
         else:
-            say(f"{printable(event.distribution_id)}  {stage_text(stage)}")
+            say(f"{printable(event.distribution_id)}\n{stage_text(stage)}")

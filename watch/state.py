@@ -1,7 +1,7 @@
 """The state of messages, from their events. Pure.
 
-`statuses` is the only place that pairs a message with its answer: `hubex trace`, the pages and the metrics of the watch
-all call it. Its result does not depend on the order of the events, nor on how often each one is given.
+`hubex trace` and the pages both call `statuses`. Its result does not depend on the order of the events, nor on how
+often each one is given. Their times are wall clocks, which may step: so a time decides only what no other fact does.
 """
 
 from collections.abc import Iterable, Sequence
@@ -23,7 +23,7 @@ class State(StrEnum):
     SENT = "sent"
     """The broker has it; a worker may have taken it."""
     DELIVERED = "delivered"
-    """It is in its recipient's inbox, or was read without an answer."""
+    """It was put into its recipient's inbox. Only an answer would prove that somebody has it."""
     ACKNOWLEDGED = "acknowledged"
     FAILED = "failed"
     """Its recipient answered that it could not use it."""
@@ -33,6 +33,8 @@ class State(StrEnum):
     """Its sender got an error report, unless that was recorded."""
     EXPIRED = "expired"
     DISCARDED = "discarded"
+    LOST = "lost"
+    """The broker has lost data since it accepted it, and no answer is known."""
     UNKNOWN = "unknown"
     """No event about it is known."""
 
@@ -45,8 +47,9 @@ STATE_AFTER: Final[dict[str, State]] = {
     Action.PARKED: State.PARKED,
     Action.DISCARDED: State.DISCARDED,
     Action.EXPIRED: State.EXPIRED,
+    Action.LOST: State.LOST,
 }
-"""The state after each action, for a message without an answer."""
+"""The state after each step, for a message without an answer. An overdue notice, sent or recorded, is no step."""
 
 
 class Status(Struct, frozen=True):
@@ -56,7 +59,7 @@ class Status(Struct, frozen=True):
     events: tuple[MessageEvent, ...]
     """Its own events, oldest first, each once."""
     last: MessageEvent
-    """Its last step. A recorded overdue notice is none."""
+    """Its last step; an overdue notice only if no step is known."""
     subject: MessageEvent
     """The event that describes it best. Those of parked and dead messages may lack fields."""
     answer: MessageEvent | None
@@ -96,29 +99,70 @@ def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], 
 
 
 def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
-    last = next((event for event in reversed(own) if event.action != Action.UNREPORTED), own[-1])
-    subject = max(own, key=lambda event: (bool(event.recipient), bool(event.inbox_vhost), bool(event.use_case)))
+    last = _last_step(own)
+    subject = max(own, key=lambda each: tuple(map(bool, (each.recipient, each.inbox_vhost, each.kind, each.use_case))))
     answers = [answer for answer in answers if _is_from_recipient(answer, subject)]
     delivered_at = _delivered_at(own, answers)
     if delivered_at is not None and any(event.action == Action.FORWARDED and event.at < delivered_at for event in own):
         # It was sent again. Earlier answers are void if they end in a refusal.
         if any(_is_refusal(answer) and answer.at < delivered_at for answer in answers):
             answers = [answer for answer in answers if answer.at >= delivered_at]
-    # An answer proves the delivery, even if a copy is redelivered or dies in the inbox afterwards.
-    if answers and (last.action in (Action.RECEIVED, Action.FORWARDED) or last.dead_in):
-        answer = next(filter(_is_refusal, answers), answers[0])
+    answer = next(filter(_is_refusal, answers), answers[0] if answers else None)
+    if answer is not None and _decides(answer, last, has_arrived=delivered_at is not None):
         state = State.FAILED if _is_refusal(answer) else State.ACKNOWLEDGED
         return Status(state, tuple(own), last, subject, answer, delivered_at)
     return Status(STATE_AFTER.get(last.action, State.UNKNOWN), tuple(own), last, subject, None, delivered_at)
 
 
+def _last_step(own: list[MessageEvent]) -> MessageEvent:
+    """Return the latest step, except those that the message is known to have left behind."""
+    steps = [event for event in own if event.action in STATE_AFTER] or own
+    received = [event for event in steps if event.action == Action.RECEIVED]
+    first_time = [event for event in steps if not event.redelivered]
+    ended_at = {event.at for event in steps if event.action != Action.RECEIVED}
+    # Each kind of step, and what follows it. If each step of a kind has its sequel, none of them is the last.
+    sequels = (
+        (
+            [event for event in steps if event.action == Action.RETRIED],
+            [event for event in first_time if event.action == Action.RECEIVED and event.attempt],
+        ),
+        (
+            [event for event in steps if event.action == Action.PARKED],
+            [event for event in first_time if event.replayed and not event.attempt],
+        ),
+        (
+            [event for event in steps if event.dead_in],
+            [event for event in first_time if event.action == Action.FORWARDED][1:],
+        ),
+        (
+            [event for event in received if event.at not in ended_at],
+            [event for event in received if event.at in ended_at and event.redelivered],
+        ),
+    )
+    passed_at = {event.at for earlier, later in sequels if len(earlier) <= len(later) for event in earlier}
+    return next((event for event in reversed(steps) if event.at not in passed_at), steps[-1])
+
+
+def _decides(answer: MessageEvent, last: MessageEvent, *, has_arrived: bool) -> bool:
+    """Return whether an answer decides the state. An acknowledgement proves reception, whatever became of another copy.
+    A refusal leaves room for the fate of the next one."""
+    if (
+        last.dead_in
+        or last.action in (Action.RECEIVED, Action.FORWARDED, Action.LOST)
+        or last.action not in STATE_AFTER
+    ):
+        return True
+    # An inbox may have stored what the hub took for failed, but not what the hub has refused.
+    return not _is_refusal(answer) and (has_arrived or last.action not in (Action.REFUSED, Action.DISCARDED))
+
+
 def _delivered_at(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> datetime | None:
-    """Return the time of the first delivery, or of the first one after it died or its recipient refused it."""
+    """Return the time of the first delivery, or of the first one after its death, its loss or its recipient's refusal."""
     deliveries = [event for event in own if event.action == Action.FORWARDED]
     if not deliveries:
         return None
     since = deliveries[0].at
-    deaths = [event.at for event in own if event.dead_in]
+    deaths = [event.at for event in own if event.dead_in or event.action == Action.LOST]
     refusals = [answer.at for answer in answers if _is_refusal(answer)]
     for event in deliveries[1:]:
         # A copy that the broker redelivered to the hub does not take a refusal back.

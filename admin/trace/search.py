@@ -1,16 +1,13 @@
 """Finds messages for `hubex trace` and for the operators' page: by any id, or by parties, state and time."""
 
 from collections.abc import Callable
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
 from msgspec.structs import replace
 
 from admin.trace.files import LocalLogs
-from admin.trace.inboxes import with_inboxes
 from admin.trace.story import Message, describe_messages, find_related_events
-from router.broker.management import monitor_api
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
@@ -19,9 +16,8 @@ from watch.state import STATE_AFTER, State, statuses
 
 MOST_EVENTS: Final = 5000
 """The most events that a search by parties returns. Most messages have two."""
-TIMEOUT_SECONDS: Final = 2.0
-"""The timeout of each request to the broker. Without an answer, only the events are shown."""
 NOT_IN_WATCH: Final = "`hubex watch` has no event of it in the last 24 hours"
+NOT_HEARING: Final = "`hubex watch` runs, and hears no router"
 _BY_STATE: Final[dict[str, dict[str, Any]]] = {
     **{state: {"outcome": action} for action, state in STATE_AFTER.items()},
     State.ACKNOWLEDGED: {"outcome": Action.FORWARDED},
@@ -33,9 +29,7 @@ _BY_STATE: Final[dict[str, dict[str, Any]]] = {
 
 def by_id(settings: Config, identifier: str, tell: Callable[[str], None], log: Path | None = None) -> list[Message]:
     """Return the messages with this id and their answers, oldest first. Raises EventsError."""
-    messages = describe_messages(find_events(settings, identifier, tell, log))
-    api = monitor_api(settings, TIMEOUT_SECONDS)
-    return messages if api is None else with_inboxes(messages, api, datetime.now(UTC))
+    return describe_messages(find_events(settings, identifier, tell, log))
 
 
 def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Message], str]:

@@ -2,7 +2,7 @@
 
 import textwrap
 from collections.abc import Callable, Collection, Iterable
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from msgspec import Struct
@@ -11,10 +11,21 @@ from client.messages import printable
 from router import names
 from router.core.delivery import Untold
 from router.core.message_ids import ERROR_STEP, redact
+from router.core.overdue import Reason
 from router.observe.events import Action, MessageEvent
+from watch.api import Verdict
 from watch.state import State, Status, statuses
 
-IN_INBOX: Final = "in inbox, nothing has shown that it was read"
+IN_INBOX: Final = "put into its inbox; no acknowledgement"
+VERDICTS: Final[dict[str, str]] = {
+    Reason.SERVED: "is served",
+    Reason.BLOCKED: "is blocked by an operator",
+    Reason.NOT_CONNECTED: "is not connected",
+    Reason.LINK_DOWN: "has its link down",
+    Reason.NOT_READING: "is connected and does not read",
+    Reason.NOT_ACKNOWLEDGING: "does not acknowledge",
+    Reason.UNKNOWN: "cause unknown, the broker cannot be asked",
+}
 WHY_UNTOLD: Final[dict[str, str]] = {
     Untold.INBOX_FULL: "its info inbox was full",
     Untold.READS_NO_REPORTS: "it reads no reports",
@@ -90,7 +101,10 @@ def describe(status: Status) -> Message:
     subject, last = status.subject, status.last
     since_last = (*status.events[status.events.index(last) :], status.answer or last)
     recorded = next((event for event in reversed(since_last) if event.unreported), None)
-    has_cause = recorded or last.action == Action.FORWARDED or status.state in (State.REFUSED, State.PARKED)
+    is_refused = last.action == Action.REFUSED and not last.dead_in  # another copy may be acknowledged
+    has_cause = (
+        recorded or is_refused or last.action == Action.FORWARDED or status.state in (State.REFUSED, State.PARKED)
+    )
     return Message(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
@@ -114,19 +128,23 @@ def describe(status: Status) -> Message:
 def _state_text(status: Status) -> str:
     last = status.last
     if status.answer is not None:
-        return f"delivered and {_answered(status.answer)} ({status.answer.distribution_id})"
+        other = ", but another copy was refused" if last.action == Action.REFUSED and not last.dead_in else ""
+        return f"delivered and {_answered(status.answer)} ({status.answer.distribution_id}){other}"
+    if status.state is State.LOST:
+        told = "was not told" if last.unreported else "was told to send it again (500)"
+        return f"no acknowledgement, and the broker has lost data: its sender {told}"
     if last.dead_in:
         told = "was told (500)" if last.queue else "was not told"
         return f"not delivered: {last.reason} in {last.dead_in}, its sender {told}"
     return {
         State.SENT: "in the router's hands",
-        State.DELIVERED: IN_INBOX,
+        State.DELIVERED: "put into its inbox" if status.subject.references else IN_INBOX,  # nobody answers an answer
         State.REFUSED: f"refused {last.status_code} {last.reason}",
         State.RETRIED: f"waits for another try ({last.reason})",
         State.PARKED: f"parked ({last.reason})",
-        State.DISCARDED: f"discarded ({last.reason})",
+        State.DISCARDED: "only recorded, put into no inbox" if last.unreported else f"discarded ({last.reason})",
         State.EXPIRED: "expired while it was parked",
-    }.get(status.state, "overdue, and nothing else is known" if last.unreported else last.action)
+    }.get(status.state, "overdue, and nothing else is known" if last.action in _NOTICES else last.action)
 
 
 def _untold(event: MessageEvent) -> str:
@@ -157,7 +175,11 @@ _BECAME: Final = {
     "discarded": "discarded",
     "expired": "expired",
     "unreported": "overdue, sender not told",
+    "noticed": "overdue, sender told",
+    "lost": "broker lost data, sender told",
 }
+_UNTOLD: Final = {"lost": "broker lost data, sender not told", "discarded": "only recorded"}
+_NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 
 
 def stage_of(event: MessageEvent) -> Stage:
@@ -167,10 +189,10 @@ def stage_of(event: MessageEvent) -> Stage:
             at=event.at, what=_received(event), queue=event.queue, replica=replica, detail=_received_how(event)
         )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
-    is_untold = event.action == Action.REFUSED and not event.queue
+    what = (_UNTOLD.get(event.action) if event.unreported else None) or _BECAME.get(event.action, event.action)
     return Stage(
         at=at,
-        what="refused, sender not told" if is_untold else _BECAME.get(event.action, event.action),
+        what="refused, sender not told" if event.action == Action.REFUSED and not event.queue else what,
         queue=event.queue,
         replica=replica,
         duration_ms=event.duration_ns / 1e6 if event.duration_ns else None,
@@ -196,26 +218,28 @@ def _received_how(event: MessageEvent) -> str:
 
 def _how(event: MessageEvent) -> str:
     code = str(event.status_code or "")
-    said = (code, event.reason, f"in {event.dead_in}" if event.dead_in else "")
+    is_said = event.action in (*_NOTICES, Action.LOST) or event.reason == names.REASON_READS_NO_REPORTS
+    said = (code, "" if is_said else event.reason, f"in {event.dead_in}" if event.dead_in else "")
+    has_verdict = event.action in _NOTICES and event.reason in VERDICTS and event.reason != Reason.UNKNOWN
+    verdict = f"its recipient {VERDICTS[event.reason]}" if has_verdict else ""
     changes = (("converted to", event.converted), ("lost:", event.lost), ("filled:", event.filled))
     marks = [f"{label} {text}" for label, text in changes if text]
     says = ("says refused" if event.ack_refused else "", f"says {event.ack_step}" if event.ack_step else "")
     marked = ("marked possible duplicate" if event.possible_duplicate else "",)
     recorded = f"report only recorded ({event.unreported})" if event.unreported else ""
     budget = "beyond its client's budget" if event.over_budget else ""
-    return ", ".join(filter(None, (" ".join(filter(None, said)), budget, *marks, *says, *marked, recorded)))
+    return ", ".join(filter(None, (" ".join(filter(None, said)), verdict, budget, *marks, *says, *marked, recorded)))
 
 
 # ---- as text for people --------------------------------------------------------------------------
 
-_WHAT_WIDTH = 24
-_QUEUE_WIDTH = 44
 LIST_COLUMNS: Final = 80
 
 
 def message_text(message: Message) -> str:
-    """Format a message: its state, the cause of a report, its parties, then a line for each stage."""
-    heading = f"{printable(message.distribution_id) or '(no distributionID)'}\n  {printable(message.state)}"
+    """Format a message: its state, the cause of a report, its parties, then its stages. Only a long id exceeds 80
+    columns."""
+    heading = [printable(message.distribution_id) or "(no distributionID)", *_filled(message.state.split(), " ", "  ")]
     parties = f"{message.sender} → {message.recipient}" if message.sender or message.recipient else ""
     facts = (
         ("", f"{message.kind} {message.use_case}".strip()),
@@ -225,9 +249,9 @@ def message_text(message: Message) -> str:
         ("message", message.message_id),
         ("about", message.about),
     )
-    known = "  ".join(f"{name} {printable(value)}".strip() for name, value in facts if value)
+    known = _filled((f"{name} {value}".strip() for name, value in facts if value), "  ", "  ")
     cause = [*_indented(message.cause.partition(" / ")[2]), *_indented(message.unreported)]
-    return "\n".join([heading, *cause, f"  {known}", *(f"  {stage_text(each)}" for each in message.stages)])
+    return "\n".join([*heading, *cause, *known, *map(stage_text, message.stages)])
 
 
 def list_text(message: Message) -> str:
@@ -246,9 +270,35 @@ def _indented(text: str) -> list[str]:
     )
 
 
+def _filled(pieces: Iterable[str], gap: str, indent: str) -> list[str]:
+    """Fill indented lines with pieces, none of which is broken: an id must stay whole, to be copied."""
+    lines: list[str] = []
+    for piece in map(printable, filter(None, pieces)):
+        if lines and len(lines[-1] + gap + piece) <= LIST_COLUMNS:
+            lines[-1] += gap + piece
+        else:
+            lines.append(indent + piece)
+    return lines
+
+
 def stage_text(stage: Stage) -> str:
-    """Format a stage as one line. The time is UTC."""
+    """Format a stage: when (UTC) and what, then where, then how."""
     at = f"{stage.at:%Y-%m-%d %H:%M:%S}.{stage.at.microsecond // 1000:03d}Z"
     took = f"{stage.duration_ms:.1f} ms" if stage.duration_ms is not None else ""
-    rest = "  ".join(printable(word) for word in (took, stage.detail, stage.replica) if word)
-    return f"{at}  {stage.what:<{_WHAT_WIDTH}}  {printable(stage.queue):<{_QUEUE_WIDTH}}  {rest}".rstrip()
+    where, how = _filled((stage.queue, stage.replica), "  ", " " * 6), _filled(stage.detail.split(), " ", " " * 6)
+    return "\n".join([*_filled((at, stage.what, took), "  ", "  "), *where, *how])
+
+
+def verdict_text(verdict: Verdict) -> str:
+    """Format a verdict: who and why, where and since when, what waits, and whom to call."""
+    who = (f"{verdict.client}{' (test client)' * verdict.is_test}:", VERDICTS[verdict.reason])
+    since = verdict.since and f"at least since {datetime.fromtimestamp(verdict.since, UTC):%Y-%m-%d %H:%M:%S}Z"
+    where = (*(f"vhost {vhost}" for vhost in verdict.vhosts), since or "")
+    counts = (
+        (verdict.overdue, "{} message{} overdue"),
+        (verdict.cases, "{} case{} not acknowledged"),
+        (verdict.messages, "{} message{} in its inbox"),
+    )
+    waits = ", ".join(words.format(count, "s" * (count > 1)) for count, words in counts if count)
+    phone = f"telephone {verdict.phone}" if verdict.phone else "no telephone number in the directory"
+    return "\n".join([*_filled(who, " ", ""), *_filled(where, "  ", "  "), *_indented(waits), *_indented(phone)])

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from admin.trace.inboxes import DRAINED
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
 from tests.support.hub import FENCE, A, Hub, S, wait_until
@@ -106,10 +105,7 @@ def test_no_value_of_a_payload_is_in_a_line(hub: Hub, sent: None) -> None:
         assert value.encode() not in text and json.dumps(value)[1:-1].encode() not in text
 
 
-def test_what_nobody_answers_is_delivered_once_its_inbox_was_emptied(hub: Hub, sent: None) -> None:
-    """An acknowledgement, say: S has taken them all. Last, because the broker's figures must be younger than it."""
-
-    def said() -> str:
-        return hub.hubex("trace", f"{A}_1", "--config", str(hub.config)).stdout
-
-    wait_until("the broker tells that the inbox is empty", lambda: DRAINED in said())
+def test_an_empty_inbox_does_not_make_a_message_delivered(hub: Hub, sent: None) -> None:
+    """An acknowledgement, say: S has taken them all."""
+    assert hub.admin.depth(hub.party(S).inbox("ack")) == 0
+    assert traced(hub, f"{A}_1")[-1]["state"] == "put into its inbox"

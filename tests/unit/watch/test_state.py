@@ -1,4 +1,4 @@
-"""The one function from events to states, and its three users: trace, the pages' history and the watch."""
+"""The one function from events to states, and its two users: trace and the pages' history."""
 
 from contextlib import closing
 from pathlib import Path
@@ -13,7 +13,6 @@ from ihm.history import History
 from router.observe.events import ACTIONS, MessageEvent, message_event
 from tests.unit.admin.trace.making import SAMU, SDIS, at, common, passed
 from watch.state import State, statuses
-from watch.store import Store
 
 OTHER = "fr.health.samu770"
 
@@ -31,7 +30,38 @@ def died(seconds: float) -> list[MessageEvent]:
     return [message_event("refused", at=at(seconds), **facts)]
 
 
+def step(action: str, seconds: float, **more: Any) -> list[MessageEvent]:
+    return [message_event(action, at=at(seconds), **common("a_1", **more))]
+
+
+def failed_as(action: str, seconds: float) -> list[MessageEvent]:
+    return step("received", seconds) + step(action, seconds)
+
+
+HOUR = 3600
 STORIES = {
+    "noticed": (sent(0) + step("noticed", 60), State.DELIVERED),
+    "noticed, acknowledged": (sent(0) + step("noticed", 60) + answered(50), State.ACKNOWLEDGED),
+    "lost": (sent(0) + step("lost", 9), State.LOST),
+    "parked, lost": (failed_as("parked", 0) + step("lost", 9, recipient=""), State.LOST),
+    "lost, and acknowledged all the same": (sent(0) + step("lost", 9) + answered(8), State.ACKNOWLEDGED),
+    "lost, sent again": (sent(0) + step("lost", 9) + sent(10), State.DELIVERED),
+    "lost twice": (sent(0) + step("lost", 9) + sent(10) + step("lost", 11), State.LOST),
+    "retried, clock set back": (failed_as("retried", HOUR) + sent(1, attempt=1), State.DELIVERED),
+    "retried, sent again, retried": (
+        failed_as("retried", 0) + sent(1, attempt=1) + failed_as("retried", 2),
+        State.RETRIED,
+    ),
+    "parked, clock set back, replayed": (
+        failed_as("parked", HOUR) + step("received", 1, replayed=True) + step("forwarded", 1),
+        State.DELIVERED,
+    ),
+    "its worker killed, clock set back": (step("received", HOUR) + sent(1, redelivered=True), State.DELIVERED),
+    "rejected, clock set back, sent again": (sent(HOUR) + died(HOUR + 1) + sent(2), State.DELIVERED),
+    "refused, clock set back, corrected": (failed_as("refused", HOUR) + sent(1) + answered(2), State.ACKNOWLEDGED),
+    "stored without a confirm, parked, acknowledged": (failed_as("parked", 9) + answered(2), State.ACKNOWLEDGED),
+    "refused, and answered by a guess": (failed_as("refused", 0) + answered(1), State.REFUSED),
+    "failed, sent again, parked": (sent(0) + answered(1, "Error") + failed_as("parked", 2), State.PARKED),
     "unanswered": (sent(0), State.DELIVERED),
     "acknowledged": (sent(0) + answered(1), State.ACKNOWLEDGED),
     "the answer's machine has a late clock": (sent(0) + answered(-1, "Error"), State.FAILED),
@@ -57,24 +87,21 @@ STORIES = {
 
 @pytest.mark.parametrize("backwards", [False, True])
 @pytest.mark.parametrize("name", STORIES)
-def test_trace_the_pages_and_the_watch_agree(name: str, backwards: bool, tmp_path: Path) -> None:
+def test_trace_and_the_pages_agree(name: str, backwards: bool, tmp_path: Path) -> None:
     events, state = STORIES[name]
     events = events[::-1] if backwards else events
     own = [each for each in statuses(events) if (each.subject.distribution_id, each.subject.client) == ("a_1", SDIS)]
     assert [each.state for each in own] == [state]
-    with closing(History(tmp_path / "history")) as history, closing(Store(tmp_path / "watch")) as store:
+    with closing(History(tmp_path / "history")) as history:
         for event in events:
             history.take([event])
-            store.take([event])
         row = history.message("v", SDIS, "a_1")
         assert row is not None and row.state == state
-        (pair,) = store.pairs(at(9).timestamp())
-    expected = (state is State.DELIVERED, state is State.ACKNOWLEDGED, state is State.FAILED)
-    assert (pair.in_inbox, pair.acknowledged, pair.refused) == expected
 
 
 def test_the_wait_of_a_message_that_is_sent_again_starts_again_only_after_a_failure() -> None:
     assert statuses(sent(0) + died(1) + sent(2))[0].delivered_at == at(2)
+    assert statuses(sent(0) + step("lost", 1) + sent(2))[0].delivered_at == at(2)
     assert statuses(sent(0) + sent(2))[0].delivered_at == at(0)
 
 
@@ -94,6 +121,7 @@ STEPS = st.builds(
             "worker": st.just(1),
             "ack_refused": st.just(True),
             "redelivered": st.just(True),
+            "attempt": st.just(1),
             "dead_in": st.just("q"),
             "inbox_vhost": st.just("w"),
         },
@@ -115,19 +143,14 @@ def test_any_order_and_any_repetition_give_the_same_state(both: tuple[list[Messa
 
 @settings(max_examples=40, deadline=None)
 @given(reordered())
-def test_the_stores_end_in_the_same_state_however_events_arrive(
+def test_the_history_ends_in_the_same_state_however_events_arrive(
     both: tuple[list[MessageEvent], list[MessageEvent]],
 ) -> None:
     def stored(batches: list[list[MessageEvent]]) -> object:
-        with (
-            TemporaryDirectory() as folder,
-            closing(History(Path(folder, "history"))) as history,
-            closing(Store(Path(folder, "watch"))) as store,
-        ):
+        with TemporaryDirectory() as folder, closing(History(Path(folder, "history"))) as history:
             for batch in batches:
                 history.take(batch)
-                store.take(batch)
             row = history.message("v", SDIS, "a_1")
-            return row and row.state, store.pairs(at(9).timestamp())
+            return row and row.state
 
     assert stored([both[0]]) == stored([[event] for event in both[1]])

@@ -7,11 +7,21 @@ import msgspec
 import pytest
 
 from admin.trace.live import Following
-from admin.trace.story import WHY_UNTOLD, Message, describe_messages, find_related_events, list_text, message_text
+from admin.trace.story import (
+    WHY_UNTOLD,
+    Message,
+    describe_messages,
+    find_related_events,
+    list_text,
+    message_text,
+    verdict_text,
+)
 from router.core.delivery import Untold
 from router.core.message_ids import redact as as_told
+from router.core.overdue import Reason
 from router.observe.events import MessageEvent, message_event
 from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
+from watch.api import Verdict
 
 INBOX = f"{SAMU}.in.message"
 
@@ -27,7 +37,7 @@ def only(*events: MessageEvent) -> Message:
 
 def test_a_message_in_its_inbox_is_not_called_delivered() -> None:
     message = only(*passed("a_1", case_id="c_1"))
-    assert message.state == "in inbox, nothing has shown that it was read"
+    assert message.state == "put into its inbox; no acknowledgement"
     assert (message.sender, message.recipient, message.use_case, message.case_id) == (SDIS, SAMU, "createCase", "c_1")
     taken, confirmed = message.stages
     assert (taken.what, taken.queue, taken.replica) == ("received and checked", "dispatch.01", "hub-1/worker-0")
@@ -81,7 +91,7 @@ def test_an_answer_of_somebody_else_or_one_that_was_refused_proves_nothing() -> 
     refused = message_event("refused", at=at(1), status_code=300, reason="INVALID_MESSAGE", **facts)
     elsewhere = passed("x_2", 1.0, sender=SAMU, recipient="fr.health.samu770", kind="Ack", references="a_1")
     for answer in (stranger, [taken, refused], elsewhere):
-        assert story("a_1", *passed("a_1"), *answer)[0].state.startswith("in inbox")
+        assert story("a_1", *passed("a_1"), *answer)[0].state.startswith("put into")
 
 
 def test_a_partner_hub_speaks_for_those_behind_it() -> None:
@@ -139,7 +149,7 @@ def test_retries_parking_and_replay() -> None:
     assert only(first, *up, park).state == "parked (publish_nacked)"
     done.at = at(90)
     message = only(first, *up, park, again, done)
-    assert message.state.startswith("in inbox")
+    assert message.state.startswith("put into")
     assert [stage.what for stage in message.stages] == [
         "received and checked", "to be tried again", "came back for another try", "parked", "replayed and checked",
         "forwarded and confirmed",
@@ -167,7 +177,7 @@ def test_other_ends(last: MessageEvent, state: str) -> None:
 
 def test_a_text_has_every_stage_and_no_control_character() -> None:
     text = message_text(only(*passed("a_1", case_id="c\x1b[2J\n1")))
-    assert "\x1b" not in text and len(text.splitlines()) == 3 + 2
+    assert "\x1b" not in text and len(text.splitlines()) == 4 + 2 * 2
     assert f"{SDIS} → {SAMU}" in text and "2.5 ms" in text and "2026-01-02 03:04:05.002Z" in text
 
 
@@ -201,10 +211,10 @@ def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any
         ),
         (recorded("parked", 9, reason="poison", queue="hub.parked"), "parked (poison)", "(500)"),
         (recorded("expired", 9), "expired while it was parked", "(500)"),
-        (recorded("unreported", 9), "in inbox, nothing has shown that it was read", "that it is overdue (500)"),
+        (recorded("unreported", 9), "put into its inbox; no acknowledgement", "that it is overdue (500)"),
         (
             recorded("forwarded", 9, status_code=600, queue=INBOX),
-            "in inbox, nothing has shown that it was read",
+            "put into its inbox; no acknowledgement",
             "what was left out (600)",
         ),
     ],
@@ -226,6 +236,53 @@ def test_a_recorded_error_report_of_the_recipient_shows_in_both_messages() -> No
     case, own = story("a_1", *passed("a_1"), report)
     assert case.state == "delivered and answered with an error (e_1)"
     assert case.unreported == own.unreported == f"{SDIS} was not told (300): its info inbox was full"
+    assert own.state == "only recorded, put into no inbox" and "reads_no_reports" not in message_text(own)
+
+
+def test_a_notice_is_a_stage_with_its_verdict_and_leaves_the_state() -> None:
+    notice = message_event("noticed", at=at(60), reason="not_reading", status_code=500, **common("a_1"))
+    message = only(*passed("a_1"), notice)
+    assert (message.state, message.stages[-1].what) == (
+        "put into its inbox; no acknowledgement",
+        "overdue, sender told",
+    )
+    assert message.stages[-1].detail == "500, its recipient is connected and does not read"
+
+
+def test_a_lost_message_says_whether_its_sender_was_told() -> None:
+    told = only(*passed("a_1"), message_event("lost", at=at(9), reason="lost", status_code=500, **common("a_1")))
+    untold = only(*passed("a_1"), recorded("lost", 9))
+    assert told.state.endswith("has lost data: its sender was told to send it again (500)") and told.outcome == "lost"
+    assert untold.state.endswith("was not told") and untold.stages[-1].what == "broker lost data, sender not told"
+    assert "deliver" not in message_text(told) + message_text(untold)
+
+
+def test_an_acknowledgement_does_not_hide_that_another_copy_was_refused() -> None:
+    refused = message_event("refused", at=at(9), status_code=300, cause="Non. / No.", **common("a_1"))
+    message = story("a_1", *passed("a_1"), *acknowledged("a_1"), refused)[0]
+    assert message.state == "delivered and acknowledged (ack-of-a_1), but another copy was refused" and message.cause
+
+
+def test_a_text_fits_80_columns_and_breaks_no_id() -> None:
+    identifier, case = f"{SDIS}_6ac45e32-803f-48c4-a7b6-e0f0d0ad3d69", f"{SDIS}.EX2026-000417"
+    events = [*passed(identifier, case_id=case, lost=", ".join(["patient"] * 20)), *acknowledged(identifier)]
+    text = message_text(story(identifier, *events)[0])
+    assert max(map(len, text.splitlines())) <= 80 and f"ack-of-{identifier}" in text and f"case {case}" in text
+
+
+@pytest.mark.parametrize("reason", [reason for reason in Reason if reason is not Reason.LOST])
+def test_each_verdict_fits_80_columns(reason: Reason) -> None:
+    verdict = Verdict(SAMU, reason, ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"), 90, None, 12345, 12345, "15", True)
+    assert max(map(len, verdict_text(verdict).splitlines())) <= 80 and "(test client)" in verdict_text(verdict)
+
+
+def test_a_verdict_says_who_why_where_since_when_what_waits_and_whom_to_call() -> None:
+    assert verdict_text(Verdict(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")).splitlines() == [
+        f"{SAMU}: is connected and does not read",
+        "  vhost v  at least since 1970-01-01 00:01:30Z",
+        "  1 message overdue, 2 cases not acknowledged, 3 messages in its inbox",
+        "  telephone 02 33 00 00 15",
+    ]
 
 
 def test_a_recorded_report_is_history_once_the_message_was_sent_again() -> None:
