@@ -90,8 +90,8 @@ class Planner:
         """Until the API tells a depth that is wanted; it is up to 10 s old."""
         wait_until(f"the depth of {queue}", lambda: wanted(read_depth(self.api, self.vhost, queue)))
 
-    def url(self, user: str, password: str) -> str:
-        where = f"{self.config.broker.host}:{self.config.broker.port}/{quote(self.vhost, safe='')}"
+    def url(self, user: str, password: str, vhost: str = "") -> str:
+        where = f"{self.config.broker.host}:{self.config.broker.port}/{quote(vhost or self.vhost, safe='')}"
         return f"amqp://{quote(user, safe='')}:{quote(password, safe='')}@{where}"
 
     @asynccontextmanager
@@ -518,3 +518,34 @@ def test_a_refused_version_stops_all_but_urgent_changes_unless_the_broker_is_loc
         hub.apply(A, urgent=True)
     finally:
         hub.api.put("cluster-name", body={"name": broker_version.LOCAL_CLUSTER_NAME})
+
+
+def test_apply_replaces_the_events_queue_of_an_earlier_release_although_it_is_in_use(hub: Planner) -> None:
+    own, arguments = hub.config.hub.vhost, {"x-queue-type": "quorum", "x-single-active-consumer": True}
+    hub.apply(A)
+    hub.api.delete("queues", own, names.EVENTS)
+    hub.api.put("queues", own, names.EVENTS, body={"durable": True, "arguments": arguments})
+    hub.api.post("bindings", own, "e", names.EVENTS, "q", names.EVENTS, body={"routing_key": ""})
+    limits = {"overflow": "drop-head", "max-length-bytes": 1 << 27}
+    hub.api.put("policies", own, "hub-events", body={"pattern": names.exactly(names.EVENTS), "definition": limits})
+    url = hub.url(hub.config.watch.user, hub.config.watch.secret(), own)
+
+    async def upgrade() -> None:
+        async with aiormq.Connection(url) as watch:
+            channel, heard = await watch.channel(publisher_confirms=True), asyncio.Queue[DeliveredMessage]()
+            await channel.queue_declare(names.EVENTS_LOCK, exclusive=True)
+            await channel.basic_qos(prefetch_count=1)
+            await channel.basic_consume(names.EVENTS, heard.put)
+            for body in (b"held", b"ready"):
+                await publish(channel, names.EVENTS, "", body)
+            assert (await heard.get()).body == b"held"
+            assert "a stream replaces it" in hub.plan(A)[0]
+            await asyncio.to_thread(hub.apply, A)
+            assert hub.plan(A) == [] and hub.api.get("policies", own) == []
+            await publish(channel, names.EVENTS, "", b"new")
+            await channel.basic_consume(names.EVENTS, heard.put, arguments={"x-stream-offset": "first"})
+            assert (await asyncio.wait_for(heard.get(), PATIENCE_SECONDS)).body == b"new"
+            with pytest.raises(ChannelAccessRefused):
+                await channel.queue_delete(names.EVENTS)
+
+    asyncio.run(upgrade())

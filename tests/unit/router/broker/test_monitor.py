@@ -1,0 +1,51 @@
+"""The monitor's list of inboxes, and its comparison of clocks."""
+
+import time
+from typing import Any
+
+import pytest
+
+from router.broker.management import Management, ManagementError
+from router.broker.monitor import PAGE_SIZE, Monitor
+
+
+class Api(Management):
+    """Has `count` inboxes, and deletes the first one after each of the first `deletions` requests."""
+
+    def __init__(self, count: int, deletions: int = 0) -> None:
+        self.names, self._deletions = [f"c{number:04d}.message" for number in range(count)], deletions
+
+    def get(self, *path: str, **query: str) -> Any:
+        first, count = (int(query["page"]) - 1) * PAGE_SIZE, len(self.names)
+        items = [{"name": name} for name in self.names[first : first + PAGE_SIZE]]
+        if self._deletions:
+            self._deletions -= 1
+            del self.names[0]
+        return {"items": items, "filtered_count": count, "page_count": -(-count // PAGE_SIZE)}
+
+
+@pytest.mark.parametrize("count, deletions", [(0, 0), (PAGE_SIZE, 0), (2 * PAGE_SIZE + 1, 0), (PAGE_SIZE + 9, 1)])
+def test_every_inbox_is_listed_also_when_one_goes_between_two_pages(count: int, deletions: int) -> None:
+    api = Api(count, deletions)
+    inboxes = Monitor(api).inboxes("v")
+    assert [inbox.name for inbox in inboxes] == api.names
+    assert all(inbox.messages is None for inbox in inboxes), "not counted is not empty"
+
+
+def test_a_list_that_changes_all_the_time_is_an_error() -> None:
+    with pytest.raises(ManagementError, match="changed each time"):
+        Monitor(Api(PAGE_SIZE + 99, 99)).inboxes("v")
+
+
+@pytest.mark.parametrize(
+    "ahead, request_seconds, said", [(4, 0, 0), (-4, 0, 0), (6, 0, 6), (-3600, 0, -3600), (12, 9, 0), (60, 9, 60)]
+)
+def test_clocks_agree_within_the_tolerance_and_the_requests_time(
+    monkeypatch: pytest.MonkeyPatch, ahead: int, request_seconds: int, said: int
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(Api, "clock", lambda _: 10_000.0 - ahead)
+        patch.setattr(time, "time", lambda: 10_000.0)
+        patch.setattr(time, "monotonic", iter((0, request_seconds)).__next__)
+        found = Monitor(Api(0)).clock_ahead_seconds()
+    assert found == said
