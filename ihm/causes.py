@@ -23,6 +23,7 @@ from watch.daily import BY_BUDGET
 NOT_KNOWN: Final = "not known: "
 ASK_THE_BROKER: Final = frozenset(
     {PartKind.REPLICA, PartKind.NODE, PartKind.QUEUES, PartKind.POLICIES, PartKind.LINK, PartKind.WATCH}
+    | {PartKind.CLOCK}
 )
 """These parts are "not known" while the management API fails."""
 NEED_THE_BROKER: Final = ASK_THE_BROKER | {PartKind.HUB, PartKind.DIRECTORY, PartKind.MEMBERS, PartKind.BALANCER}

@@ -5,6 +5,7 @@ A slow or failed answer is no fault while the last good one is younger than `STA
 """
 
 import re
+import socket
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -19,7 +20,7 @@ from router.broker.monitor import Monitor, Revocations
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
-from router.names import EVENTS, UNREADABLE, shard_queue
+from router.names import UNREADABLE, shard_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.certificates import own_authority
@@ -30,6 +31,7 @@ from router.status.movement import Movement, holder
 from router.status.nodes import Nodes, pinned_parts
 from router.status.replicas import Replicas
 from router.status.revocation import revocation_parts, revocations_of
+from router.status.watches import NAME, clock_part, watch_parts
 
 PERIOD_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 15.0
@@ -105,8 +107,9 @@ class BrokerReader:
         for vhost in (each.name for each in self._layout().vhosts):
             yield _Source(PartKind.QUEUES, vhost, partial(self._read_queues, monitor, vhost, Movement()))
             yield _Source(PartKind.POLICIES, vhost, partial(self._read_policies, monitor, vhost))
-        if self._layout().needs_watch:
-            yield _Source(PartKind.WATCH, "hubex watch", partial(self._read_watch, monitor))
+        yield _Source(PartKind.WATCH, NAME, partial(self._read_watch, monitor))
+        host = socket.gethostname()
+        yield _Source(PartKind.CLOCK, host, lambda: [clock_part(host, "router", monitor.clock_ahead_seconds())])
         if self._layout().links:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
@@ -118,17 +121,16 @@ class BrokerReader:
         return self._replicas.parts(workers, self._replica, self._clock())
 
     def _read_watch(self, monitor: Monitor) -> list[Part]:
-        if any(each.queue.name == EVENTS for each in monitor.consumers(self._config.hub.vhost)):
-            return [Part(PartKind.WATCH, "hubex watch", Health.UP)]
-        why = "none runs, so no sender is told of an overdue message: start it"
-        return [Part(PartKind.WATCH, "hubex watch", Health.DEGRADED, why)]
+        return watch_parts(monitor.consumers(self._config.hub.vhost), is_needed=self._layout().needs_watch)
 
     def _read_nodes(self, monitor: Monitor) -> list[Part]:
         nodes = monitor.nodes()
         vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
         self.revocations, self.disconnected = revocations_of(nodes), self._nodes.disconnected(nodes)
         own = own_authority(self._config.broker) if self._config.broker.has_tls else ""
-        lists = revocation_parts(self.revocations, time.time(), own)
+        # The broker's clock says whether a list has ended.
+        ahead_seconds = monitor.clock_ahead_seconds() if self.revocations else 0
+        lists = revocation_parts(self.revocations, time.time() - ahead_seconds, own)
         queues = (*member_parts(nodes, vhosts), *pinned_parts(nodes, vhosts))
         return [*self._nodes.parts(nodes, self._clock()), *queues, *lists]
 

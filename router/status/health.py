@@ -104,6 +104,7 @@ class PartKind(StrEnum):
     POLICIES = "policies"
     LINK = "link"
     WATCH = "watch"
+    CLOCK = "clock"
     BALANCER = "balancer"
     LOG = "log"
     FILE = "file"

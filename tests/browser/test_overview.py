@@ -37,6 +37,12 @@ REASONS = {
     ),
     "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
     "no TLS: the certificate has expired": "pas de TLS : …",
+    "none is active, so no sender is told; a/1 stands by, 90 s behind; b/2 stands by, 0 s behind: disk, full": (
+        "aucune n'est active ; a/1 est en réserve, avec 90 s de retard ; "
+        "b/2 ne peut pas travailler : voyez `hubex health`"
+    ),
+    "a/1 is active, 20 s behind": "a/1 est active, avec 20 s de retard",
+    "the watch's clock is 3600 s behind the broker's": "elle retarde de 3600 s sur celle du broker",
     "a sentence that is not known, sorry": "",
 }
 """What /health says, and the page in French."""

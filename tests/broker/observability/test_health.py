@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import socket
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -18,11 +19,12 @@ from deploy.local import LocalCluster
 from router.broker.management import Unauthorized, monitor_api
 from router.broker.monitor import monitor_of
 from router.core.clients import Client, Format
-from router.names import UNREADABLE, shard_queue
+from router.names import DIRECTORY, UNREADABLE, shard_queue
 from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader
 from router.status.health import Health, Layout, PartKind
-from tests.support.amqp import Properties
+from router.status.watches import WatchState
+from tests.support.amqp import Amqp, Properties
 from tests.support.hub import FENCE, SHARDS, A, Hub, S, wait_until
 from tests.support.listening import free_port
 
@@ -57,6 +59,7 @@ def test_up_with_every_part_by_http_and_by_command(hub: Hub) -> None:
         "broker node",
         "queues",
         "policies",
+        "clock",
         "balancer",
         "log",
         "file",
@@ -65,7 +68,7 @@ def test_up_with_every_part_by_http_and_by_command(hub: Hub) -> None:
     ]
     done = hub.hubex("health", "--config", str(hub.config))
     assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.splitlines()[0] == "UP" and len(done.stdout.splitlines()) == 13
+    assert done.stdout.splitlines()[0] == "UP" and len(done.stdout.splitlines()) == 14
     assert json.loads(hub.hubex("health", "--json", "--config", str(hub.config)).stdout)["health"] == "UP"
 
 
@@ -92,6 +95,46 @@ def test_a_clients_consumers_with_the_tags_of_workers_are_no_replicas(hub: Hub) 
         reader.check()
         (replica,) = [part for part in reader.parts() if part.kind is PartKind.REPLICA]
         assert "ghost" not in replica.name
+
+
+def test_health_repeats_what_a_watch_says_of_itself_until_its_connection_ends(hub: Hub) -> None:
+    def said() -> dict[str, tuple[str, str]]:
+        parts = (part for part in report(hub)["parts"] if part["name"] in ("hubex watch", "far"))
+        return {part["kind"]: (part["health"], part["why"]) for part in parts}
+
+    config = load_config(hub.config, {})
+    address = config.broker.host, config.broker.port, config.hub.vhost
+    with closing(Amqp(*address, config.watch.user, config.watch.secret())) as watch:
+        watch.call(commands.Basic.Qos(prefetch_count=1))
+        watch.call(commands.Basic.Consume(queue=DIRECTORY, consumer_tag=WatchState("far/1", True, 40, -3600).tag()))
+        assert wait_until("both are said", said) == {
+            "watch": ("DEGRADED", "far/1 is active, 40 s behind"),
+            "clock": ("DEGRADED", "the watch's clock is 3600 s behind the broker's"),
+        }
+        watch.call(commands.Basic.Consume(queue=DIRECTORY, consumer_tag=WatchState("far/1", True, number=1).tag()))
+        wait_until("it has caught up", lambda: said() == {"watch": ("UP", "far/1 is active, 0 s behind")})
+    wait_until("it is gone", lambda: not said())
+
+
+def test_the_monitor_reads_the_brokers_clock_and_every_message_inbox(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+    monitor, now = monitor_of(load_config(hub.config, {})), time.time
+    assert monitor is not None and monitor.clock_ahead_seconds() == 0
+    with monkeypatch.context() as patch:
+        patch.setattr(time, "time", lambda: now() - 3600)
+        assert monitor.clock_ahead_seconds() == pytest.approx(-3600, abs=5)
+    monkeypatch.setattr("router.broker.monitor.PAGE_SIZE", 2)
+    assert [each.name for each in monitor.inboxes(hub.vhost)] == sorted(each.inbox("message") for each in CLIENTS)
+    a, s = hub.party(A), hub.party(S)
+
+    def figures() -> list[tuple[int | None, int]]:
+        inboxes = monitor.inboxes(hub.vhost)
+        return [(each.messages, each.message_stats.ack) for each in inboxes if each.name == a.inbox("message")]
+
+    sent = s.send(s.message(a))
+    wait_until("the message is counted", lambda: figures() == [(1, 0)])
+    a.receives(sent)
+    wait_until("its acknowledgement is counted", lambda: figures() == [(0, 1)])
+    hub.disconnect()
 
 
 def test_a_consumer_that_never_settles_is_named_until_its_connection_is_closed(hub: Hub) -> None:

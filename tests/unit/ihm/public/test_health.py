@@ -86,6 +86,7 @@ CASES: dict[str, tuple[list[Part], BrokerView, str]] = {
     "a queue stands still": ([degraded(PartKind.QUEUES, "fire")], view(), "DEGRADED UP DEGRADED UP DEGRADED"),
     "a replica is lost": ([degraded(PartKind.REPLICA)], view(), "DEGRADED UP UP UP DEGRADED"),
     "a node is lost": ([degraded(PartKind.NODE)], view(), "DEGRADED UP UP DEGRADED UP"),
+    "a clock is wrong": ([degraded(PartKind.CLOCK), degraded(PartKind.WATCH)], view(), "UP UP UP UP UP"),
     "the log is late": ([degraded(PartKind.LOG), degraded(PartKind.LINK)], view(), "UP UP UP UP UP"),
     "the router is silent, and queues are read": ([NO_ROUTER], view(), "DEGRADED DEGRADED DEGRADED UP DEGRADED"),
     "no router runs": ([NO_ROUTER], view(READ), "DOWN DOWN DOWN UP DOWN"),

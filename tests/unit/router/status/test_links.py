@@ -27,6 +27,9 @@ class Api(Management):
     def __init__(self, states: dict[str, str], error: Exception | None = None) -> None:
         self.states, self.error = states, error
 
+    def clock(self) -> float:
+        raise Unreachable("only shovels are known")
+
     def get(self, *path: str, **query: str) -> Any:
         if path != ("shovels", VHOST):
             raise Unreachable("only shovels are known")

@@ -1,0 +1,123 @@
+"""What health says of the watches and of clocks."""
+
+import socket
+import time
+from typing import Any
+
+import msgspec
+import pytest
+
+from router.broker.management import Management, Unreachable
+from router.broker.monitor import GUARD, Channel, Consumer, Guard, Monitor, Named, RevocationList, Revocations
+from router.names import DIRECTORY, EVENTS
+from router.status.broker_reader import BrokerReader
+from router.status.health import Health, Layout, Part, PartKind
+from router.status.watches import NONE_IS_ACTIVE, NONE_RUNS, SAYS_NOTHING, TAG_PREFIX, WatchState, watch_parts
+from tests.unit.admin.topology.support import config_in
+
+UP, DEGRADED = Health.UP, Health.DEGRADED
+ACTIVE = WatchState("b/1", is_active=True)
+
+
+def consumer(tag: str, queue: str = DIRECTORY, user: str = "hubex-watch") -> Consumer:
+    return Consumer(Named(queue), tag, True, Channel(user))
+
+
+def parts(*states: WatchState) -> list[Part]:
+    return watch_parts([consumer("a router's"), *(consumer(state.tag()) for state in states)], is_needed=True)
+
+
+def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str]]:
+    return [(part.health, part.why) for part in watch_parts(consumers, is_needed=is_needed)]
+
+
+@pytest.mark.parametrize(
+    "states, health, why",
+    [
+        ([], DEGRADED, NONE_RUNS),
+        ([ACTIVE], UP, "b/1 is active, 0 s behind"),
+        ([WatchState("b/1", True, 14)], UP, "b/1 is active, 14 s behind"),
+        ([WatchState("b/1", True, 15)], DEGRADED, "b/1 is active, 15 s behind"),
+        ([WatchState("a/2", False, 900), ACTIVE], UP, "b/1 is active, 0 s behind; a/2 stands by, 900 s behind"),
+        (
+            [WatchState("a/2"), WatchState("b/1", True, 60)],
+            DEGRADED,
+            "b/1 is active, 60 s behind; a/2 stands by, 0 s behind",
+        ),
+        ([WatchState("a/2", False, 3)], DEGRADED, f"{NONE_IS_ACTIVE}; a/2 stands by, 3 s behind"),
+        ([WatchState("b/1", True, trouble="disk full")], DEGRADED, "b/1 is active, 0 s behind: disk full"),
+        (
+            [ACTIVE, WatchState("a/2", trouble="disk full")],
+            DEGRADED,
+            "b/1 is active, 0 s behind; a/2 stands by, 0 s behind: disk full",
+        ),
+    ],
+)
+def test_health_judges_the_watches_together_and_names_each(states: list[WatchState], health: Health, why: str) -> None:
+    assert parts(*states) == [Part(PartKind.WATCH, "hubex watch", health, why)]
+
+
+def test_the_newest_state_of_a_watch_counts_in_any_order() -> None:
+    old, new = WatchState("b/1", False, 99, 3600, number=9), WatchState("b/1", True, number=10)
+    assert parts(old, new) == parts(new, old) == parts(ACTIVE)
+
+
+def test_a_consumer_without_a_channel_is_no_watch() -> None:
+    assert said(consumer(ACTIVE.tag(), user=""), consumer("x", EVENTS, user="")) == [(DEGRADED, NONE_RUNS)]
+
+
+def test_a_watch_whose_state_cannot_be_read_is_not_called_absent() -> None:
+    assert said(consumer("x", EVENTS), consumer(f"{TAG_PREFIX}{{}}")) == [(DEGRADED, SAYS_NOTHING)]
+
+
+def test_a_hub_without_deadlines_has_a_part_only_while_a_watch_runs() -> None:
+    assert said(is_needed=False) == []
+    assert said(consumer(ACTIVE.tag()), is_needed=False) == [(UP, "b/1 is active, 0 s behind")]
+
+
+def test_a_long_trouble_is_cut_and_still_read() -> None:
+    state = WatchState("b/1", True, trouble='é"' * 300)
+    assert len(state.tag().encode()) <= 255 and 'behind: é"é"' in parts(state)[0].why
+
+
+def test_each_wrong_clock_of_a_watch_is_named_by_its_host() -> None:
+    watch, *clocks = parts(WatchState("b/1", True, 0, 3600), WatchState("a/2", False, 0, -40), WatchState("c/3"))
+    assert watch.health is UP
+    assert clocks == [
+        Part(PartKind.CLOCK, "b", DEGRADED, "the watch's clock is 3600 s ahead of the broker's"),
+        Part(PartKind.CLOCK, "a", DEGRADED, "the watch's clock is 40 s behind the broker's"),
+    ]
+
+
+class Api(Management):
+    """A broker whose clock is `behind_seconds` behind, with a revocation list that ends in ten of its minutes."""
+
+    def __init__(self, behind_seconds: int) -> None:
+        self._now = time.time() - behind_seconds
+
+    def clock(self) -> float:
+        return self._now
+
+    def get(self, *path: str, **query: str) -> Any:
+        if path != ("nodes",):
+            raise Unreachable("only nodes are known")
+        lists = Revocations((RevocationList("1.r0", "CA", int(self._now) + 600),), "")
+        facts = msgspec.json.encode(Guard(False, frozenset(), {}, revocations=lists)).decode()
+        return [{"name": "n", "running": True, "applications": [{"name": GUARD, "description": facts}]}]
+
+
+def read(behind_seconds: int, kind: PartKind) -> Part:
+    reader = BrokerReader(config_in(), Monitor(Api(behind_seconds)), "replica", Layout)
+    reader.check()
+    (part,) = (part for part in reader.parts() if part.kind is kind)
+    return part
+
+
+def test_the_routers_clock_is_up_until_it_disagrees_with_the_brokers() -> None:
+    assert read(0, PartKind.CLOCK) == Part(PartKind.CLOCK, socket.gethostname(), UP)
+    wrong = read(3600, PartKind.CLOCK)
+    assert (wrong.health, wrong.why) == (DEGRADED, "the router's clock is 3600 s ahead of the broker's")
+
+
+def test_a_router_whose_clock_is_ahead_does_not_call_a_valid_revocation_list_ended() -> None:
+    assert read(3600, PartKind.REVOCATION_LIST).health is UP
