@@ -1,23 +1,21 @@
-"""Says whether messages pass, what is wrong with the hub, and whom to call. Pure.
+"""Says whether messages pass, what is wrong with the hub, and which senders to call. Pure.
 
 One cause is one row. A part of the health report that is bad only because another one is gets no row of its own.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from enum import StrEnum
 from typing import Final
 
 from msgspec import Struct
 
 from router.broker.monitor import QueueDepth
-from router.core.clients import Client
-from router.core.overdue import Reason
 from router.core.version import Content
-from router.names import INFO, MESSAGE, SHARD_QUEUE_PREFIX
+from router.names import INFO, SHARD_QUEUE_PREFIX
 from router.status.health import Health, HealthReport, Part, PartKind
 from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
-from watch.api import ClientDay, Inbox
+from watch.api import ClientDay
 from watch.daily import BY_BUDGET
 
 NOT_KNOWN: Final = "not known: "
@@ -31,8 +29,6 @@ HOLD_UP: Final = frozenset({PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCAT
 """Some messages do not pass while one of these parts is bad."""
 BROKER, ALARM, MANAGEMENT = "broker", "alarm", "management"
 """The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be asked."""
-IS_BLOCKED, NOT_ACKNOWLEDGING = "blocked", "not_acknowledging"
-"""The reasons for a call that are no reason of an overdue notice."""
 OVER_BUDGET, NOT_LISTENING = "over_budget", "not_listening"
 """The reasons for a call about what a client sends."""
 OVER_BUDGET_SECONDS: Final = 60.0
@@ -53,8 +49,6 @@ class BrokerView(Struct, frozen=True):
     queues: tuple[QueueDepth, ...] = ()
     error: str = ""
     is_unreachable: bool = False
-    not_sending: frozenset[str] = frozenset()
-    """The names of the links that should empty a partner's inboxes and do not."""
 
 
 class Cause(Struct, frozen=True):
@@ -64,21 +58,6 @@ class Cause(Struct, frozen=True):
     health: Health
     names: tuple[str, ...] = ()
     details: tuple[str, ...] = ()
-
-
-class Call(Struct, frozen=True):
-    """A client that is cut off, or does not acknowledge. `since` is epoch seconds. `vhosts` are given unless it is so
-    on all of its own. `messages` lie in its inboxes. None: not known."""
-
-    client: str
-    phone: str
-    is_test: bool
-    reason: str
-    vhosts: tuple[str, ...]
-    since: float | None
-    messages: int
-    cases: int | None
-    overdue: int | None
 
 
 class SenderCall(Struct, frozen=True):
@@ -93,8 +72,11 @@ class SenderCall(Struct, frozen=True):
     last_at: float
 
 
-def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> tuple[Passing, list[Cause]]:
-    """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the watch is up to date."""
+def find_causes(
+    report: HealthReport, broker: BrokerView, watch_error: str, called_links: Collection[str] = ()
+) -> tuple[Passing, list[Cause]]:
+    """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the watch is up to date.
+    `called_links` names the links whose partners are among the calls."""
     bad = [part for part in report.parts if part.health is not Health.UP]
     unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)]
     # A node that has just started, or lacks the hub's files, cannot tell of its members either.
@@ -124,7 +106,7 @@ def find_causes(report: HealthReport, broker: BrokerView, watch_error: str) -> t
         causes.append(Cause(MANAGEMENT, Health.DEGRADED, (), (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),)))
     # The hub's own part only counts its workers, and a link that does not send is among the calls.
     explained.add(PartKind.HUB)
-    bad = [part for part in bad if part.kind is not PartKind.LINK or part.name not in broker.not_sending]
+    bad = [part for part in bad if part.kind is not PartKind.LINK or part.name not in called_links]
     causes += _by_kind(part for part in bad if part.kind not in explained)
     if alarms or is_stopped:
         return Passing.NONE, causes
@@ -164,31 +146,6 @@ def _cause(kind: str, health: Health, parts: Sequence[Part]) -> Cause:
     return Cause(kind, health, tuple(names), tuple(details))
 
 
-def find_calls(content: Content, broker: BrokerView, inboxes: Iterable[Inbox] | None) -> list[Call]:
-    """Return one call for each client that needs one: real clients first, then by what waits, then the latest first.
-
-    `inboxes` are those of the watch; None if it does not know."""
-    queues = {(queue.vhost, queue.name): queue for queue in broker.queues}
-    known = None if inboxes is None else {(inbox.vhost, inbox.client): inbox for inbox in inboxes}
-    linked = {(link.vhost, link.client) for link in content.links if link.sends}
-    calls = []
-    for client in content.clients:
-        places = {
-            vhost: _Place(
-                queue,
-                (known or {}).get((vhost, client.id)) or Inbox(vhost, client.id),
-                (vhost, client.id) in broker.connected,
-                (vhost, client.id) in linked,
-            )
-            for vhost in client.vhosts
-            # After a move, messages may still wait where it no longer receives.
-            if (queue := queues.get((vhost, client.inbox(MESSAGE)))) and (client.receives_on(vhost) or queue.messages)
-        }
-        if (call := _call(client, places, is_watched=known is not None)) is not None:
-            calls.append(call)
-    return sorted(calls, key=lambda call: (call.is_test, -(call.cases or 0), -call.messages, -(call.since or 0)))
-
-
 def find_sender_calls(
     content: Content, broker: BrokerView, days: Mapping[str, ClientDay], now: float
 ) -> list[SenderCall]:
@@ -205,49 +162,3 @@ def find_sender_calls(
         if (at := day.not_listening_at) and now - at < NOT_LISTENING_SECONDS and client.inbox(INFO) not in emptied:
             calls.append(SenderCall(*who, NOT_LISTENING, day.unreported, at))
     return sorted(calls, key=lambda call: -call.count)
-
-
-class _Place(Struct, frozen=True):
-    """A client's inbox for messages in one vhost."""
-
-    queue: QueueDepth
-    inbox: Inbox
-    is_connected: bool
-    is_linked: bool
-
-    def judge(self, client: Client) -> tuple[str, float | None]:
-        """Return the reason for a call, or "", and since when it holds."""
-        inbox = self.inbox
-        if client.blocked:
-            return IS_BLOCKED, inbox.absent_since
-        if not self.is_connected:
-            return Reason.LINK_DOWN if self.is_linked else Reason.NOT_CONNECTED, inbox.absent_since
-        # The queue's count of consumers is seconds old: it takes a second sign that the client has not just come.
-        if not self.queue.consumers and (inbox.unread_since or self.queue.messages):
-            return Reason.NOT_READING, inbox.unread_since
-        if 0 < inbox.held <= self.queue.messages:
-            return Reason.NOT_READING, inbox.overdue_delivered_at
-        return NOT_ACKNOWLEDGING if inbox.overdue and client.acknowledges else "", inbox.overdue_delivered_at
-
-
-def _call(client: Client, places: Mapping[str, _Place], *, is_watched: bool) -> Call | None:
-    judged = {vhost: found for vhost, place in places.items() if (found := place.judge(client))[0]}
-    if not judged:
-        return None
-    worst = min(judged, key=lambda vhost: (judged[vhost][0] == NOT_ACKNOWLEDGING, -places[vhost].queue.messages))
-    reason, since = judged[worst]
-    vhosts = tuple(vhost for vhost in judged if judged[vhost][0] == reason)
-    bad = [places[vhost] for vhost in judged]
-    # Cases that it took before it was cut off, and never acknowledged, do not wait for it.
-    cases = sum(min(each.inbox.cases, each.queue.messages) for each in bad)
-    return Call(
-        client.id,
-        client.phone,
-        client.test,
-        reason,
-        vhosts if len(vhosts) < len(places) else (),
-        since,
-        sum(each.queue.messages for each in bad),
-        cases if is_watched else None,
-        sum(each.inbox.overdue for each in bad) if is_watched else None,
-    )

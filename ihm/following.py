@@ -88,6 +88,6 @@ class Following:
 
 def _flows(events: Iterable[MessageEvent]) -> Iterator[tuple[str, str, State]]:
     for event in events:
-        if event.action not in (Action.RECEIVED, Action.UNREPORTED):
+        if event.action in STATE_AFTER and event.action != Action.RECEIVED:
             reader = reader_of(event.queue) if event.action == Action.FORWARDED else ""
-            yield event.client, reader, STATE_AFTER.get(event.action, State.UNKNOWN)
+            yield event.client, reader, STATE_AFTER[event.action]

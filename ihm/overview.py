@@ -1,24 +1,26 @@
-"""The figures of the operators' first page, from a router's health, the watch, and the broker's clients and queues.
+"""The figures of the operators' first page, from a router's health, the watch, and the broker's queues.
 
 They are cached for 2 s, however many pages are open. A broker that answers slowly is asked less often.
 """
 
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
 
 from msgspec import Struct
 
 from admin.health import fetch_health
-from ihm.causes import BROKER, BrokerView, Call, Cause, Passing, SenderCall, find_calls, find_causes, find_sender_calls
+from admin.trace.search import NOT_HEARING
+from ihm.causes import BROKER, BrokerView, Cause, Passing, SenderCall, find_causes, find_sender_calls
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
+from router.core.overdue import Reason
 from router.core.version import Content
 from router.names import CASES, DIRECTORY, PARKED, PROBE
 from router.settings.config import Config
-from watch.api import ClientDay, EventsError, Minute, Totals, WatchClient
-from watch.presence import find_connected
+from watch.api import ClientDay, EventsError, Minute, Totals, Verdict, WatchClient
 
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0
@@ -26,15 +28,14 @@ REST_FACTOR: Final = 10
 """The broker is asked again after so many times as long as its last answer took: an open page must not load it."""
 MOST_QUEUES: Final = 12
 """The longest ones: what a page can show."""
-NOT_HEARING: Final = "`hubex watch` runs, and hears no router"
 
 
 class ClientRow(Struct, frozen=True):
-    """A client of the directory. None: not known."""
+    """A client of the directory. Without verdicts, or with None: not known."""
 
     id: str
     phone: str
-    is_connected: bool | None
+    verdicts: list[Verdict]
     day: ClientDay | None
 
 
@@ -53,7 +54,7 @@ class Figures(Struct, frozen=True):
     at: float
     passing: Passing
     causes: list[Cause]
-    calls: list[Call] | None
+    calls: list[Verdict] | None
     sender_calls: list[SenderCall]
     unreported: int | None
     overdue: int | None
@@ -94,28 +95,30 @@ class Overview:
         except EventsError as error:
             totals, summary, watch_error = None, None, str(error)
         broker = self._broker
-        passing, causes = find_causes(fetch_health(self._http), broker, watch_error)
-        is_known = not broker.error and all(cause.kind != BROKER for cause in causes)
-        inboxes = summary.inboxes if summary and summary.hears else None
-        calls = find_calls(content, broker, inboxes) if is_known else None
-        acknowledging = {client.id for client in content.clients if client.acknowledges}
+        verdicts = summary.verdicts if summary and summary.hears else None
+        down = {(v, each.client) for each in verdicts or () if each.reason is Reason.LINK_DOWN for v in each.vhosts}
+        called_links = {link.name for link in content.links if link.sends and (link.vhost, link.client) in down}
+        passing, causes = find_causes(fetch_health(self._http), broker, watch_error, called_links)
+        is_broker_down = any(cause.kind == BROKER for cause in causes)
+        is_known = not (broker.error or is_broker_down)
+        if is_broker_down:
+            verdicts = None  # the watch may not have noticed yet
+        of_client = defaultdict[str, list[Verdict]](list)
+        for verdict in verdicts or ():
+            of_client[verdict.client].append(verdict)
         days = {day.client: day for day in summary.clients} if summary else {}
-        connected = {client_id for _, client_id in broker.connected}
         return Figures(
             time.time(),
             passing,
             causes,
-            calls,
+            None if verdicts is None else [each for each in verdicts if each.reason is not Reason.SERVED],
             find_sender_calls(content, broker, days, time.time()),
             sum(day.unreported for day in days.values()) if summary else None,
-            None if inboxes is None else sum(each.overdue for each in inboxes if each.client in acknowledging),
+            None if verdicts is None else sum(each.overdue for each in verdicts),
             sum(queue.messages for queue in broker.queues if queue.name == PARKED) if is_known else None,
             summary.last_forwarded_at if summary else None,
             summary.minutes if summary else None,
-            [
-                ClientRow(client.id, client.phone, client.id in connected if is_known else None, days.get(client.id))
-                for client in content.clients
-            ],
+            [ClientRow(each.id, each.phone, of_client[each.id], days.get(each.id)) for each in content.clients],
             totals,
             waiting(broker.queues) if is_known else None,
         )
@@ -124,12 +127,10 @@ class Overview:
         if self._monitor is None:
             return BrokerView(error="monitor.password is not set")
         try:
-            connected = find_connected(self._monitor, content)
             queues = [queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)]
         except ManagementError as error:
             return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable))
-        cut = (link.name for link in content.links if link.sends and (link.vhost, link.client) not in connected)
-        return BrokerView(frozenset(connected), tuple(queues), not_sending=frozenset(cut))
+        return BrokerView(queues=tuple(queues))
 
 
 def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:

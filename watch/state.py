@@ -105,11 +105,11 @@ def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
     delivered_at = _delivered_at(own, answers)
     if delivered_at is not None and any(event.action == Action.FORWARDED and event.at < delivered_at for event in own):
         # It was sent again. Earlier answers are void if they end in a refusal.
-        if any(_is_refusal(answer) and answer.at < delivered_at for answer in answers):
+        if any(is_refusal(answer) and answer.at < delivered_at for answer in answers):
             answers = [answer for answer in answers if answer.at >= delivered_at]
-    answer = next(filter(_is_refusal, answers), answers[0] if answers else None)
+    answer = next(filter(is_refusal, answers), answers[0] if answers else None)
     if answer is not None and _decides(answer, last, has_arrived=delivered_at is not None):
-        state = State.FAILED if _is_refusal(answer) else State.ACKNOWLEDGED
+        state = State.FAILED if is_refusal(answer) else State.ACKNOWLEDGED
         return Status(state, tuple(own), last, subject, answer, delivered_at)
     return Status(STATE_AFTER.get(last.action, State.UNKNOWN), tuple(own), last, subject, None, delivered_at)
 
@@ -153,17 +153,17 @@ def _decides(answer: MessageEvent, last: MessageEvent, *, has_arrived: bool) -> 
     ):
         return True
     # An inbox may have stored what the hub took for failed, but not what the hub has refused.
-    return not _is_refusal(answer) and (has_arrived or last.action not in (Action.REFUSED, Action.DISCARDED))
+    return not is_refusal(answer) and (has_arrived or last.action not in (Action.REFUSED, Action.DISCARDED))
 
 
 def _delivered_at(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> datetime | None:
-    """Return the time of the first delivery, or of the first one after its death, its loss or its recipient's refusal."""
+    """Return the time of the first delivery, or of the first one after a death, a loss or a refusal."""
     deliveries = [event for event in own if event.action == Action.FORWARDED]
     if not deliveries:
         return None
     since = deliveries[0].at
     deaths = [event.at for event in own if event.dead_in or event.action == Action.LOST]
-    refusals = [answer.at for answer in answers if _is_refusal(answer)]
+    refusals = [answer.at for answer in answers if is_refusal(answer)]
     for event in deliveries[1:]:
         # A copy that the broker redelivered to the hub does not take a refusal back.
         failures = deaths if event.redelivered else deaths + refusals
@@ -177,5 +177,6 @@ def _is_from_recipient(answer: MessageEvent, message: MessageEvent) -> bool:
     return message.recipient in (answer.sender, answer.client) and answer.recipient in (message.sender, message.client)
 
 
-def _is_refusal(answer: MessageEvent) -> bool:
+def is_refusal(answer: MessageEvent) -> bool:
+    """Return whether an answer says that its author could not use the message."""
     return answer.kind != "Ack" or answer.ack_refused or answer.ack_step == ERROR_STEP

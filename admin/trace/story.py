@@ -26,6 +26,7 @@ VERDICTS: Final[dict[str, str]] = {
     Reason.NOT_ACKNOWLEDGING: "does not acknowledge",
     Reason.UNKNOWN: "cause unknown, the broker cannot be asked",
 }
+_WITH_CAUSE: Final = (State.REFUSED, State.PARKED, State.LOST)
 WHY_UNTOLD: Final[dict[str, str]] = {
     Untold.INBOX_FULL: "its info inbox was full",
     Untold.READS_NO_REPORTS: "it reads no reports",
@@ -102,9 +103,7 @@ def describe(status: Status) -> Message:
     since_last = (*status.events[status.events.index(last) :], status.answer or last)
     recorded = next((event for event in reversed(since_last) if event.unreported), None)
     is_refused = last.action == Action.REFUSED and not last.dead_in  # another copy may be acknowledged
-    has_cause = (
-        recorded or is_refused or last.action == Action.FORWARDED or status.state in (State.REFUSED, State.PARKED)
-    )
+    has_cause = recorded or is_refused or last.action == Action.FORWARDED or status.state in _WITH_CAUSE
     return Message(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
@@ -220,7 +219,7 @@ def _how(event: MessageEvent) -> str:
     code = str(event.status_code or "")
     is_said = event.action in (*_NOTICES, Action.LOST) or event.reason == names.REASON_READS_NO_REPORTS
     said = (code, "" if is_said else event.reason, f"in {event.dead_in}" if event.dead_in else "")
-    has_verdict = event.action in _NOTICES and event.reason in VERDICTS and event.reason != Reason.UNKNOWN
+    has_verdict = event.action in _NOTICES and event.reason in VERDICTS.keys() - {Reason.UNKNOWN, Reason.SERVED}
     verdict = f"its recipient {VERDICTS[event.reason]}" if has_verdict else ""
     changes = (("converted to", event.converted), ("lost:", event.lost), ("filled:", event.filled))
     marks = [f"{label} {text}" for label, text in changes if text]

@@ -95,11 +95,11 @@ function pretty(written) {
 
 /** SDIS 50 ─▶ hub ──3 ms─▶ SAMU 50, and the answer's way back. */
 function way(message, stages, answers) {
-  const done = stages.findLast((stage) => stage.duration_ms), answer = answers.find((each) => each.kind === "Ack") ?? answers[0];
-  const arrived = message.state !== "refused";
+  const done = stages.findLast((stage) => stage.duration_ms && stage.queue), answer = answers.find((each) => each.kind === "Ack") ?? answers[0];
+  const arrived = !["refused", "lost"].includes(message.state);
   return html`<div class="way" aria-label=${text("way")}>
       <b>${short(message.sender)}</b><i>──▶</i> hub
-      <i>${arrived ? `──${done ? ` ${duration(done.duration_ms)} ` : ""}──▶` : "──✕"}</i> <b>${short(message.recipient) || "?"}</b>
+      <i>${arrived ? `──${done ? ` ${duration(done.duration_ms)} ` : ""}──▶` : `──${sign(message.state)}`}</i> <b>${short(message.recipient) || "?"}</b>
       ${answer ? html`<i class=${message.state}>◀── ${answer.title || answer.use_case} ${duration(1000 * (answer.at - message.at))}</i>` : ""}
     </div>`;
 }

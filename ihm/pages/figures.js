@@ -54,9 +54,11 @@ export function clientDays(clients, search) {
     const all = [...Object.entries(refused).sort((one, other) => other[1] - one[1]), ...(unreported ? [["unreported", unreported]] : [])];
     return all.length ? all.map(refusal) : "–";
   };
-  const row = ({ id, phone, is_connected: isConnected, day }) => html`<tr>
+  const verdict = ({ reason, vhosts }) => (reason === "served" ? html`<p class="good">${text("call served")}</p>`
+    : html`<p>${reason === "unknown" ? "?" : text(`call ${reason}`)} <span class="quiet">${vhosts.join(", ")}</span></p>`);
+  const row = ({ id, phone, verdicts, day }) => html`<tr>
     <th scope="row"><button class="plain" title=${id} @click=${() => search({ id, since: 86400 })}>${short(id)}</button> <span class="quiet">${phone}</span></th>
-    ${cell("now", isConnected === null ? "?" : html`<span class=${isConnected ? "good" : "quiet"}>${text(isConnected ? "isConnected" : "isAbsent")}</span>`)}
+    ${cell("now", verdicts.length ? verdicts.map(verdict) : "?")}
     ${cell("connectedTime", day?.observed_seconds ? `${span(day.connected_seconds)} / ${span(day.observed_seconds)} (${percent(day.connected_seconds / day.observed_seconds)})` : "?")}
     ${cell("sentOnes", day ? number(day.sent) : "?", "number")}${cell("received", day ? number(day.received) : "?", "number")}
     ${cell("refusals", day ? refusals(day) : "?")}

@@ -4,13 +4,13 @@ import { locale, text } from "./texts.js";
 
 const SIGNS = {
   sent: "→", delivered: "●", acknowledged: "✓", failed: "✕", retried: "↻", parked: "‖", refused: "✕", expired: "⌛",
-  discarded: "–", unknown: "?",
+  discarded: "–", lost: "!", unknown: "?",
 };
-export const isWrong = (state) => ["failed", "refused", "expired", "parked"].includes(state);
+export const isWrong = (state) => ["failed", "refused", "expired", "parked", "lost"].includes(state);
 export const sign = (state) => SIGNS[state] ?? "?";
 
 /** "refusé 300" */
-export const stateOf = (message) => text(message.state) + (message.code ? ` ${message.code}` : "");
+export const stateOf = (message) => text(message.state) + (message.code && !(message.code === 500 && message.state === "acknowledged") ? ` ${message.code}` : "");
 
 /** fr.fire.nexsis.sdis-50 → SDIS 50 */
 export function short(id) {

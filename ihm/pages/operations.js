@@ -7,7 +7,7 @@ import { exact, short, sign } from "./names.js";
 import { text } from "./texts.js";
 
 const ROWS = 10, MOST_EVENTS = 1000;
-const STATES = ["overdue", "refused", "parked", "unreported", "failed", "retried", "expired", "discarded", "delivered", "acknowledged"];
+const STATES = ["overdue", "refused", "parked", "unreported", "lost", "failed", "retried", "expired", "discarded", "delivered", "acknowledged"];
 const PERIODS = [["600", "minutes"], ["3600", "hour"], ["21600", "sixHours"], ["86400", "day"]];
 
 /** Draws the search into an element, and runs that of the address. Returns a function that runs another one. */

@@ -36,9 +36,9 @@ export async function show(main) {
   }
 }
 
-const isCutOff = (call) => call.reason !== "not_acknowledging";
-// Test clients come and go: one gets a row only when something waits for it.
-const isIdle = (call) => call.is_test && !call.messages && !call.overdue;
+const isCutOff = (call) => !["not_acknowledging", "unknown"].includes(call.reason);
+// Test clients come and go: one gets a row only when something waits for it. So does a client of which nothing is known.
+const isIdle = (call) => (call.is_test || call.reason === "unknown") && !call.messages && !call.overdue;
 
 function firstScreen(figures, isFresh, search) {
   const { at, passing, causes, last_forwarded_at: last } = figures;
@@ -69,10 +69,12 @@ function cause({ kind, health, names, details }) {
 }
 
 function calls({ calls: all, sender_calls: senders, causes, at }) {
-  if (!all) return html`<p>${text(causes.some((each) => each.kind === "broker") ? "allCutOff" : "callsUnknown")}</p>`;
+  if (!all) return html`<p>${text(causes.some((each) => each.kind === "broker") ? "allCutOff" : "callsUnwatched")}</p>`;
   const rows = all.filter((call) => !isIdle(call)).map((call) => callRow(call, at));
-  const idle = all.filter((call) => isIdle(call) && !senders.some((each) => each.client === call.client));
-  return html`${rows.length ? list(rows) : html`<p class="good">${text("nobodyToCall")}</p>`}
+  const idle = all.filter((call) => isIdle(call) && isCutOff(call) && !senders.some((each) => each.client === call.client));
+  const isUnknown = all.some((call) => call.reason === "unknown");
+  return html`${isUnknown ? html`<p>${text("callsUnknown")}</p>` : ""}
+    ${rows.length ? list(rows) : isUnknown ? "" : html`<p class="good">${text("nobodyToCall")}</p>`}
     ${idle.length ? html`<p class="quiet">${text("idleTests")}${some(idle.map((call) => short(call.client)), NAMES_SHOWN).join(", ")}</p>` : ""}`;
 }
 
@@ -102,7 +104,7 @@ function callRow(call, now) {
   return html`<li class=${isCutOff(call) ? "cut" : "late"}>
     <p>${who(call, isCutOff(call) ? "bad" : "warn")}<br>
       ${call.since ? `${text("atLeastSince")} ${hour(call.since)} (${span(now - call.since)})` : ""}
-      <span class="quiet">${call.vhosts.join(", ")}</span></p>
+      <span class="quiet">vhost\u00a0${call.vhosts.join(", ")}</span></p>
     <div><b>${lead}</b><p class="quiet">${more}</p></div>
     ${phoneOf(call)}</li>`;
 }

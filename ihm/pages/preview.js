@@ -25,7 +25,7 @@ export function preview(answer, source, to, redraw) {
       <summary>${text("willGet")} ${short(to)} : ${lost.length || answer.left_out ? html`<b class="warn">${text("withLoss")}</b>` : text("noLoss")} <span class="quiet code">${answer.conversion}</span></summary>
       <div class="stack" tabindex="0">
         ${answer.left_out ? html`<p class="warn">${halfOf(answer.left_out)}</p>` : ""}
-        ${fields("lost", lost, source)}${fields("filled", filled, answer.target)}
+        ${fields("lostFields", lost, source)}${fields("filled", filled, answer.target)}
         ${messages.map((each) => html`<div class="reading"><h3>${text("asReceived")}</h3>${reading(answer.pack, { texts: { json: JSON.stringify(each) } }, NO_FAULTS, redraw)}</div>`)}
       </div></details>`;
 }

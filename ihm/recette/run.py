@@ -329,11 +329,11 @@ def take_report(run: Run, error: dict[str, Any], now: float) -> None:
     if (at := step_that_sent(run, error["referencedDistributionID"])) is None:
         return
     french, _, english = error["errorCause"].partition(" / ")
-    texts = f"Le hub ne l'a pas remis : {french}", f"The hub has not delivered it: {english or french}"
-    if error["errorCode"]["statusCode"] == _NOT_FINAL:  # it may still arrive
-        run.attempts[at].remark(now, *texts)
+    english = english or french
+    if error["errorCode"]["statusCode"] == _NOT_FINAL:  # it may arrive, or have arrived
+        run.attempts[at].remark(now, f"Le hub signale : {french}", f"The hub reports: {english}")
     else:
-        run.attempts[at].fail(now, *texts)
+        run.attempts[at].fail(now, f"Le hub ne l'a pas remis : {french}", f"The hub has not delivered it: {english}")
 
 
 def _is_receipt(content: dict[str, Any]) -> bool:

@@ -54,7 +54,7 @@ Il garde les messages en clair et ne se vide pas seul.
 | 2. Lire les trois files | ne fait `basic.ack` qu'une fois le message dans `recus/` |
 | 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/` |
 | 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
-| 5. Montrer les erreurs | écrit `non remis`, le code et la cause |
+| 5. Montrer les erreurs | écrit `non remis` (500 : `réception non prouvée`), le code et la cause |
 """
 
 

@@ -3,7 +3,7 @@
 from playwright.sync_api import Browser, expect
 
 from admin.trace import story
-from admin.trace.inboxes import DRAINED
+from router.core.overdue import Reason
 from tests.support.browser import window
 from tests.support.hub import A, S
 from tests.support.ihm import Site, enter, send_story
@@ -20,15 +20,23 @@ SAID = {
     "not delivered: expired in q.in.message, its sender was told (500)": (
         "pas remis : expiré dans q.in.message, son émetteur a été prévenu (500)"
     ),
+    "no acknowledgement, and the broker has lost data: its sender was told to send it again (500)": (
+        "pas d'acquittement, et le broker a perdu des données : son émetteur a été prié de le renvoyer (500)"
+    ),
+    "delivered and acknowledged (x), but another copy was refused": (
+        "remis et acquitté (x), mais une autre copie a été refusée"
+    ),
     "this machine only: `hubex watch` does not answer at localhost:1 (refused)": (
         "cette machine seulement : `hubex watch` ne répond pas à localhost:1"
     ),
 }
 """What `hubex trace` says, and the pages in French."""
 ALL = (
-    *(*story._FROM.values(), *story._BECAME.values()),
+    *(*story._FROM.values(), *story._BECAME.values(), *story._UNTOLD.values()),
+    *(f"its recipient {words}" for why, words in story.VERDICTS.items() if why not in (Reason.SERVED, Reason.UNKNOWN)),
+    "only recorded, put into no inbox",
     *("received and checked", "replayed and checked", "came back for another try"),
-    *(story.IN_INBOX, DRAINED, "in the router's hands", "expired while it was parked"),
+    *(story.IN_INBOX, "put into its inbox", "in the router's hands", "expired while it was parked"),
     *("refused 300 INVALID_MESSAGE", "waits for another try (x)", "parked (x)", "discarded (x)"),
     *("delivered and acknowledged (x)", "delivered and answered with an error (x)"),
     *("delivered and refused by its recipient (x)", "delivered and failed at its recipient (x)"),

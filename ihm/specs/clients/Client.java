@@ -206,7 +206,8 @@ public class Client {
         } else if (kind.equals("Error")) { // règle 5 : montrez la cause à vos utilisateurs
             about = message.get("message/error/referencedDistributionID");
             String code = message.get("message/error/errorCode/statusCode");
-            detail = "\n  non remis " + about + "\n  " + code + " " + message.get("message/error/errorCause");
+            String word = code.equals("500") ? "réception non prouvée" : "non remis";
+            detail = "\n  " + word + " " + about + "\n  " + code + " " + message.get("message/error/errorCause");
         }
         Path file = RECEIVED.resolve(fileName(message.get("senderID") + " " + id));
         if (Files.exists(file)) { // règle 3 : une seule fois, même après un redémarrage

@@ -131,7 +131,8 @@ function processMessage(message, body) {
     detail = `\n  ${isRefused || hasFailed ? 'refusé par le destinataire' : 'acquitté'} ${about}`;
   } else if (kind === 'Error') { // règle 5 : montrez la cause à vos utilisateurs
     about = message.get('message/error/referencedDistributionID');
-    detail = `\n  non remis ${about}\n  ${message.get('message/error/errorCode/statusCode')} ${message.get('message/error/errorCause')}`;
+    const code = message.get('message/error/errorCode/statusCode');
+    detail = `\n  ${String(code) === '500' ? 'réception non prouvée' : 'non remis'} ${about}\n  ${code} ${message.get('message/error/errorCause')}`;
   }
   const file = join(RECEIVED, fileName(`${message.get('senderID')} ${id}`));
   if (fs.existsSync(file)) { // règle 3 : une seule fois, même après un redémarrage

@@ -168,7 +168,7 @@ def process(message, body):
     elif kind == "Error":  # règle 5 : montrez la cause à vos utilisateurs
         about = message.get("message/error/referencedDistributionID")
         code, cause = message.get("message/error/errorCode/statusCode"), message.get("message/error/errorCause")
-        detail = f"\n  non remis {about}\n  {code} {cause}"
+        detail = f"\n  {'réception non prouvée' if str(code) == '500' else 'non remis'} {about}\n  {code} {cause}"
     file = RECEIVED / file_name(f"{message.get('senderID')} {identifier}")
     if file.exists():  # règle 3 : une seule fois, même après un redémarrage
         say(f"doublon {identifier}")

@@ -13,8 +13,6 @@ from tests.support.log_lines import read
 from tests.support.messages import inner
 
 MESSAGES = 1000
-LOG_ALONE = {"HUBEX_MANAGEMENT__PASSWORD_FILE": "", "HUBEX_MONITOR__PASSWORD_FILE": ""}
-"""Nobody can ask the inboxes, which are emptied while the tests look: the same question has the same answer."""
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
 
@@ -48,7 +46,7 @@ def sent(hub: Hub) -> None:
 
 
 def traced(hub: Hub, identifier: str, *options: str) -> list[dict[str, Any]]:
-    done = hub.hubex("trace", identifier, "--json", "--config", str(hub.config), *options, **LOG_ALONE)
+    done = hub.hubex("trace", identifier, "--json", "--config", str(hub.config), *options)
     assert done.returncode == 0, done.stderr
     return [json.loads(line) for line in done.stdout.splitlines()]
 

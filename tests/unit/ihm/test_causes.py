@@ -1,23 +1,21 @@
-"""One cause is one row, and each client that needs a call has one."""
+"""One cause is one row, and each sender that needs a call has one."""
 
 import re
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 from ihm import causes
-from ihm.causes import BrokerView, Call, find_calls, find_causes, find_sender_calls
+from ihm.causes import BrokerView, find_causes, find_sender_calls
 from router.broker.monitor import Node, QueueDepth
 from router.core.clients import Client
 from router.core.error_codes import Code
 from router.core.overdue import Reason
 from router.core.version import Content
-from router.core.vhosts import PartnerLink
 from router.status.health import Health, Part, PartKind, report
 from router.status.members import member_parts
 from router.status.nodes import Nodes
-from watch.api import ClientDay, Inbox
+from watch.api import ClientDay
 from watch.daily import BY_BUDGET, BY_POLICY
 
 PAGES = Path(causes.__file__).parent / "pages"
@@ -85,7 +83,7 @@ def test_parts_of_one_kind_share_a_row() -> None:
 
 
 def test_a_broken_link_has_a_row_unless_it_is_among_the_calls() -> None:
-    assert rows(degraded(PartKind.LINK), broker=BrokerView(not_sending=frozenset({"v"}))) == ["all"]
+    assert find_causes(report([degraded(PartKind.LINK)]), BrokerView(), "", {"v"}) == ("all", [])
     assert rows(degraded(PartKind.LINK)) == ["some", "link"]
 
 
@@ -97,9 +95,8 @@ def test_each_kind_has_a_french_and_an_english_sentence(kind: str) -> None:
 
 
 def test_each_reason_for_a_call_and_each_refusal_has_its_words() -> None:
-    reasons = Reason.NOT_CONNECTED, Reason.NOT_READING, Reason.LINK_DOWN, causes.IS_BLOCKED, causes.NOT_ACKNOWLEDGING
     names = [
-        *(f"call {reason}" for reason in reasons),
+        *(f"call {reason}" for reason in Reason if reason is not Reason.LOST),
         *(f"refusal {cause}" for cause in (*Code, BY_POLICY, BY_BUDGET)),
     ]
     names += [
@@ -109,49 +106,6 @@ def test_each_reason_for_a_call_and_each_refusal_has_its_words() -> None:
 
 
 A = Client("fr.health.a", vhosts=("v",), phone="15")
-LATE = Inbox("v", A.id, cases=3, overdue=2, overdue_delivered_at=7.0)
-
-
-def calls(
-    inbox: Inbox | None, client: Client = A, *, messages: int = 5, consumers: int = 1, connected: bool = True
-) -> list[Call]:
-    queues = tuple(QueueDepth(client.inbox("message"), vhost, messages, consumers) for vhost in client.vhosts)
-    broker = BrokerView(frozenset({("v", client.id)} if connected else ()), queues)
-    links = (PartnerLink(client.id, "host", "v", "", ""),) if client.speaks_for else ()
-    return find_calls(Content((client,), links=links), broker, inbox and [inbox])
-
-
-def test_an_absent_client_has_its_time_its_cases_and_its_number() -> None:
-    absent = replace(LATE, absent_since=5.0)
-    assert calls(absent, connected=False) == [Call(A.id, "15", False, "not_connected", (), 5.0, 5, 3, 2)]
-    assert calls(absent, connected=False, messages=0)[0].cases == 0, "it took them before it went"
-    assert calls(None, connected=False) == [Call(A.id, "15", False, "not_connected", (), None, 5, None, None)]
-
-
-def test_the_reason_of_a_call() -> None:
-    found = [
-        calls(LATE, replace(A, blocked=True), connected=False),
-        calls(LATE, replace(A, speaks_for=("fr.fire",)), connected=False),
-        calls(LATE, consumers=0),
-        calls(replace(LATE, held=5)),
-        calls(replace(LATE, held=6)),
-    ]
-    reasons = ["blocked", "link_down", "not_reading", "not_reading", "not_acknowledging"]
-    assert [call.reason for (call,) in found] == reasons
-    assert calls(Inbox("v", A.id, cases=1)) == calls(LATE, replace(A, acknowledges=False)) == []
-
-
-def test_a_partner_that_reads_its_inboxes_itself_is_not_called_about_the_link_that_fetches() -> None:
-    fetching = PartnerLink(A.id, "host", "v", "", "", way="fetch")
-    broker = BrokerView(queues=(QueueDepth(A.inbox("message"), "v", 5),))
-    assert [call.reason for call in find_calls(Content((A,), links=(fetching,)), broker, None)] == ["not_connected"]
-
-
-def test_a_client_has_one_call_that_names_the_vhosts_only_if_others_work() -> None:
-    both, nothing = replace(A, vhosts=("v", "w")), Inbox("v", A.id)
-    assert [(call.vhosts, call.messages) for call in calls(nothing, both, connected=False)] == [((), 10)]
-    assert [call.vhosts for call in calls(nothing, both)] == [("w",)]
-    assert calls(nothing, replace(both, receives=("v",)), messages=0) == []
 
 
 @pytest.mark.parametrize(

@@ -2,14 +2,18 @@
 
 from typing import Any
 
-from ihm.overview import Overview, WaitingQueue, waiting
+import pytest
+
+from ihm.overview import Figures, Overview, WaitingQueue, waiting
 from router.broker.management import Management, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
 from router.core.clients import Client
+from router.core.overdue import Reason
 from router.core.version import Content
 from router.core.vhosts import HEALTH, Vhost
 from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
+from watch.api import Summary, Totals, Verdict, WatchClient
 
 VHOST = "v"
 CONTENT = Content((Client("fr.health.a", vhosts=(VHOST,)),), vhosts=(Vhost(VHOST, "v3", HEALTH),))
@@ -18,8 +22,8 @@ CONTENT = Content((Client("fr.health.a", vhosts=(VHOST,)),), vhosts=(Vhost(VHOST
 class Api(Management):
     """The management API's answers, without one; counts the questions."""
 
-    def __init__(self, connections: list[dict[str, Any]], queues: list[dict[str, Any]], away: bool = False) -> None:
-        self._answers, self._away, self.asked = {"connections": connections, "queues": queues}, away, 0
+    def __init__(self, queues: list[dict[str, Any]], away: bool = False) -> None:
+        self._answers, self._away, self.asked = {"queues": queues}, away, 0
 
     def get(self, *path: str, **query: str) -> Any:
         self.asked += 1
@@ -36,17 +40,28 @@ def gathering(api: Management | None) -> Overview:
     return Overview(Config(http=HttpConfig(port=1), watch=WatchConfig(port=1)), api and Monitor(api))
 
 
-def test_a_client_is_connected_only_on_a_vhost_of_the_hub() -> None:
-    for vhost in (VHOST, "another"):
-        (client,) = gathering(Api([{"user": "fr.health.a", "vhost": vhost}, {}], [])).figures(CONTENT).clients
-        assert client.is_connected is (vhost == VHOST)
+def watched(monkeypatch: pytest.MonkeyPatch, *verdicts: Verdict, hears: bool = True) -> Figures:
+    monkeypatch.setattr(WatchClient, "totals", lambda _: Totals(0.0, {}, {}))
+    monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], list(verdicts)))
+    return gathering(Api([])).figures(CONTENT)
+
+
+def test_the_calls_the_overdue_count_and_each_clients_row_are_the_verdicts(monkeypatch: pytest.MonkeyPatch) -> None:
+    hung = Verdict("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2)
+    found = watched(monkeypatch, hung, Verdict("fr.health.b", Reason.SERVED, (VHOST,), overdue=1))
+    assert (found.calls, found.overdue, found.clients[0].verdicts) == ([hung], 3, [hung])
+
+
+def test_a_watch_that_does_not_hear_leaves_the_calls_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    found = watched(monkeypatch, hears=False)
+    assert (found.calls, found.overdue) == (None, None)
 
 
 def test_the_longest_queues_first_and_none_that_is_empty() -> None:
     queues = [queue("a.in.message", 0), queue("b.in.message", 5, consumers=1), queue("hub.parked", 7), queue("x", None)]
     queues.append(queue("hub.probe", 2))  # expired, and told for a minute more: seen on 3.10.8
     queues.append(queue("hub.directory", 9))  # a stream: its versions wait for nobody
-    assert gathering(Api([], queues)).figures(CONTENT).queues == (
+    assert gathering(Api(queues)).figures(CONTENT).queues == (
         WaitingQueue("hub.parked", VHOST, 7, 0),
         WaitingQueue("b.in.message", VHOST, 5, 1),
     )
@@ -54,16 +69,16 @@ def test_the_longest_queues_first_and_none_that_is_empty() -> None:
 
 
 def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
-    api = Api([], [])
+    api = Api([])
     several = gathering(api)
-    assert several.figures(CONTENT) is several.figures(CONTENT) and api.asked == 2
-    found = gathering(Api([], [], away=True)).figures(CONTENT)
+    assert several.figures(CONTENT) is several.figures(CONTENT) and api.asked == 1
+    found = gathering(Api([], away=True)).figures(CONTENT)
     assert found.causes[-1].details == ("nobody there",)
-    assert (found.calls, found.parked, found.clients[0].is_connected) == (None, None, None)
+    assert (found.calls, found.parked, found.clients[0].verdicts) == (None, None, [])
     assert gathering(None).figures(CONTENT).causes[-1].details == ("monitor.password is not set",)
 
 
 def test_without_a_router_and_a_watch_nothing_is_claimed() -> None:
-    found = gathering(Api([], [])).figures(CONTENT)
+    found = gathering(Api([])).figures(CONTENT)
     assert found.passing == "none" and found.causes[0].details[0].startswith("no answer at http://")
     assert (found.totals, found.overdue, found.minutes) == (None, None, None)
