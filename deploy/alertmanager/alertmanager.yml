@@ -84,7 +84,7 @@ inhibit_rules:
     target_matchers: [alertname = ScrapeDown, 'job =~ "rabbitmq.*"']
   # Without any worker anywhere no shard is read.
   - source_matchers: [alertname = HubDown]
-    target_matchers: ['alertname =~ "HubRouterDown|HubWorkerRestarts|HubWatchBlind|HubShard.+|HubNoTraffic|HubDeliverySlow"']
+    target_matchers: ['alertname =~ "HubRouterDown|HubWorkerRestarts|HubClientsUnwatched|HubShard.+|HubNoTraffic|HubDeliverySlow"']
   - source_matchers: [alertname = HubDown]
     target_matchers: [alertname = HubUnhealthy, 'kind =~ "hub|replica|queues"']
   # One router of several that is down.
@@ -96,16 +96,13 @@ inhibit_rules:
   # Health names the queue that stands still, and who holds it.
   - source_matchers: [alertname = HubUnhealthy, kind = queues]
     target_matchers: ['alertname =~ "HubShardStalled|HubShardWithoutConsumer"']
-  # A revocation list that has ended keeps out everybody who connects anew.
-  - source_matchers: [alertname = HubUnhealthy, kind = "revocation list"]
-    target_matchers: ['alertname =~ "HubInboxWithoutConsumer|HubClientGone|HubWatchBlind"']
+  # Health says why the watch does not work.
+  - source_matchers: [alertname = HubUnhealthy, kind = watch]
+    target_matchers: [alertname = HubClientsUnwatched]
+  # The graver word on the same thing.
   - source_matchers: [alertname = HubUnhealthy, kind = "revocation list"]
     target_matchers: [alertname = HubRevocationListDay]
     equal: [name]
-  # The graver word on the same thing.
-  - source_matchers: [alertname = HubInboxWithoutConsumer]
-    target_matchers: ['alertname =~ "HubClientGone|HubInboxHeadOld"']
-    equal: [vhost, queue]
   # Who it is says more than how much it is.
   - source_matchers: [alertname = HubSenderRefused]
     target_matchers: [alertname = HubRefusals]

@@ -28,6 +28,7 @@ scrape_configs:
     dns_sd_configs:
       - {names: [router], type: A, port: 9419}
 
+  # Every watch: its verdicts page for the clients. On machines, `watch.host` must be an address that Prometheus reaches.
   - job_name: hubex-watch
     dns_sd_configs:
       - {names: [administration], type: A, port: 9439}

@@ -91,7 +91,8 @@ METRICS: Final = (
         "Inputs settled, by use case and what became of them",
     ),
     Metric(
-        "hubex_inbox_messages_total", _C, ("vhost", "queue"), "Messages and error reports put into an inbox",
+        "hubex_muted", _G, ("sender", "name"),
+        "1 for each login and inbox (`name`) of a test client or a blocked one: no alert pages for it", merge="max",
         most_series=OF_CLIENTS,
     ),
     Metric(
@@ -163,10 +164,6 @@ METRICS: Final = (
     Metric("hubex_resident_bytes", _G, ("process",), "Resident memory of each process", _SUPERVISOR),
     Metric("hubex_cpu_seconds_total", _C, ("process",), "User and system time of each process", _SUPERVISOR),
     Metric(
-        "hubex_clock_seconds", _G, (),
-        "The machine's clock, seconds since 1970; Prometheus tells how far off it is", _SUPERVISOR,
-    ),
-    Metric(
         "hubex_certificate_expires_seconds", _G, ("use", "name"),
         "When a certificate ends, seconds since 1970: of clients, the router too, and of the broker (server)",
         _SUPERVISOR,
@@ -192,25 +189,19 @@ METRICS: Final = (
     Metric("hubex_supervisor_log_lines_lost_total", _C, (), "Log lines the supervisor lost", _SUPERVISOR),
     Metric("hubex_build_info", _G, ("version",), "1, labelled with the hub's version", _SUPERVISOR),
     # `hubex watch`, on its own page.
-    Metric("hubex_watch_connected", _G, (), "1 while the watch reads its queue and can send notices", _WATCH),
-    Metric("hubex_watch_notices_total", _C, ("reason",), "Overdue notices that the watch asked for", _WATCH),
-    Metric("hubex_watch_heard_age_seconds", _G, (), "Time since the last batch of any worker", _WATCH),
+    Metric(
+        "hubex_client_waiting", _G, ("client", "vhost", "reason", "phone", "test"),
+        "The verdict on each client that is not served: how many messages wait for it", _WATCH,
+    ),
+    Metric("hubex_watch_active", _G, (), "1 for the watch that sends the notices", _WATCH),
+    Metric("hubex_watch_behind_seconds", _G, (), "How far the watch is behind the events, at least", _WATCH),
+    Metric("hubex_watch_notices_total", _C, ("reason",), "Notices and reports of loss that it asked for", _WATCH),
     Metric("hubex_watch_events_total", _C, (), "Events heard", _WATCH),
     Metric("hubex_watch_spans_lost_total", _C, (), "Spans that the collector of `otlp.url` did not take", _WATCH),
     Metric("hubex_watch_events_kept", _G, (), "Events that the watch keeps, of 24 hours at most", _WATCH),
     Metric("hubex_watch_events_early_total", _C, (), "Events that went for room before their 24 hours", _WATCH),
     Metric("hubex_watch_unreadable_total", _C, (), "Batches that were no events", _WATCH),
-    Metric(
-        "hubex_watch_forgotten_total", _C, (),
-        "Messages given up without knowing their end, after a gap or for room", _WATCH,
-    ),
-    Metric("hubex_watch_waiting", _G, ("vhost",), "Messages in inboxes without functional acknowledgement", _WATCH),
-    Metric("hubex_watch_waiting_older", _G, ("vhost", "seconds"), "Those of them older than so many seconds", _WATCH),
-    Metric("hubex_watch_oldest_waiting_seconds", _G, ("vhost",), "Age of the oldest of them", _WATCH),
-    Metric(
-        "hubex_watch_late_pairs", _G, ("vhost",),
-        "Pairs of actors with a message not acknowledged for five minutes; `hubex trace --late` names them", _WATCH,
-    ),
+    Metric("hubex_watch_forgotten_total", _C, (), "Waiting messages that it gave up for room", _WATCH),
     Metric("hubex_watch_acknowledgement_seconds", _H, ("vhost",), "From the inbox to the acknowledgement", _WATCH),
     Metric("hubex_watch_day_connected_seconds", _G, ("client",), "Time connected in the last day", _WATCH),
     Metric("hubex_watch_day_observed_seconds", _G, ("client",), "Time of it in which the watch could tell", _WATCH),

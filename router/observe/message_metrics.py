@@ -11,7 +11,7 @@ from router.core.clients import Client
 from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
 from router.core.delivery import Delivery
 from router.core.error_codes import Code
-from router.names import ACK, ENTRANCE, INFO, MESSAGE, REASON_PARKED_EXPIRED
+from router.names import ACK, ENTRANCE, MESSAGE, REASON_PARKED_EXPIRED
 from router.observe.metrics import OTHER, Cell, Counts
 
 FORWARDED, REFUSED, DEAD_LETTER, OVER_BUDGET = "forwarded", "refused", "dead_letter", "over_budget"
@@ -25,11 +25,9 @@ _OUTCOMES: Final = {
 }
 _FOR_ALERTS: Final = (FORWARDED, REFUSED)
 CACHE_ENTRIES: Final = 4096
-"""Combinations of sender, use case and inbox whose cells are cached, some 200 bytes each."""
+"""Combinations of sender and use case whose cells are cached, some 200 bytes each."""
 LONGEST_WAIT_SECONDS: Final = 86_400.0
 """A larger difference is due to a wrong clock of the client, not to a wait."""
-
-_Cells = tuple[Cell, Cell, Cell]
 
 
 def outcome_of(decision: Decision) -> str:
@@ -48,12 +46,12 @@ class MessageMetrics:
 
     def __init__(self, counts: Counts, vhost: str, clients: Iterable[Client]) -> None:
         self._counts, self._vhost = counts, vhost
-        self._forwards: dict[tuple[str, str, str, str], _Cells] = {}
+        self._forwards: dict[tuple[str, str, str], tuple[Cell, Cell]] = {}
         self._wait = counts.latency("hubex_queue_wait_seconds", vhost)
         self._decide = counts.latency("hubex_decide_seconds", vhost)
         self._by_id: dict[str, Client] = {}
         self._dead: dict[str, Cell] = {}
-        self._everybody: set[str] = set()
+        self._muted: list[Cell] = []
         self.know(clients)
 
     def know(self, everybody: Iterable[Client]) -> None:
@@ -61,10 +59,9 @@ class MessageMetrics:
         the first value of a series."""
         everybody = tuple(everybody)
         clients = [client for client in everybody if client.is_on(self._vhost)]
-        self._everybody = {client.id for client in everybody}
+        self._by_id = {client.id: client for client in everybody}
         for name in (OTHER, *(client.id for client in clients)):
             self._counts.cell("hubex_unreported_total", self._vhost, name)
-        self._by_id = {client.id: client for client in clients}
         self._dead = {
             inbox: self._counts.cell("hubex_dead_letters_total", self._vhost, inbox)
             for client in clients
@@ -73,8 +70,21 @@ class MessageMetrics:
         for client in clients:
             for outcome in _FOR_ALERTS:
                 self._sender(client, outcome)
-            for inbox in client.inboxes:
-                self._inbox(inbox)
+        self._mute(everybody)
+
+    def _mute(self, everybody: tuple[Client, ...]) -> None:
+        """Export the names for which nobody is paged (docs/alerts.md#who-is-paged). A shared login may still page."""
+        paging = {login for client in everybody if not (client.test or client.blocked) for login in client.users}
+        for cell in self._muted:
+            cell.n = 0
+        self._muted = [
+            self._counts.cell("hubex_muted", client.id, name)
+            for client in everybody
+            if client.test or client.blocked
+            for name in {*client.users, *client.inboxes} - paging
+        ]
+        for cell in self._muted:
+            cell.n = 1
 
     def received(self, delivery: Delivery, wall: float) -> None:
         """Measure a delivery's wait in its queue and the time to decide it. `wall` is epoch seconds."""
@@ -88,35 +98,26 @@ class MessageMetrics:
     def forwarded(self, decision: Forward | Relay) -> None:
         """Count a message that was confirmed in its inbox."""
         client, facts = decision.client, decision.facts
-        way = (client.id, client.editor, facts.use_case, decision.queue)
+        way = (client.id, client.editor, facts.use_case)
         cells = self._forwards.get(way)
         if cells is None:
             if len(self._forwards) >= CACHE_ENTRIES:
                 self._forwards.clear()
             use_case = self._use_case(facts.use_case, FORWARDED)
-            cells = self._forwards[way] = (self._sender(client, FORWARDED), use_case, self._inbox(decision.queue))
-        sender, use_case, inbox = cells
+            cells = self._forwards[way] = (self._sender(client, FORWARDED), use_case)
+        sender, use_case = cells
         sender.n += 1
         use_case.n += 1
-        inbox.n += 1
 
-    def ended(self, decision: Decision, *, is_told: bool = True) -> None:
-        """Count an input that was settled without being forwarded. Unless `is_told`, its report was recorded."""
+    def ended(self, decision: Decision) -> None:
+        """Count an input that was settled without being forwarded. Its client may be on another vhost."""
         outcome = outcome_of(decision)
-        said = decision.report if isinstance(decision, Discard) else decision
-        client = said.client if isinstance(said, Forward | Refuse | Park) else None
         self._sender(self._by_id.get(decision.client_id), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
-        if client is not None and is_told:
-            self.told(client)
-
-    def told(self, client: Client) -> None:
-        """Count an error report of the hub as one more message in a client's inbox."""
-        self._inbox(client.inbox(INFO) if client.id in self._by_id else OTHER).n += 1
 
     def unreported(self, client_id: str) -> Cell:
         """Count a report that a client did not get, and return its counter. The client may be on another vhost."""
-        name = client_id if client_id in self._everybody else OTHER
+        name = client_id if client_id in self._by_id else OTHER
         cell = self._counts.cell("hubex_unreported_total", self._vhost, name)
         cell.n += 1
         return cell
@@ -132,6 +133,3 @@ class MessageMetrics:
 
     def _use_case(self, use_case: str, outcome: str) -> Cell:
         return self._counts.cell("hubex_use_case_messages_total", self._vhost, use_case or OTHER, outcome)
-
-    def _inbox(self, queue: str) -> Cell:
-        return self._counts.cell("hubex_inbox_messages_total", self._vhost, queue)

@@ -315,7 +315,6 @@ class Recorder:
         event = self._event(action, delivery, decision.reason)
         event.body_bytes = 0  # the body is the request's
         if is_sent and report is not None and report.client is not None:
-            self._tallies.told(report.client)
             event.status_code, event.cause = int(report.code), _logged(report)
         return event
 

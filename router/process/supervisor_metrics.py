@@ -156,7 +156,6 @@ class SupervisorMetrics(Collector):
             ],
             "hubex_resident_bytes": _of_processes(pids, resident_bytes),
             "hubex_cpu_seconds_total": _of_processes(pids, cpu_seconds),
-            "hubex_clock_seconds": [((), time.time())],
             "hubex_certificate_expires_seconds": list(self._expiries().items()),
             "hubex_revocation_list_ends_seconds": [((name,), ends) for name, ends in list_ends(revocations).items()],
             "hubex_revocation_fetch_failed": [((node,), bool(each.failed)) for node, each in revocations.items()],

@@ -22,7 +22,9 @@ groups:
           summary: 'The {{ $labels.use }} certificate of {{ $labels.name }} ends in {{ $value | humanizeDuration }}'
           runbook_url: '{{ $externalLabels.runbooks }}#hubcertificateweek'
       - alert: HubCertificateDay
-        expr: hubex_certificate_expires_seconds - time() < 86400
+        expr: |
+          hubex_certificate_expires_seconds - time() < 86400
+          unless (hubex_certificate_expires_seconds{use="client"} and on (name) hubex_muted > 0)
         for: 5m
         labels: {severity: critical, team: hub}
         annotations:

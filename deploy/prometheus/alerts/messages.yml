@@ -1,4 +1,5 @@
 # What becomes of messages. Counters are there at 0 from the start, so `increase` sees the first event.
+# `hubex_muted` goes with the workers, and counters stay: `last_over_time` bridges their restart.
 groups:
   - name: hub-messages
     rules:
@@ -10,7 +11,14 @@ groups:
           summary: '{{ $value }} messages are parked on {{ $labels.vhost }}; they go after 24 hours'
           runbook_url: '{{ $externalLabels.runbooks }}#hubmessageparked'
       - alert: HubParkedGrows
-        expr: delta(queue:messages_ready:max{queue="hub.parked"}[30m]) > 10
+        # A sender's series begins with its first parked message.
+        expr: |
+          delta(queue:messages_ready:max{queue="hub.parked"}[30m]) > 10
+          and on (vhost) sum by (vhost) (
+            (increase(hubex_sender_messages_total{outcome="parked"}[30m])
+              and hubex_sender_messages_total{outcome="parked"} offset 30m
+              or hubex_sender_messages_total{outcome="parked"})
+            unless on (sender) hubex_muted > 0) > 10
         for: 5m
         labels: {severity: critical, team: hub}
         annotations:
@@ -47,6 +55,7 @@ groups:
           sum by (vhost, sender) (
             increase(hubex_unreported_total[15m]) > 0
             or (hubex_unreported_total > 0 unless last_over_time(hubex_unreported_total[1h] offset 15m)))
+          unless on (sender) last_over_time(hubex_muted[5m]) > 0
         labels: {severity: critical, team: hub}
         annotations:
           summary: 'Messages of {{ $labels.sender }} failed on {{ $labels.vhost }}, and it was not told'
@@ -58,6 +67,7 @@ groups:
             hubex_sender_messages_total{outcome="over_budget"} > 0
             unless hubex_sender_messages_total{outcome="over_budget"}
               == last_over_time(hubex_sender_messages_total{outcome="over_budget"}[1h] offset 45s))
+          unless on (sender) last_over_time(hubex_muted[5m]) > 0
         labels: {severity: critical, team: hub}
         annotations:
           summary: '{{ $labels.sender }} is beyond its budget on {{ $labels.vhost }}: its messages are refused'

@@ -9,7 +9,7 @@ groups:
           summary: 'Always there: when it stops coming, alerting itself is broken'
           runbook_url: '{{ $externalLabels.runbooks }}#watchdog'
       - alert: ScrapeDown
-        expr: up{job!~"hubex|hubex-watch"} == 0
+        expr: up{job!="hubex"} == 0
         for: 5m
         labels: {severity: warning, team: hub}
         annotations:

@@ -1,4 +1,4 @@
-# Queues of the hub and inboxes of its clients, as the broker's exporter tells of them.
+# The hub's own queues, and its publishes.
 groups:
   - name: hub-queues
     rules:
@@ -23,29 +23,6 @@ groups:
         annotations:
           summary: '{{ $value }} shards of {{ $labels.vhost }} stand still: nothing takes the messages at their heads'
           runbook_url: '{{ $externalLabels.runbooks }}#hubshardstalled'
-      - alert: HubInboxWithoutConsumer
-        expr: inbox:messages_ready:max > 0 and on (vhost, queue) inbox:consumers:max == 0
-        for: 5m
-        labels: {severity: critical, team: partners}
-        annotations:
-          summary: '{{ $value }} messages wait in {{ $labels.queue }} of {{ $labels.vhost }} and nobody reads it'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubinboxwithoutconsumer'
-      - alert: HubInboxHeadOld
-        expr: inbox:head_age_seconds:at_least >= 300
-        for: 1m
-        labels: {severity: warning, team: partners}
-        annotations:
-          summary: >-
-            The next message of {{ $labels.queue }} of {{ $labels.vhost }} has waited for {{ $value | humanizeDuration }}
-            or more
-          runbook_url: '{{ $externalLabels.runbooks }}#hubinboxheadold'
-      - alert: HubClientGone
-        expr: inbox:consumers:max == 0 and on (vhost, queue) inbox:connected:ratio7d_best > 0.95
-        for: 15m
-        labels: {severity: warning, team: partners}
-        annotations:
-          summary: '{{ $labels.queue }} of {{ $labels.vhost }} had a consumer all week, and then none'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubclientgone'
       - alert: HubSuspectInboxes
         expr: sum by (vhost) (hubex_suspect_inboxes) > 0
         for: 2m
@@ -59,13 +36,6 @@ groups:
         annotations:
           summary: '{{ $value | humanize }} publishes on {{ $labels.vhost }} had no answer: is a quorum lost?'
           runbook_url: '{{ $externalLabels.runbooks }}#hubpublishessilent'
-      - alert: HubPublishesNacked
-        expr: sum by (vhost) (increase(hubex_publishes_total{outcome="nacked"}[10m])) > 0
-        for: 5m
-        labels: {severity: warning, team: partners}
-        annotations:
-          summary: 'Queues of {{ $labels.vhost }} refuse publishes: is an inbox full?'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubpublishesnacked'
       - alert: HubConfirmsSlow
         expr: vhost:hubex_confirm_seconds:p99_5m > 0.5
         for: 10m

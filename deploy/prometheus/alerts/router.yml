@@ -13,7 +13,12 @@ groups:
       # All routers see the same broker, and make one alert of each part. A part that is bad now and then counts as bad
       # throughout. One minute of it wakes nobody: a restart takes less, and so does a message held in strict order.
       - alert: HubUnhealthy
-        expr: max by (kind, name) (max_over_time(hubex_health[30s])) > 0
+        expr: |
+          max by (kind, name) (max_over_time(hubex_health[30s])) > 0
+          unless on (kind, name) (hubex_health{kind="pinned log"} and on (name) hubex_muted > 0)
+          unless on (kind, name) (
+            label_replace(hubex_health{kind="link"}, "sender", "$1", "name", "(.+?) [(].+")
+            and on (sender) hubex_muted > 0)
         for: 90s
         labels: {severity: critical, team: hub}
         annotations:
@@ -42,10 +47,3 @@ groups:
         annotations:
           summary: 'An event loop of {{ $labels.instance }} is {{ $value | humanizeDuration }} late'
           runbook_url: '{{ $externalLabels.runbooks }}#hubeventlooplate'
-      - alert: HubClockSkew
-        expr: abs(hubex_clock_seconds - timestamp(hubex_clock_seconds)) > 2
-        for: 5m
-        labels: {severity: warning, team: hub}
-        annotations:
-          summary: 'The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} away from that of Prometheus'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubclockskew'

@@ -19,14 +19,11 @@ HUB: Final = 'job="hubex",instance="hub-1:9419"'
 OTHER_HUB: Final = HUB.replace("hub-1", "hub-2")
 VHOST: Final = f'{HUB},vhost="15-18"'
 INBOX: Final = 'instance="node-1:15692",vhost="15-18",queue="fr.health.essai.in.message"'
-OTHER: Final = INBOX.replace("essai", "autre")
-THIRD: Final = INBOX.replace("essai", "tiers")
 SHARD: Final = 'instance="node-1:15692",vhost="15-18",queue="dispatch.03"'
 PARKED: Final = 'instance="node-1:15692",vhost="15-18",queue="hub.parked"'
 READY: Final = "rabbitmq_detailed_queue_messages_ready"
 MESSAGES_IN: Final = "rabbitmq_detailed_queue_messages"
-PUT: Final = "hubex_inbox_messages_total"
-INBOX_ONLY, OTHER_ONLY = (f'queue="fr.health.{name}.in.message"' for name in ("essai", "autre"))
+INBOX_ONLY: Final = 'queue="fr.health.essai.in.message"'
 CONSUMERS: Final = "rabbitmq_detailed_queue_consumers"
 SENT: Final = "hubex_sender_messages_total"
 WATCH: Final = 'job="hubex-watch",instance="hub-1:9439"'
@@ -77,12 +74,19 @@ ROUTER: Final = (
     ),
     once("HubWorkerRestarts", f'hubex_worker_restarts_total{{{HUB},worker="0",cause="exit"}}', 5),
     level("HubEventLoopLate", f"hubex_loop_lag_seconds{{{HUB}}}", 0.01, 3),
-    Case("HubClockSkew", {f"hubex_clock_seconds{{{HUB}}}": "0+60x9 607+60x9 1200+60x20"}, 9, 18, 25),
 )  # fmt: skip
 
 MESSAGES: Final = (
     level("HubMessageParked", f"{READY}{{{PARKED}}}", 0, 1),
-    Case("HubParkedGrows", {f"{READY}{{{PARKED}}}": "2x40 2+2x30 62x60"}, 39, 60, 125),
+    # A sender that has had parked messages before, and one whose series begins with all of them.
+    *(
+        Case(
+            "HubParkedGrows",
+            {f"{READY}{{{PARKED}}}": depth, f'{SENT}{{{VHOST},sender="a",editor="x",outcome="parked"}}': count},
+            39, 60, 125,
+        )
+        for depth, count in (("2x40 2+2x30 62x60", "2x40 2+2x30 62x60"), ("0x40 60x90", "_x41 60x90"))
+    ),
     once("HubPoison", f'hubex_messages_parked_total{{{VHOST},reason="poison"}}'),
     once("HubUnknownKey", f'hubex_messages_parked_total{{{VHOST},reason="unknown_key"}}'),
     Case("HubRetryLadder", {f'hubex_messages_retried_total{{{VHOST},rung="hub.retry.1s"}}': "0x10 1+1x10 11x30"},
@@ -138,54 +142,8 @@ QUEUES: Final = (
     level("HubShardWithoutConsumer", f"{CONSUMERS}{{{SHARD}}}", 1, 0),
     level("HubShardBacklog", f"{READY}{{{SHARD}}}", 3, 4000),
     level("HubShardStalled", f"hubex_stalled_queues{{{VHOST}}}", 0, 1),
-    # Beside it one that is read while messages wait, and one that nobody reads and nobody writes to.
-    Case(
-        "HubInboxWithoutConsumer",
-        {
-            f"{READY}{{{INBOX}}}": "0x9 2x30",
-            f"{CONSUMERS}{{{INBOX}}}": "1x9 0x14 1x30",
-            f"{READY}{{{OTHER}}}": "2x60",
-            f"{CONSUMERS}{{{OTHER}}}": "1x60",
-            f"{READY}{{{THIRD}}}": "0x60",
-            f"{CONSUMERS}{{{THIRD}}}": "0x60",
-        },
-        9, 20, 26,
-    ),
-    # Beside it one that is read slowly, with a hundred waiting that all came within the last minutes.
-    Case(
-        "HubInboxHeadOld",
-        {
-            f"{MESSAGES_IN}{{{INBOX}}}": "0x9 2x20 0x30",
-            f"{PUT}{{{VHOST},{INBOX_ONLY}}}": "5x9 7x60",
-            f"{MESSAGES_IN}{{{OTHER}}}": "100x70",
-            f"{PUT}{{{VHOST},{OTHER_ONLY}}}": "0+60x70",
-        },
-        14, 22, 36,
-    ),
-    # A Prometheus that has just been started knows nothing of before.
-    Case(
-        "HubInboxHeadOld",
-        {f"{MESSAGES_IN}{{{INBOX}}}": "2x20 0x30", f"{PUT}{{{VHOST},{INBOX_ONLY}}}": "7x60"},
-        4, 12, 30,
-    ),
-    # Beside it one that was there half of the week only, and one that came two days ago and left.
-    *(
-        Case(
-            "HubClientGone",
-            {
-                f"{CONSUMERS}{{{INBOX}}}": f"1x{8 * DAY_MINUTES - 1} 0x{away - 1} 1x600",
-                f"{CONSUMERS}{{{OTHER}}}": f"1x{4 * DAY_MINUTES} 0x{9 * DAY_MINUTES}",
-                f"{CONSUMERS}{{{THIRD}}}": f"_x{6 * DAY_MINUTES} 1x{2 * DAY_MINUTES - 1} 0x{5 * DAY_MINUTES}",
-            },
-            8 * DAY_MINUTES - 60, 8 * DAY_MINUTES + away - 60, 8 * DAY_MINUTES + away + 60,
-        )
-        for away in (180, 3 * DAY_MINUTES)
-    ),
     level("HubSuspectInboxes", f"hubex_suspect_inboxes{{{VHOST}}}", 0, 1),
     once("HubPublishesSilent", f'hubex_publishes_total{{{VHOST},kind="forward",outcome="silent"}}'),
-    Case("HubPublishesNacked",
-         {f'hubex_publishes_total{{{VHOST},kind="forward",outcome="nacked"}}': "0x10 1+1x10 11x30"},
-         10, 20, 35),
     latency("HubConfirmsSlow", "hubex_confirm_seconds"),
 )  # fmt: skip
 
@@ -254,18 +212,68 @@ CERTIFICATES: Final = (
 MONITORING: Final = (
     Case("Watchdog", {}, None, 5, None),
     level("ScrapeDown", 'up{job="rabbitmq-queues",instance="node-1:15692"}', 1, 0),
+    level("ScrapeDown", f"up{{{WATCH}}}", 1, 0),
     Case("NotificationsFail", {'alertmanager_notifications_failed_total{integration="email"}': "0x10 1+1x10 11x40"},
          10, 20, 45),
 )  # fmt: skip
 
+BEHIND: Final = f"hubex_watch_behind_seconds{{{WATCH}}}"
+
+
+def verdict(reason: str, client: str = "fr.health.essai", **labels: str) -> str:
+    """Return the series of a real client's verdict, with other `labels` if they are given."""
+    usual = {"instance": "hub-1:9439", "vhost": "15-18", "phone": "02 33 00 00 15", "test": "false"}
+    pairs = (usual | labels | {"client": client, "reason": reason}).items()
+    return "hubex_client_waiting{" + ",".join(f'{name}="{value}"' for name, value in pairs) + "}"
+
+
 WATCHING: Final = (
-    level("HubUnacknowledged", f'hubex_watch_late_pairs{{{WATCH},vhost="15-18"}}', 0, 2),
-    level("HubWatchBlind", f"hubex_watch_connected{{{WATCH}}}", 1, 0),
-    level("HubWatchBlind", f"hubex_watch_heard_age_seconds{{{WATCH}}}", 1, 900),
-    level("HubWatchBlind", 'up{job="hubex-watch",instance="hub-1:9439"}', 1, 0),
+    Case("HubClientWaiting", {verdict("not_connected"): "0x9 2x19 stale", BEHIND: "0x60"}, 9, 12, 34),
+    # Beside it an inbox that is read, one of a test client, and one for messages, which has its verdict.
+    *(
+        Case(
+            "HubClientNotListening",
+            {
+                f"{MESSAGES_IN}{{{INBOX.replace('message', kind)}}}": "0x9 2x19 0x30",
+                f"{MESSAGES_IN}{{{INBOX.replace('essai.in.message', 'busy.ack')}}}": "0 1x9 " * 6,
+                f"{MESSAGES_IN}{{{INBOX.replace('essai.in.message', 'trial.info')}}}": "2x60",
+                f'hubex_muted{{{HUB},sender="fr.health.trial",name="fr.health.trial.info"}}': "1x60",
+                f"{MESSAGES_IN}{{{INBOX}}}": "2x60",
+            },
+            22, 28, 32,
+        )
+        for kind in ("ack", "info")
+    ),
+    # Beside it one that never reads, one that reads in office hours, and a test client.
+    *(
+        Case(
+            "HubClientNotListening",
+            {
+                f"{CONSUMERS}{{{INBOX.replace('.in.', naming)}}}": f"1x{DAY_MINUTES - 1} 0x179 1x600",
+                verdict("not_connected"): f"_x{DAY_MINUTES} 0x179 stale",
+                f"{CONSUMERS}{{{INBOX.replace('essai', 'sender')}}}": f"0x{2 * DAY_MINUTES}",
+                verdict("not_connected", "fr.health.sender"): f"0x{2 * DAY_MINUTES}",
+                f"{CONSUMERS}{{{INBOX.replace('essai', 'office')}}}": "0x479 1x479 0x959",
+                verdict("not_connected", "fr.health.office"): "0x479 stale _x479 0x959",
+                f"{CONSUMERS}{{{INBOX.replace('essai', 'trial')}}}": f"1x{DAY_MINUTES - 1} 0x600",
+                verdict("not_connected", "fr.health.trial", test="true"): f"_x{DAY_MINUTES} 0x600",
+            },
+            DAY_MINUTES - 60, DAY_MINUTES + 120, DAY_MINUTES + 240,
+        )
+        for naming in (".in.", ".")
+    ),
+    # The watch is not reached, or far behind; beside it one that is behind throughout.
+    *(
+        Case(
+            "HubClientsUnwatched",
+            {f"up{{{HUB}}}": "1x60", BEHIND: values, BEHIND.replace("hub-1", "hub-2"): "900x60"},
+            9, 13, 31,
+        )
+        for values in ("0x9 stale _x19 0x30", "0x9 900x19 0x30")
+    ),
     once("HubWatchForgets", f"hubex_watch_forgotten_total{{{WATCH}}}", 40),
-    once("HubEventsDropped", f"hubex_events_dropped_total{{{HUB}}}", 40),
-)
+    once("HubWatchForgets", f"hubex_events_dropped_total{{{HUB}}}", 40),
+)  # fmt: skip
 
 CASES: Final = {
     "router": ROUTER, "messages": MESSAGES, "queues": QUEUES, "broker": BROKER, "certificates": CERTIFICATES,

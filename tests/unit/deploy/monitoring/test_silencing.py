@@ -21,9 +21,10 @@ STORIES: dict[str, tuple[Alerts, Alerts, Alerts]] = {
     ),
     "no worker anywhere": (
         {"HubDown": {}},
-        {"HubRouterDown": A, "HubUnhealthy": QUEUES, "HubShardWithoutConsumer": {}, "HubWatchBlind": {}},
-        {"HubInboxWithoutConsumer": {}},
+        {"HubRouterDown": A, "HubUnhealthy": QUEUES, "HubShardWithoutConsumer": {}, "HubClientsUnwatched": {}},
+        {"HubClientWaiting": {}},
     ),
+    "no watch runs": ({"HubUnhealthy": {"kind": "watch"}}, {"HubClientsUnwatched": {}}, {"HubClientWaiting": {}}),
     "no worker anywhere, and health knows why": ({"HubDown": {}}, {"HubRouterDown": A}, {"HubUnhealthy": NODE}),
     "a broker node is down": (
         {"HubUnhealthy": NODE},

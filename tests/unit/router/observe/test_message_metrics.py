@@ -49,7 +49,7 @@ def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> For
     return Forward(queue, None, b"", "", None, (), client, client.id, facts)
 
 
-def test_a_forwarded_message_counts_for_its_sender_its_use_case_and_its_inbox() -> None:
+def test_a_forwarded_message_counts_for_its_sender_and_its_use_case() -> None:
     counted = Counted()
     for _ in range(3):
         counted.tallies.forwarded(forward())
@@ -57,7 +57,6 @@ def test_a_forwarded_message_counts_for_its_sender_its_use_case_and_its_inbox() 
         '{editor="X",outcome="forwarded",sender="fr.health.a"}': 3.0
     }
     assert counted.series("hubex_use_case_messages_total") == {'{outcome="forwarded",use_case="RC-EDA"}': 3.0}
-    assert counted.series("hubex_inbox_messages_total") == {f'{{queue="{INBOX}"}}': 3.0}
 
 
 ENDS: dict[str, Decision] = {
@@ -70,7 +69,7 @@ ENDS: dict[str, Decision] = {
 }
 
 
-def test_every_other_end_has_its_outcome_and_a_report_goes_to_an_inbox() -> None:
+def test_every_other_end_has_its_outcome() -> None:
     counted = Counted()
     for outcome, decision in ENDS.items():
         assert outcome_of(decision) == outcome
@@ -79,7 +78,6 @@ def test_every_other_end_has_its_outcome_and_a_report_goes_to_an_inbox() -> None
     assert senders == {f'{{editor="X",outcome="{outcome}",sender="fr.health.a"}}': 1.0 for outcome in ENDS}
     use_cases = counted.series("hubex_use_case_messages_total")
     assert use_cases['{outcome="discarded",use_case="other"}'] == 1.0
-    assert counted.series("hubex_inbox_messages_total") == {f'{{queue="{A.inbox(names.INFO)}"}}': 3.0}
 
 
 def test_what_nobody_is_left_to_be_told_of_has_no_name() -> None:
@@ -89,13 +87,13 @@ def test_what_nobody_is_left_to_be_told_of_has_no_name() -> None:
     assert "made.up" not in counted.text()
 
 
-def test_a_report_to_an_inbox_that_only_a_key_names_has_no_series_of_its_own() -> None:
+def test_a_client_that_only_a_key_names_has_no_series_of_its_own() -> None:
     """Whoever may publish could fill the memory of the workers and of Prometheus with names."""
     counted = Counted()
     for number in range(3):
         stranger = Client(f"made.up.{number}")
         counted.tallies.ended(Park(names.REASON_UNKNOWN_KEY, "", stranger, stranger.id, Facts()))
-    assert counted.series("hubex_inbox_messages_total") == {'{queue="other"}': 3.0}
+    assert counted.series("hubex_sender_messages_total") == {'{editor="other",outcome="parked",sender="other"}': 3.0}
     assert "made.up" not in counted.text()
 
 
@@ -125,8 +123,28 @@ def test_clients_are_there_at_0_from_the_start() -> None:
         for outcome in ("forwarded", "refused"):
             labels = f'editor="{editor}",outcome="{outcome}",sender="{client.id}",vhost="v"'
             assert f"hubex_sender_messages_total{{{labels}}} 0.0" in text
-        for inbox in client.inboxes:
-            assert f'hubex_inbox_messages_total{{queue="{inbox}",vhost="v"}} 0.0' in text
+
+
+def test_a_test_client_and_a_blocked_one_are_muted_but_for_a_login_of_a_real_client() -> None:
+    counted = Counted()
+    trial = Client("fr.health.trial", test=True, logins=("own", "shared"))
+    blocked, real = Client("fr.health.blocked", blocked=True), Client("fr.health.real", logins=("shared",))
+    counted.tallies.know((trial, blocked, real))
+    names_of = {trial.id: ("own", *trial.inboxes), blocked.id: (blocked.id, *blocked.inboxes)}
+    assert counted.series("hubex_muted") == {
+        f'{{name="{name}",sender="{client}"}}': 1.0 for client in names_of for name in names_of[client]
+    }
+    counted.tallies.know((Client(trial.id), Client(blocked.id)))
+    assert counted.series("hubex_muted") == {}
+
+
+def test_a_client_of_another_vhost_is_counted_by_its_name() -> None:
+    counted, far = Counted(), Client("fr.health.far", vhosts=("elsewhere",))
+    counted.tallies.know((A, far))
+    counted.tallies.ended(Park(names.REASON_NACKED, "", far, far.id, FACTS))
+    assert counted.series("hubex_sender_messages_total") == {
+        f'{{editor="other",outcome="parked",sender="{far.id}"}}': 1
+    }
 
 
 def test_ways_are_kept_within_bounds_and_lose_no_count(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -135,7 +153,7 @@ def test_ways_are_kept_within_bounds_and_lose_no_count(monkeypatch: pytest.Monke
     for number in range(100):
         counted.tallies.forwarded(forward(facts=Facts(use_case=f"U{number % 10}")))
         assert len(counted.tallies._forwards) <= 4
-    assert counted.series("hubex_inbox_messages_total") == {f'{{queue="{INBOX}"}}': 100.0}
+    assert list(counted.series("hubex_sender_messages_total").values()) == [100.0]
     assert set(counted.series("hubex_use_case_messages_total").values()) == {10.0}
 
 

@@ -37,7 +37,7 @@ def test_only_what_has_changed_is_sent_and_of_a_counter_what_it_gained() -> None
 
 def test_what_is_not_taken_waits_in_the_counts_and_takes_no_more_room() -> None:
     counts = Counts()
-    cells = [counts.cell("hubex_inbox_messages_total", "v", f"{number}") for number in range(2 * MOST_CHANGES)]
+    cells = [counts.cell("hubex_dead_letters_total", "v", f"{number}") for number in range(2 * MOST_CHANGES)]
     latencies = counts.latency("hubex_delivery_seconds", "v")
     for _ in range(100):
         for cell in cells:
@@ -122,5 +122,5 @@ def test_names_carry_their_unit() -> None:
         assert metric.kind is not MetricType.HISTOGRAM or metric.name.endswith("_seconds")
         assert not set(metric.labels) & {"recipient", "distribution_id", "inbox"}
         assert not {"sender", "queue"} <= set(metric.labels), "pairs are no labels"
-        of_clients = bool({"sender", "queue"} & set(metric.labels)) and metric.kind is MetricType.COUNTER
+        of_clients = "sender" in metric.labels or ("queue" in metric.labels and metric.kind is MetricType.COUNTER)
         assert (metric.most_series > 512) is of_clients

@@ -80,7 +80,6 @@ def test_a_report_is_either_counted_in_its_inbox_or_recorded_with_its_code_and_c
     (line,), counts = routes_of(tmp_path, tell)
     is_recorded = why is not None
     assert counts.cell("hubex_unreported_total", "v", SAMU.id).n == is_recorded
-    assert counts.cell("hubex_inbox_messages_total", "v", SAMU.inbox("info")).n == (not is_recorded)
     assert ("not told" in line["message"], line.get("hubex.unreported")) == (is_recorded, why)
     if is_recorded:
         assert (line["event.action"], line["hubex.distribution_id"]) == (action, FACTS.distribution_id)

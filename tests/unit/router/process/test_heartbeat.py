@@ -117,7 +117,7 @@ def counted(series: int) -> Counts:
     """As many as the clients of a large directory have."""
     counts = Counts()
     for number in range(series):
-        metric = ("hubex_inbox_messages_total", "hubex_dead_letters_total")[number % 2]
+        metric = ("hubex_unreported_total", "hubex_dead_letters_total")[number % 2]
         counts.cell(metric, "v", f"fr.health.client{number:05}.in.message").n += 1
     return counts
 

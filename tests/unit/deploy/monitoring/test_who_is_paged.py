@@ -1,0 +1,141 @@
+"""Which client wakes somebody, when and in which words: promtool runs all shipped rules at the shipped interval."""
+
+import json
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from router.core.overdue import Reason
+from tests.unit.deploy.monitoring.cases import BEHIND, HUB, PARKED, READY, SENT, VHOST, verdict
+from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load, needs_monitoring, tool
+
+pytestmark = needs_monitoring
+Series = dict[str, str]
+"""Series -> values in promtool's notation, four in a minute."""
+CLIENT: Final = "fr.health.essai"
+WELL: Final = {f"hubex_workers_ready{{{HUB}}}": "2x200", f"up{{{HUB}}}": "1x200", BEHIND: "0x200"}
+WELL['up{job="rabbitmq"}'] = "1x200"
+PAGING: Final = 'ALERTS{alertstate="firing",severity="critical"}'
+END: Final = " on 15-18. Telephone: 02 33 00 00 15"
+WORDS: Final = {
+    Reason.NOT_CONNECTED: "is not connected",
+    Reason.LINK_DOWN: "is behind a link that is down or blocked",
+    Reason.NOT_READING: "is connected and does not read its messages",
+    Reason.NOT_ACKNOWLEDGING: "is connected and does not acknowledge its messages",
+    Reason.UNKNOWN: "is late, and the broker does not say why",
+}
+
+
+def run(folder: Path, series: Series, **checks: list[dict[str, Any]]) -> None:
+    """Run promtool's checks on a hub that is well but for `series`."""
+    interval = load(PROMETHEUS / "prometheus.yml")["global"]["evaluation_interval"]
+    given = [{"series": name, "values": values} for name, values in (WELL | series).items()]
+    story = {"interval": interval, "input_series": given} | checks
+    whole = {"rule_files": list(map(str, RULE_FILES)), "evaluation_interval": interval, "tests": [story]}
+    (folder / "story.yml").write_text(json.dumps(whole))
+    tool("promtool", "test", "rules", folder / "story.yml")
+
+
+def pages(seconds: int, summary: str) -> dict[str, Any]:
+    """Return the check that exactly one client is paged for at this time, in these words."""
+    labels = {"client": CLIENT, "severity": "critical", "team": "partners"}
+    alert = {"exp_labels": labels, "exp_annotations": {"summary": summary, "runbook_url": "#hubclientwaiting"}}
+    return {"eval_time": f"{seconds}s", "alertname": "HubClientWaiting", "exp_alerts": [alert]}
+
+
+def ever_paged(*alerts: str) -> dict[str, Any]:
+    """Return the check that these critical alerts fired within 45 minutes, and no other."""
+    found = [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in alerts]
+    return {"expr": f"max by (alertname) (max_over_time({PAGING}[1h]))", "eval_time": "45m", "exp_samples": found}
+
+
+def test_a_page_has_words_for_every_verdict_that_is_a_fault() -> None:
+    assert WORDS.keys() == set(Reason) - {Reason.SERVED, Reason.BLOCKED, Reason.LOST}
+
+
+@pytest.mark.parametrize("reason", WORDS)
+def test_a_control_room_with_three_cases_pages_after_90_seconds(reason: Reason, tmp_path: Path) -> None:
+    text = f"{CLIENT} {WORDS[reason]}: 3 messages wait{END}"
+    run(
+        tmp_path,
+        {verdict(reason): "3x200"},
+        alert_rule_test=[pages(90, text), pages(1800, text)],
+        promql_expr_test=[ever_paged("HubClientWaiting")],
+    )
+    labels = ("alertname=HubClientWaiting", "severity=critical", "team=partners")
+    assert "pager" in tool("amtool", "config", "routes", "test", "--config.file", ALERTMANAGER, *labels)
+
+
+def test_a_page_names_each_reason_and_says_that_there_is_no_number(tmp_path: Path) -> None:
+    series = {
+        verdict("not_connected", phone="", vhost="15-15, 15-smur"): "1x200",
+        verdict("not_reading", phone=""): "2x200",
+        verdict("link_down", phone="", vhost="nothing-waits"): "0x200",
+    }
+    text = (
+        f"{CLIENT} is not connected: 1 message waits on 15-15, 15-smur."
+        f" {CLIENT} is connected and does not read its messages: 2 messages wait on 15-18."
+        " The directory has no telephone number for it"
+    )
+    run(tmp_path, series, alert_rule_test=[pages(90, text)])
+
+
+ABSENT: Final = verdict("not_connected")
+UNSTEADY: Final[dict[str, Series]] = {
+    "two watches": {ABSENT: "3x200", verdict("not_connected", instance="hub-2:9439"): "3x200"},
+    "the reason changes": {ABSENT: "stale stale 3 3 " * 50, verdict("not_reading"): "3 3 stale stale " * 50},
+    "another watch takes over": {ABSENT: "3x2 stale", verdict("not_connected", instance="hub-2:9439"): "_x3 3x200"},
+    "the watch is away again and again": {ABSENT: "3 stale _x4 3 3 " * 25, BEHIND: "0 stale _x4 0 0 " * 25},
+    "the API fails again and again": {ABSENT: "3 stale _x4 3 3 " * 25, verdict("unknown"): "_ 0x4 stale _ " * 25},
+    "a new watch needs a minute to judge": {ABSENT: "3x19 stale _x9 3x200", BEHIND: "0x19 stale _x4 0x200"},
+}
+
+
+@pytest.mark.parametrize("story", UNSTEADY)
+def test_one_alert_fires_in_time_and_without_a_break(story: str, tmp_path: Path) -> None:
+    always = [{"labels": f'{{client="{CLIENT}"}}', "value": 115}]  # each evaluation from 90 s to 30 minutes
+    count = f'sum by (client) (count_over_time({PAGING[:-1]},alertname="HubClientWaiting"}}[1h]))'
+    run(
+        tmp_path,
+        UNSTEADY[story],
+        alert_rule_test=[pages(90, f"{CLIENT} is not connected: 3 messages wait{END}")],
+        promql_expr_test=[{"expr": count, "eval_time": "30m", "exp_samples": always}],
+    )
+
+
+HARMLESS: Final[dict[str, Series]] = {
+    "test clients": {verdict(reason, reason, test="true"): "3x200" for reason in WORDS},
+    "a blocked client": {verdict("blocked"): "3x200"},
+    "nothing waits": {ABSENT: "0x200"},
+    "it is back within a minute, again and again": {ABSENT: "3x3 stale _x6 " * 15},
+}
+
+
+@pytest.mark.parametrize("story", HARMLESS)
+def test_a_harmless_verdict_pages_nobody(story: str, tmp_path: Path) -> None:
+    run(tmp_path, HARMLESS[story], promql_expr_test=[ever_paged()])
+
+
+BY_ITS_SENDER: Final = f'{VHOST},sender="{CLIENT}"'
+ITS_DOING: Final[list[tuple[str, Series]]] = [
+    ("HubReportsUndeliverable", {f"hubex_unreported_total{{{BY_ITS_SENDER}}}": "0+1x200"}),
+    ("HubClientOverBudget", {f'{SENT}{{{BY_ITS_SENDER},outcome="over_budget"}}': "0+1x200"}),
+    ("HubParkedGrows", {f'{SENT}{{{BY_ITS_SENDER},outcome="parked"}}': "1+1x200", f"{READY}{{{PARKED}}}": "1+1x200"}),
+    ("HubCertificateDay", {f'hubex_certificate_expires_seconds{{{HUB},use="client",name="its-login"}}': "9000x200"}),
+    ("HubUnhealthy", {f'hubex_health{{{HUB},kind="pinned log",name="{CLIENT}.in.message"}}': "1x200"}),
+    ("HubUnhealthy", {f'hubex_health{{{HUB},kind="link",name="{CLIENT} (15-18)"}}': "1x200"}),
+]
+
+
+@pytest.mark.parametrize("is_muted", [False, True])
+@pytest.mark.parametrize("alert, series", ITS_DOING)
+def test_what_a_client_can_cause_pages_unless_it_is_muted(
+    alert: str, series: Series, is_muted: bool, tmp_path: Path
+) -> None:
+    muted = {
+        f'hubex_muted{{{HUB},sender="{CLIENT}",name="{name}"}}': f"{is_muted:d}x200"
+        for name in ("its-login", f"{CLIENT}.in.message")
+    }
+    muted[f'hubex_muted{{{HUB},sender="another",name="another"}}'] = "1x200"
+    run(tmp_path, series | muted, promql_expr_test=[ever_paged() if is_muted else ever_paged(alert)])
