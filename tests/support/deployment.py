@@ -47,6 +47,8 @@ def built(folder: Path, resource: str, *components: str) -> Cluster:
     )
     subprocess.run(["sh", kubernetes / "components/prometheus-operator/rules.sh", RUNBOOKS], check=True)
     wanted = {"resources": [resource], "components": [f"components/{each}" for each in components]}
+    if resource == "example":  # a site lists its components beside its image
+        wanted["images"] = yaml.safe_load((kubernetes / "example/kustomization.yaml").read_text())["images"]
     (kubernetes / "kustomization.yaml").write_text(yaml.safe_dump(wanted))
     done = subprocess.run(
         [f"{sys.prefix}/bin/kustomize", "build", kubernetes], capture_output=True, text=True, timeout=60

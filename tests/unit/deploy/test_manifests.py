@@ -26,7 +26,8 @@ pytestmark = pytest.mark.covers(
 VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["project"]["version"]
 KUBERNETES: Final = "1.37"
 EXAMPLE: Final = DEPLOY / "kubernetes" / "example"
-COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", "revocation-lists", "prometheus-operator", "grafana")
+OPTIONAL: Final = ("revocation-lists", "second-watch", "prometheus-operator", "grafana")
+COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", *OPTIONAL)
 NAME: Final = "app.kubernetes.io/name"
 JOBS: Final = [job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job]
 
@@ -34,7 +35,7 @@ JOBS: Final = [job for job in load(PROMETHEUS / "prometheus.yml")["scrape_config
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Cluster:
     need(KUSTOMIZE)
-    return built(tmp_path_factory.mktemp("kubernetes"), "example", "revocation-lists", "prometheus-operator", "grafana")
+    return built(tmp_path_factory.mktemp("kubernetes"), "example", *OPTIONAL)
 
 
 def environment(container: Object) -> dict[str, str]:
@@ -126,10 +127,12 @@ def test_whoever_is_asked_is_there_and_may_be_reached_and_nobody_else(site: Clus
     for pod, host, port in questions:
         assert host and port
         service = site.get("Service", host)["spec"]
-        (name,) = (name for name, labels in pods.items() if service["selector"].items() <= labels.items())
-        assert port in ports(site, name).values() and port in {each["port"] for each in service["ports"]}, host
-        assert may_reach(site, pods[pod], pods[name], port), (pod, host, port)
-        assert port == 5671 or not may_reach(site, {NAME: "stranger"}, pods[name], port), (host, port)
+        behind = sorted(name for name, labels in pods.items() if service["selector"].items() <= labels.items())
+        assert behind == ["administration", "second-watch"] if host == "administration" else len(behind) == 1
+        for name in behind:
+            assert port in ports(site, name).values() and port in {each["port"] for each in service["ports"]}, host
+            assert may_reach(site, pods[pod], pods[name], port), (pod, host, port)
+            assert port == 5671 or not may_reach(site, {NAME: "stranger"}, pods[name], port), (host, port)
     assert all(may_reach(site, pods["broker"], pods["broker"], port) for port in (4369, 25672, 35682))
     for port in (5671, 15671, 15690):
         assert may_reach(site, pods["balancer"], pods["broker"], port)
