@@ -15,23 +15,12 @@ from typing import Final
 from msgspec import Struct, json
 from msgspec.structs import replace
 
+from ihm.database import IHM_STEPS, open_database
 from router.observe.person import Person, Source
-from watch.database import open_database
 
 VALID_SECONDS: Final = 7 * 86_400
 TOKEN_BYTES: Final = 24
 
-_SCHEMA: Final = """
-PRAGMA foreign_keys = ON;
-CREATE TABLE IF NOT EXISTS invitation (
-    token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL, is_operator INTEGER NOT NULL,
-    ends_at REAL NOT NULL
-);
-CREATE TABLE IF NOT EXISTS session (
-    cookie TEXT PRIMARY KEY, token TEXT NOT NULL REFERENCES invitation (token) ON DELETE CASCADE
-) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS login (cookie TEXT PRIMARY KEY, name TEXT NOT NULL, ends_at REAL NOT NULL) WITHOUT ROWID;
-"""
 _GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
 _LOGIN: Final = "SELECT name, ends_at FROM login WHERE ends_at > ?"
 
@@ -59,7 +48,7 @@ class Access:
 
     def __init__(self, file: Path) -> None:
         """Open the file. Raises SettingsError if it cannot be used."""
-        self._database = open_database(file, "ihm.file", _SCHEMA)
+        self._database = open_database(file, IHM_STEPS)
 
     def close(self) -> None:
         self._database.close()

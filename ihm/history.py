@@ -18,10 +18,11 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ihm import recent
+from ihm.database import IHM_STEPS, open_database
 from router.core.message_ids import redact
 from router.observe.events import Action, MessageEvent
-from watch import recent
-from watch.database import Transaction, open_database
+from watch.database import Transaction
 from watch.state import State, Status, is_answer, statuses
 
 KEPT_SECONDS: Final = 7 * 86_400
@@ -29,35 +30,6 @@ MAX_BYTES: Final = 500_000_000
 PAGE_ROWS: Final = 200
 CHANGED_ROWS: Final = 500
 
-_SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS message (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, changed INTEGER NOT NULL, at REAL NOT NULL,
-    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
-    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
-    PRIMARY KEY (vhost, id, publisher)
-);
-CREATE UNIQUE INDEX IF NOT EXISTS message_changed ON message (changed);
-CREATE INDEX IF NOT EXISTS message_id ON message (id);
-CREATE INDEX IF NOT EXISTS message_at ON message (at);
-CREATE INDEX IF NOT EXISTS message_about ON message (about) WHERE about != '';
-CREATE TABLE IF NOT EXISTS body (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
-    content BLOB NOT NULL, PRIMARY KEY (vhost, id, publisher, client)
-);
-CREATE INDEX IF NOT EXISTS body_at ON body (at);
-CREATE TABLE IF NOT EXISTS arrival (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
-    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
-    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
-    PRIMARY KEY (vhost, id, publisher, client)
-) WITHOUT ROWID;
-CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
-    DELETE FROM arrival WHERE vhost = old.vhost AND id = old.id AND publisher = old.publisher;
-END;
-CREATE TABLE IF NOT EXISTS heard (source TEXT PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
-"""
-"""`body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has the row as this
-recipient sees it, because the sender may use the id for other bodies that never arrive."""
 _OWN: Final = "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND client = :client"
 """Finds the client's own row of `body` or `arrival`."""
 _SEEN: Final = {
@@ -128,7 +100,7 @@ class History:
 
     def __init__(self, file: Path) -> None:
         """Open the file. Raises SettingsError if it cannot be used."""
-        self._database = open_database(file, "ihm.file", _SCHEMA + recent.SCHEMA)
+        self._database = open_database(file, IHM_STEPS)
         last: int
         (last,) = self._database.execute("SELECT coalesce(max(changed), 0) FROM message").fetchone()
         # Never lower than before, whatever was dropped meanwhile: a page that reconnects shows its last number.

@@ -2,11 +2,8 @@
 
 from enum import StrEnum
 from pathlib import Path
-from typing import Final
 
-from watch.database import open_database
-
-_SCHEMA: Final = "CREATE TABLE IF NOT EXISTS player (client TEXT PRIMARY KEY, player TEXT NOT NULL) WITHOUT ROWID;"
+from ihm.database import IHM_STEPS, open_database
 
 
 class Player(StrEnum):
@@ -21,7 +18,7 @@ class Players:
 
     def __init__(self, file: Path) -> None:
         """Open the file. Raises SettingsError if it cannot be used."""
-        self._database = open_database(file, "ihm.file", _SCHEMA)
+        self._database = open_database(file, IHM_STEPS)
 
     def close(self) -> None:
         self._database.close()

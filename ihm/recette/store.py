@@ -7,27 +7,16 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from ihm.database import RECETTE_STEPS, open_database
 from ihm.recette.book import Book
 from ihm.recette.run import Run, Verdict, verdict_of
-from watch.database import Transaction, open_database
+from watch.database import Transaction
 
 EVERYBODY: Final = ""
 CLIENT_MAX_BYTES: Final = 50_000_000
 """Above this, a client's oldest runs go. Our book takes about 0.4 MB each time."""
 CLIENT_MAX_BOOKS: Final = 5
 
-_SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS recette_book (
-    key TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, book BLOB NOT NULL, PRIMARY KEY (client, key)
-);
-CREATE TABLE IF NOT EXISTS recette_run (
-    id TEXT PRIMARY KEY, client TEXT NOT NULL, book TEXT NOT NULL, number INTEGER NOT NULL, pack TEXT NOT NULL,
-    verdict TEXT NOT NULL, is_attended INTEGER NOT NULL, is_closed INTEGER NOT NULL, started_at REAL NOT NULL,
-    changed_at REAL NOT NULL, run BLOB NOT NULL
-);
-CREATE INDEX IF NOT EXISTS recette_run_client ON recette_run (client, started_at);
-CREATE INDEX IF NOT EXISTS recette_run_open ON recette_run (changed_at) WHERE NOT is_closed;
-"""
 _TRIM: Final = """
 DELETE FROM recette_run WHERE id IN (
     SELECT id FROM (
@@ -50,7 +39,7 @@ class Store:
 
     def __init__(self, ihm_file: Path) -> None:
         """Open the file beside `ihm.file`, whose size limit is for messages. Raises SettingsError."""
-        self._database = open_database(ihm_file.with_name(f"{ihm_file.stem}-recette.sqlite"), "ihm.file", _SCHEMA)
+        self._database = open_database(ihm_file.with_name(f"{ihm_file.stem}-recette.sqlite"), RECETTE_STEPS)
 
     def close(self) -> None:
         self._database.close()

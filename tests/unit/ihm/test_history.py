@@ -1,5 +1,6 @@
 """What the test interface remembers of messages."""
 
+import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 
 from ihm import history as history_module
 from ihm.history import KEPT_SECONDS, PAGE_ROWS, History, Message, Software, id_of_digest
+from ihm.recent import EVENTS_MAX
 from router.observe.events import MessageEvent
 from watch.state import State
 
@@ -189,3 +191,19 @@ def test_an_id_that_is_used_again_for_another_vhost_leaves_the_first_case_in_its
     history.take([line("sent", "forwarded", case_id="first")])
     history.take([line("sent", "forwarded", at=2.0, case_id="second", recipient=STRANGER, inbox_vhost="w")])
     assert [message.case_id for message in history.messages("v", RECIPIENT)] == ["first"]
+
+
+def test_a_flood_of_answers_is_bounded_and_takes_nobody_elses_answer_away(history: History, tmp_path: Path) -> None:
+    def answer(client: str, at: float) -> MessageEvent:
+        ids: dict[str, Any] = {"sender": client, "recipient": SENDER, "references": f"{SENDER}_1", "kind": "Ack"}
+        return line(f"{client}_1", "forwarded", client, at, **ids)
+
+    flood = [answer(STRANGER, 3.0 + number) for number in range(3 * EVENTS_MAX)]
+    history.take([line(f"{SENDER}_1", "forwarded", kind="Report"), answer(RECIPIENT, 2.0), *flood])
+    status = history.status(written(f"{SENDER}_1", 1.0), SENDER)
+    assert status and status.state is State.ACKNOWLEDGED
+    with closing(sqlite3.connect(tmp_path / "history")) as database:
+        count = "SELECT count(*) FROM recent WHERE id = ?", (f"{SENDER}_1",)
+        assert database.execute(*count).fetchone() == (2 + EVENTS_MAX,)
+        history.trim(1000.0 + KEPT_SECONDS)
+        assert database.execute(*count).fetchone() == (0,)

@@ -13,13 +13,6 @@ from watch.state import Status, statuses
 EVENTS_MAX: Final = 64
 """The limit for each id and publisher, so that a client that repeats an id pushes out only its own events."""
 
-SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS recent (
-    id TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, checksum INTEGER NOT NULL, line BLOB NOT NULL
-);
-CREATE UNIQUE INDEX IF NOT EXISTS recent_id ON recent (id, client, at, checksum);
-"""
-"""`id` is the message that the event is about: the event's own id, or the one that it answers."""
 _DROP_SURPLUS: Final = """
 DELETE FROM recent WHERE rowid IN
 (SELECT rowid FROM recent WHERE id = ? AND client = ? ORDER BY at DESC, checksum DESC LIMIT -1 OFFSET ?)

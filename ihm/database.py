@@ -1,0 +1,137 @@
+"""The tables of the pages' two SQLite files, and their upgrade.
+
+These files are no caches. A file's version (`PRAGMA user_version`) is the number of steps that it has had. To change a
+table, add a step; never edit one. The first step says IF NOT EXISTS, because 1.0.0 made its tables without a version.
+"""
+
+import sqlite3
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import Final
+
+from router.settings.strict import SettingsError, SettingsFault
+from watch.database import BUSY_SECONDS, Transaction, connect
+
+IHM_STEPS: Final = (
+    """
+CREATE TABLE IF NOT EXISTS invitation (
+    token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL, is_operator INTEGER NOT NULL,
+    ends_at REAL NOT NULL
+);
+CREATE TABLE IF NOT EXISTS session (
+    cookie TEXT PRIMARY KEY, token TEXT NOT NULL REFERENCES invitation (token) ON DELETE CASCADE
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS login (cookie TEXT PRIMARY KEY, name TEXT NOT NULL, ends_at REAL NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS player (client TEXT PRIMARY KEY, player TEXT NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS message (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, changed INTEGER NOT NULL, at REAL NOT NULL,
+    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
+    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
+    PRIMARY KEY (vhost, id, publisher)
+);
+CREATE UNIQUE INDEX IF NOT EXISTS message_changed ON message (changed);
+CREATE INDEX IF NOT EXISTS message_id ON message (id);
+CREATE INDEX IF NOT EXISTS message_at ON message (at);
+CREATE INDEX IF NOT EXISTS message_about ON message (about) WHERE about != '';
+CREATE TABLE IF NOT EXISTS body (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    content BLOB NOT NULL, PRIMARY KEY (vhost, id, publisher, client)
+);
+CREATE INDEX IF NOT EXISTS body_at ON body (at);
+CREATE TABLE IF NOT EXISTS arrival (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
+    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
+    PRIMARY KEY (vhost, id, publisher, client)
+) WITHOUT ROWID;
+CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
+    DELETE FROM arrival WHERE vhost = old.vhost AND id = old.id AND publisher = old.publisher;
+END;
+CREATE TABLE IF NOT EXISTS heard (source TEXT PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS recent (
+    id TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, checksum INTEGER NOT NULL, line BLOB NOT NULL
+);
+CREATE UNIQUE INDEX IF NOT EXISTS recent_id ON recent (id, client, at, checksum);
+""",
+)
+"""Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has
+the row as this recipient sees it, because the sender may use the id for other bodies that never arrive. `recent.id` is
+the message that the event is about: the event's own id, or the one that it answers."""
+
+RECETTE_STEPS: Final = (
+    """
+CREATE TABLE IF NOT EXISTS recette_book (
+    key TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, book BLOB NOT NULL, PRIMARY KEY (client, key)
+);
+CREATE TABLE IF NOT EXISTS recette_run (
+    id TEXT PRIMARY KEY, client TEXT NOT NULL, book TEXT NOT NULL, number INTEGER NOT NULL, pack TEXT NOT NULL,
+    verdict TEXT NOT NULL, is_attended INTEGER NOT NULL, is_closed INTEGER NOT NULL, started_at REAL NOT NULL,
+    changed_at REAL NOT NULL, run BLOB NOT NULL
+);
+CREATE INDEX IF NOT EXISTS recette_run_client ON recette_run (client, started_at);
+CREATE INDEX IF NOT EXISTS recette_run_open ON recette_run (changed_at) WHERE NOT is_closed;
+""",
+)
+"""Of the file of acceptance runs, beside `ihm.file`."""
+
+
+def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
+    """Open a file for one thread, and give it the steps that it lacks: all of them, or none.
+
+    Raises SettingsError if it is no database, cannot be written, or is of a newer release; then it stays as it is."""
+    try:
+        if file.exists():  # look first: `connect` may write to it
+            with closing(sqlite3.connect(file, timeout=BUSY_SECONDS)) as database:
+                _missing_steps(database, file, steps)
+        with ExitStack() as on_error:
+            database = on_error.enter_context(closing(_connect_patiently(file)))
+            if _missing_steps(database, file, steps):
+                _upgrade(database, file, steps)
+            database.execute("PRAGMA foreign_keys = ON")  # not before: a step that rebuilds a table would cascade
+            on_error.pop_all()
+    except (OSError, sqlite3.Error) as error:
+        problem = f"cannot be used ({file.name}: {getattr(error, 'strerror', None) or error})"
+        allowed = "a file of this command that can be written, or none yet"
+        raise SettingsError(SettingsFault("ihm.file", problem, allowed)) from None
+    return database
+
+
+def _connect_patiently(file: Path) -> sqlite3.Connection:
+    """Connect. SQLite does not wait by itself when two processes turn on a new file's write-ahead log at once."""
+    ends_at = time.monotonic() + BUSY_SECONDS
+    while True:
+        try:
+            return connect(file)
+        except sqlite3.OperationalError as error:
+            if error.sqlite_errorcode != sqlite3.SQLITE_BUSY or time.monotonic() > ends_at:
+                raise
+        time.sleep(0.01)
+
+
+def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> None:
+    with Transaction(database):
+        for step in _missing_steps(database, file, steps):  # asked again under the lock: another process may be first
+            for statement in _statements(step):
+                database.execute(statement)
+        database.execute(f"PRAGMA user_version = {len(steps)}")
+
+
+def _missing_steps(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> Sequence[str]:
+    """Return the steps that a file has not had. Raises SettingsError if it has had others."""
+    (version,) = database.execute("PRAGMA user_version").fetchone()
+    if not 0 <= version <= len(steps):
+        problem = f"{file.name} is of a newer release (its version is {version}, this one knows {len(steps)})"
+        raise SettingsError(SettingsFault("ihm.file", problem, "that release, or a copy of the file from before it"))
+    return steps[version:]
+
+
+def _statements(script: str) -> Iterator[str]:
+    """Split a script, because `executescript` would end the transaction."""
+    statement = ""
+    for piece in script.split(";"):
+        statement += f"{piece};"
+        if sqlite3.complete_statement(statement):
+            yield statement
+            statement = ""
