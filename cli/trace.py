@@ -14,6 +14,7 @@ from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from client.messages import printable
+from router.core.overdue import Reason
 from router.settings.config import Config
 from watch.api import EventsError, Query, WatchClient
 
@@ -82,12 +83,15 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
 def _list_late(settings: Config, json: bool) -> None:
     summary = WatchClient(settings.watch).summary()
     if not summary.hears:
-        fail(f"{NOT_HEARING}, so it does not know what is late: see `hubex health`")
+        fail(f"{NOT_HEARING}: see `hubex health`")
     late = [verdict for verdict in summary.verdicts if verdict.waiting or verdict.overdue]
     for verdict in late:
         say(msgspec.json.encode(verdict).decode() if json else verdict_text(verdict) + "\n")
     if not late:
-        tell("nothing is late")
+        is_unknown = any(verdict.reason is Reason.UNKNOWN for verdict in summary.verdicts)
+        tell(
+            "no acknowledgement is overdue; the broker cannot be asked what waits" if is_unknown else "nothing is late"
+        )
         raise typer.Exit(1)
 
 
