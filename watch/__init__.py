@@ -1,1 +1,1 @@
-"""`hubex watch`: one listener of the event stream that knows which messages wait for their acknowledgement."""
+"""`hubex watch`: reads the hub's events, judges whether each client is served, and has senders told if it is not."""

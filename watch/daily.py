@@ -16,6 +16,7 @@ from router.core.delivery import Untold
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute
+from watch.waiting import Wait
 
 DAY_SECONDS: Final = 86_400
 SLOT_SECONDS: Final = 900
@@ -27,10 +28,10 @@ BY_BUDGET: Final = "budget"
 """The causes of a refusal by the sharing policy and by the budget. Any other is the code of the error report."""
 
 SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS day (client, name, label, count, PRIMARY KEY (client, name, label)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS minute (at PRIMARY KEY, forwarded, refused, last_forwarded_at) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS latest (client, name, at, PRIMARY KEY (client, name)) WITHOUT ROWID;
+CREATE TABLE slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) WITHOUT ROWID;
+CREATE TABLE day (client, name, label, count, PRIMARY KEY (client, name, label)) WITHOUT ROWID;
+CREATE TABLE minute (at PRIMARY KEY, forwarded, refused, last_forwarded_at) WITHOUT ROWID;
+CREATE TABLE latest (client, name, at, PRIMARY KEY (client, name)) WITHOUT ROWID;
 """
 """`day` is the sum of all rows of `slot`. Counts are integers, so that it returns to exactly 0."""
 _ADD: Final = "ON CONFLICT DO UPDATE SET count = count + excluded.count"
@@ -81,9 +82,12 @@ class Daily:
         self._database.executemany(_ADD_MINUTE, [(at, *figures) for at, figures in minutes.items()])
         self._database.executemany(_SET_LATEST, [(*key, at) for key, at in latest.items()])
 
-    def count_acknowledgement(self, client: str, at: float, waited_seconds: float) -> None:
-        bucket = round(math.log(max(waited_seconds, SHORTEST_SECONDS), STEP))
-        self._add({(_slot(at), client, _WAITED, str(bucket)): 1})
+    def count_acknowledgements(self, waits: Iterable[Wait]) -> None:
+        def key(wait: Wait) -> _Key:
+            bucket = round(math.log(max(wait.seconds, SHORTEST_SECONDS), STEP))
+            return _slot(wait.ended_at), wait.reader, _WAITED, str(bucket)
+
+        self._add(Counter(map(key, waits)))
 
     def count_presence(self, is_connected: Mapping[str, bool], now: float, seconds: float) -> None:
         """Count `seconds` as observed for each client, and as connected for those that are."""

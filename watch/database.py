@@ -5,29 +5,25 @@ import sqlite3
 from pathlib import Path
 from typing import Any, Final
 
-from router.settings.strict import SettingsError, SettingsFault
-
 BUSY_SECONDS: Final = 5.0
 
 
-def open_database(file: Path, key: str, schema: str) -> sqlite3.Connection:
-    """Open a database for one thread. Raises SettingsError about `key` if it is none or cannot be written.
+def connect(file: Path) -> sqlite3.Connection:
+    """Open a database for one thread. Raises OSError, sqlite3.Error.
 
     Only its owner can read a new file, because it says who writes to whom."""
+    # Never open a file that is there: closing it again would drop the locks of this process's other connections, and
+    # another process could then remove the write-ahead log that they use (sqlite.org/howtocorrupt.html, 2.2).
+    if not file.exists():
+        os.close(os.open(file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600))
+    database = sqlite3.connect(file, timeout=BUSY_SECONDS, isolation_level=None)
     try:
-        # Never open a file that is there: closing it again would drop the locks of this process's other connections,
-        # and another process could then remove the write-ahead log that they use (sqlite.org/howtocorrupt.html, 2.2).
-        if not file.exists():
-            os.close(os.open(file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600))
-        database = sqlite3.connect(file, timeout=BUSY_SECONDS, isolation_level=None)
         database.execute("PRAGMA journal_mode = WAL")
         database.execute("PRAGMA synchronous = NORMAL")  # a power cut may cost the last rows, no more
         database.execute("PRAGMA cache_size = -32768")  # KiB at most; ids are random, so a flood needs all pages
-        database.executescript(schema)
-    except (OSError, sqlite3.Error) as error:
-        why = getattr(error, "strerror", None) or error
-        allowed = "a file of this command that can be written, or none yet"
-        raise SettingsError(SettingsFault(key, f"cannot be used ({why})", allowed)) from None
+    except sqlite3.Error:
+        database.close()
+        raise
     return database
 
 
@@ -44,5 +40,5 @@ class Transaction:
         return self._database
 
     def __exit__(self, kind: Any, *_: Any) -> None:
-        if not self._is_part:
+        if not self._is_part and self._database.in_transaction:  # SQLite itself rolls back after some errors
             self._database.execute("COMMIT" if kind is None else "ROLLBACK")

@@ -9,45 +9,42 @@ import re
 import sqlite3
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from itertools import accumulate
 from typing import Any, Final
 from zlib import crc32
 
-from msgspec.structs import asdict
+from msgspec import msgpack
+from msgspec.structs import asdict, astuple
 
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
-from router.observe.events import Action, MessageEvent, decode_event
+from router.observe.events import Action, MessageEvent
 from watch.api import MOST_EVENTS, Events, IndexedEvent, Query, Totals
-from watch.database import Transaction
-from watch.listening import Batch
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000
 """The most events that are kept. Most messages have two."""
 BYTES_MAX: Final = 6 * 1024**3
-"""An event takes about 1 KB."""
+"""An event takes about 0.6 KB."""
 OVER_BUDGET_MAX: Final = 10_000
 """Of each client and hour. Further refusals are only counted."""
-NEW_FILE_SECONDS: Final = 60.0
-"""Within this time every running worker has sent a batch."""
 SLICE_BITS: Final = 14
 
-_SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS event (number INTEGER PRIMARY KEY, heard_at, stage, sender, recipient, client, line);
-CREATE TABLE IF NOT EXISTS term (slice, hash, number, PRIMARY KEY (slice, hash, number)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS stream (name PRIMARY KEY, number, heard_at) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS total (name, label, count, PRIMARY KEY (name, label)) WITHOUT ROWID;
-"""
-"""`term` finds events by the CRC-32 of their ids. An index over a whole day's ids would be written in a thousand places
-for a thousand events. One for each slice of 2^14 events stays small, and costs a third of the time (measured)."""
 _IS_RARE: Final = "stage NOT IN ('received', 'forwarded')"
-_RARE_INDEX: Final = f"CREATE INDEX IF NOT EXISTS event_rare ON event (stage, number) WHERE {_IS_RARE};"
-"""Finds a day's few refusals without reading all its events."""
-_IS_UNREPORTED: Final = """instr(CAST(line AS TEXT), '"hubex.unreported":')"""
-_UNREPORTED_INDEX: Final = f"CREATE INDEX IF NOT EXISTS event_unreported ON event (number) WHERE {_IS_UNREPORTED};"
-"""The same for recorded reports, which go with any action."""
+SCHEMA: Final = f"""
+CREATE TABLE event (
+    number INTEGER PRIMARY KEY, heard_at, stage, sender, recipient, client, use_case, is_unreported, fields
+);
+CREATE INDEX event_rare ON event (stage, number) WHERE {_IS_RARE};
+CREATE INDEX event_unreported ON event (number) WHERE is_unreported;
+CREATE TABLE term (slice, hash, number, PRIMARY KEY (slice, hash, number)) WITHOUT ROWID;
+CREATE TABLE total (name, label, count, PRIMARY KEY (name, label)) WITHOUT ROWID;
+"""
+"""`fields` are those of the event in their order, as MessagePack. The two indexes find a day's few refusals without
+reading all its events. `term` finds events by the CRC-32 of their ids. An index over a whole day's ids would be written
+in a thousand places for a thousand events. One for each slice of 2^14 events stays small, and costs a third of the time
+(measured)."""
 _COUNTED: Final = "INSERT INTO total VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count"
 _WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
 _LAST, _SINCE, _EARLY, _LATENCY = "last", "since", "early", "latency"
@@ -55,20 +52,15 @@ _OUTCOMES: Final = ("received", "forwarded", "refused", "retried", "parked", "di
 
 
 class Index:
-    """The tables of events. Uses the connection of a `Store`, in the same thread."""
+    """The tables of events. Uses the connection of a `Store`, in the same thread. Write inside a transaction."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
         self._hour, self._over_budget = 0, Counter[str]()
 
-    def create(self, now: float) -> None:
-        """Create the missing tables. Raises sqlite3.Error.
-
-        Numbers start at the time in microseconds, so those of a new file exceed any that a reader still holds."""
-        self._database.executescript(_SCHEMA + _RARE_INDEX + _UNREPORTED_INDEX)
-        with Transaction(self._database) as database:
-            database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_SINCE, now))
-            database.execute("INSERT OR IGNORE INTO total VALUES (?, '', ?)", (_LAST, int(now * 1e6)))
+    def begin(self, now: float) -> None:
+        """Begin a new file. Numbers start at the time in microseconds, so they exceed any that a reader still holds."""
+        self._database.executemany(_COUNTED, ((_SINCE, "", now), (_LAST, "", int(now * 1e6))))
 
     @property
     def last(self) -> int:
@@ -92,59 +84,48 @@ class Index:
 
     # ---- writing -----------------------------------------------------------------------------------
 
-    def advance(self, batch: Batch, now: float) -> int:
-        """Note a batch, and return by how much its stream advanced: 0 for a repetition, above 1 after a gap."""
-        found = self._database.execute("SELECT number FROM stream WHERE name = ?", (batch.stream,)).fetchone()
-        # A new file has missed the beginning of every running stream, and has lost nothing by that.
-        is_new_file = now - self._total(_SINCE) < NEW_FILE_SECONDS
-        before: int = found[0] if found else batch.number - 1 if is_new_file else 0
-        number = max(before, batch.number)
-        self._database.execute("INSERT OR REPLACE INTO stream VALUES (?, ?, ?)", (batch.stream, number, now))
-        return number - before
-
-    def add(self, batch: Batch, now: float) -> list[MessageEvent]:
-        """Count the events of a batch and store them, all or none. Return those that are kept. Raises sqlite3.Error."""
-        if (hour := int(now // 3600)) != self._hour:
+    def add(self, events: Sequence[MessageEvent], now: float) -> list[MessageEvent]:
+        """Count events and store them. Return those that are kept. Raises sqlite3.Error."""
+        # A new file reads yesterday's events today.
+        number = self.last
+        heard_at = max(min(now, events[-1].at.timestamp()), self._heard_at(number))
+        if (hour := int(heard_at // 3600)) != self._hour:
             self._hour, self._over_budget = hour, Counter()
-        with Transaction(self._database) as database:
-            number, heard_at = self.last, max(now, self._heard_at(self.last))
-            kept, events, terms, counts = [], [], [], Counter[tuple[str, str]]()
-            for event, line in zip(batch.events, batch.body.split(b"\n"), strict=False):
-                counts[_counted_as(event)] += 1
-                if event.duration_ns:
-                    counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9))] += 1
-                if event.over_budget:
-                    counts[Action.RECEIVED, ""] += 1  # it has no such event
-                    self._over_budget[event.client] += 1
-                    if self._over_budget[event.client] > OVER_BUDGET_MAX:
-                        continue
-                number += 1
-                kept.append(event)
-                events.append((number, heard_at, event.action, event.sender, event.recipient, event.client, line))
-                terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
-            counts[_LAST, ""] = len(kept)
-            database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?)", events)
-            database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
-            database.executemany(_COUNTED, [(*key, count) for key, count in counts.items()])
+        kept, rows, terms, counts = [], [], [], Counter[tuple[str, str]]()
+        for event in events:
+            counts[_counted_as(event)] += 1
+            if event.duration_ns:
+                counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9))] += 1
+            if event.over_budget:
+                counts[Action.RECEIVED, ""] += 1  # it has no such event
+                self._over_budget[event.client] += 1
+                if self._over_budget[event.client] > OVER_BUDGET_MAX:
+                    continue
+            number += 1
+            kept.append(event)
+            filters = event.action, event.sender, event.recipient, event.client, event.use_case, bool(event.unreported)
+            rows.append((number, heard_at, *filters, msgpack.encode(astuple(event))))
+            terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
+        counts[_LAST, ""] = len(kept)
+        self._database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
+        self._database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
+        self._database.executemany(_COUNTED, [(*key, count) for key, count in counts.items()])
         return kept
 
     def trim(self, now: float) -> None:
         """Drop the events that exceed the limits of age, number or bytes. Raises sqlite3.Error."""
-        with Transaction(self._database) as database:
-            database.execute("DELETE FROM stream WHERE heard_at < ?", (now - 2 * KEPT_SECONDS,))
-            oldest, last = self.oldest, self.last
-            in_time = self._first_since(now - KEPT_SECONDS)
-            first = max(in_time, last + 1 - EVENTS_MAX)
-            pages, free, page_bytes = (
-                database.execute(f"PRAGMA {name}").fetchone()[0]
-                for name in ("page_count", "freelist_count", "page_size")
-            )
-            if (used := (pages - free) * page_bytes) > BYTES_MAX:
-                first = max(first, last + 1 - int((last + 1 - oldest) * BYTES_MAX / used))
-            if first > oldest:
-                database.execute("DELETE FROM event WHERE number < ?", (first,))
-                database.execute("DELETE FROM term WHERE slice < ?", (first >> SLICE_BITS,))
-                database.execute(_COUNTED, (_EARLY, "", first - in_time))
+        database, oldest, last = self._database, self.oldest, self.last
+        in_time = self._first_since(now - KEPT_SECONDS)
+        first = max(in_time, last + 1 - EVENTS_MAX)
+        pages, free, page_bytes = (
+            database.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "freelist_count", "page_size")
+        )
+        if (used := (pages - free) * page_bytes) > BYTES_MAX:
+            first = max(first, last + 1 - int((last + 1 - oldest) * BYTES_MAX / used))
+        if first > oldest:
+            database.execute("DELETE FROM event WHERE number < ?", (first,))
+            database.execute("DELETE FROM term WHERE slice < ?", (first >> SLICE_BITS,))
+            database.execute(_COUNTED, (_EARLY, "", first - in_time))
 
     # ---- reading -----------------------------------------------------------------------------------
 
@@ -156,7 +137,7 @@ class Index:
         numbers = {number for each in slices for (number,) in self._database.execute(_WITH_IDS, (each, hashes))}
         found: list[IndexedEvent] = []
         for number in sorted(filter(last.__ge__, numbers), reverse=True):
-            rows = self._database.execute("SELECT number, line FROM event WHERE number = ?", (number,))
+            rows = self._database.execute("SELECT number, fields FROM event WHERE number = ?", (number,))
             found += [each for each in _decode_rows(rows) if not ids.isdisjoint(each.event.ids)]
             if len(found) == MOST_EVENTS:
                 break
@@ -170,12 +151,12 @@ class Index:
         is_rare = query.outcome not in ("", Action.RECEIVED, Action.FORWARDED)
         stage = f"stage = :outcome AND {_IS_RARE}" if is_rare else ":outcome IN ('', stage)"
         if query.outcome == Action.UNREPORTED:
-            stage = _IS_UNREPORTED
+            stage = "is_unreported"
         rows = self._database.execute(
-            f"""SELECT number, line FROM event WHERE number >= :first AND number < :before AND {stage}
+            f"""SELECT number, fields FROM event WHERE number >= :first AND number < :before AND {stage}
             AND {named_as("sender", "sender", "client")} AND {named_as("recipient", "recipient")}
             AND {named_as("client", "sender", "recipient", "client")}
-            AND (:use_case = '' OR instr(CAST(line AS TEXT), '"hubex.use_case":' || json_quote(:use_case)))
+            AND :use_case IN ('', use_case)
             ORDER BY number DESC LIMIT :most""",  # noqa: S608
             with_names(self._database, query) | bounds,
         )
@@ -184,7 +165,7 @@ class Index:
     def following(self, after: int, most: int) -> Events:
         """Return the events after a number, oldest first."""
         oldest = self.oldest
-        query = "SELECT number, line FROM event WHERE number > ? ORDER BY number LIMIT ?"
+        query = "SELECT number, fields FROM event WHERE number > ? ORDER BY number LIMIT ?"
         found = _decode_rows(self._database.execute(query, (after, most)))
         return Events(oldest, found[-1].number if found else after, found)
 
@@ -240,7 +221,7 @@ def _words(name: str) -> list[str]:
 
 
 def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:
-    return [IndexedEvent(number, decode_event(line)) for number, line in rows]
+    return [IndexedEvent(number, MessageEvent(*msgpack.decode(fields))) for number, fields in rows]
 
 
 def _hashes(ids: Iterable[str]) -> set[int]:

@@ -1,111 +1,186 @@
-"""Consumes the queue `hub.events`, in the hub's own vhost. A batch is acknowledged only after it was stored."""
+"""The watch's connection to the hub's own vhost: it reads the stream `hub.events`, and holds the lock if it can.
+
+A watch knows that it has read up to the present when a mark that it has written into the stream comes back.
+"""
 
 import asyncio
-import sqlite3
+import secrets
 import time
 from collections.abc import Callable
+from itertools import count
+from math import inf
 from typing import Final
 
-from aiormq.abc import AbstractConnection, DeliveredMessage
+from aiormq.abc import AbstractChannel, AbstractConnection, DeliveredMessage
+from aiormq.exceptions import ChannelLockedResource
 from msgspec import Struct
+from msgspec.structs import replace
 
-from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, Login, connected, refusals
-from router.broker.backoff import Backoff
-from router.names import EVENTS
-from router.observe.events import MessageEvent, decode_events
+from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal
+from router.names import DIRECTORY, EVENTS, EVENTS_LOCK
 from router.observe.stream import BATCH_MAX_BYTES
+from router.status.watches import WatchState
 
-PREFETCH: Final = 16
-"""Batches of up to 512 KiB each."""
+PREFETCH: Final = 64
+"""Batches of up to 512 KiB each. Most are heartbeats."""
 PAUSE_SHARE: Final = 0.05
 """Storing blocks the event loop, and a notice needs some twenty turns of it. So in a flood the listener stores one full
 batch at a time, and then pauses for this share of the time that it took."""
-BLIND_SECONDS: Final = 60.0
-"""Workers send a batch every 10 s at least. After so long without one, the figures are too old to be shown."""
+SILENT_SECONDS: Final = 15.0
+"""A stream that brings nothing for so long after a mark is on a node that is cut off."""
+TAKE_OVER_SECONDS: Final = 6.0
+"""A stand-by asks for the lock only after so long without a mark of its holder: the broker logs each refusal."""
+ANNOUNCE_SECONDS: Final = 2.0
+SHOWN_STATES: Final = 4
+"""The broker lists a new consumer up to 5 s late, so the consumers of the last states stay."""
+MARK: Final = "mark/"
+_OF_ACTIVE: Final = f"{MARK}active/"
+_ENDED: Final = "the broker ended the subscription"
 
 
-class Batch(Struct, frozen=True):
-    """Events of one worker process (`stream`), which numbers its batches from 1. `body` has a line for each event."""
+class Entry(Struct, frozen=True, gc=False):
+    """A message of the stream: a worker's batch, or a mark. `key` is its routing key."""
 
-    stream: str
-    number: int
-    events: list[MessageEvent]
+    offset: int
+    key: str
     body: bytes
-    complete_until: float = 0.0
-    """With it the worker's events are complete up to this time, in seconds since 1970; 0: not known; or `ENDED`."""
 
-    @property
-    def worker(self) -> str:
-        """The worker's id, which the process that replaces it has too."""
-        return self.stream.rpartition(".")[0]
+
+class _Subscription:
+    """A consumer of the stream, on a channel of its own."""
+
+    def __init__(self, channel: AbstractChannel) -> None:
+        self.channel, self._arrived = channel, asyncio.Queue[DeliveredMessage | None]()
+        channel.closing.add_done_callback(lambda _: self._arrived.put_nowait(None))
+        channel.on_consumer_cancel_callbacks.add(lambda _: self._arrived.put_nowait(None))
+
+    async def start(self, offset: int | str) -> "_Subscription":
+        await self.channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
+        await self.channel.basic_consume(
+            EVENTS, self._arrived.put, arguments={"x-stream-offset": offset}, timeout=RPC_TIMEOUT_SECONDS
+        )
+        return self
+
+    async def next(self) -> list[Entry]:
+        """Wait for an entry, and return it with those that have arrived behind it, up to a full batch."""
+        entries, size_bytes, tag = list[Entry](), 0, 0
+        while not entries or (size_bytes < BATCH_MAX_BYTES and not self._arrived.empty()):
+            if (message := await self._arrived.get()) is None:
+                raise BrokerRefusal(_ENDED)
+            offset = (message.header.properties.headers or {})["x-stream-offset"]
+            assert isinstance(offset, int)
+            entries.append(Entry(offset, message.routing_key or "", message.body))
+            size_bytes, tag = size_bytes + len(message.body), message.delivery_tag or 0
+        await self.channel.basic_ack(tag, multiple=True)  # a stream keeps them: this only asks for more
+        return entries
 
 
 class Listener:
-    """Passes arriving batches to `take`. If that raises sqlite3.Error, the broker delivers them again."""
+    """Lives as long as its connection. Methods raise what aiormq does, and BrokerRefusal."""
 
-    def __init__(self, login: Login, take: Callable[[list[Batch]], None], say: Callable[[str], None]) -> None:
-        """Prepare to listen. `say` gets a line whenever `why` changes."""
-        self.login, self._take, self._say = login, take, say
-        self.why = "is starting"
-        """Why it is not subscribed; "" when it is."""
-        self.heard_at = time.monotonic()
-        """When the last batch arrived; at first, when it started."""
-        self.unreadable = 0
-        """The count of batches that could not be decoded."""
+    def __init__(self, connection: AbstractConnection) -> None:
+        self._connection, self._was_refused = connection, False
+        self._channel: AbstractChannel | None = None
+        self.is_active = False
+        """Whether it holds the lock."""
+        self._mark, self._has_mark, self._marked_at = "", asyncio.Event(), time.monotonic()
+        self._took_seconds, self._heard_at, self._other_at = 0.0, -inf, -inf
 
     @property
-    def silent_seconds(self) -> float:
-        return time.monotonic() - self.heard_at
+    def behind_seconds(self) -> float:
+        """How long its last mark took to come back, or has been away."""
+        return max(self._took_seconds, 0.0 if self._has_mark.is_set() else time.monotonic() - self._marked_at)
 
-    @property
-    def hears(self) -> bool:
-        """Whether what the watch knows is up to date."""
-        return not self.why and self.silent_seconds < BLIND_SECONDS
+    async def _subscribe(self, offset: int | str) -> _Subscription:
+        return await _Subscription(await self._new_channel()).start(offset)
 
-    async def run(self) -> None:
-        """Consume until cancelled, and reconnect after errors."""
-        backoff = Backoff(most_seconds=2.0)
+    async def _new_channel(self) -> AbstractChannel:
+        return await self._connection.channel(timeout=RPC_TIMEOUT_SECONDS, on_return_raises=True)
+
+    async def _own_channel(self) -> AbstractChannel:
+        if self._channel is None or self._channel.is_closed:
+            self._channel = await self._new_channel()
+        return self._channel
+
+    async def _write_mark(self) -> str:
+        self._mark = f"{_OF_ACTIVE if self.is_active else MARK}{secrets.token_hex(8)}"
+        await (await self._own_channel()).basic_publish(
+            b"", exchange=EVENTS, routing_key=self._mark, mandatory=True, timeout=RPC_TIMEOUT_SECONDS
+        )
+        return self._mark
+
+    async def is_same_stream(self, offset: int, key: str) -> bool:
+        """Return whether the stream is the one that had this key at this offset. It may have dropped that entry.
+
+        Only a new mark shows where it ends: the replica of this node may be behind."""
+        async with asyncio.timeout(SILENT_SECONDS):
+            end, entries = await self._subscribe("next"), list[Entry]()
+            mark = await self._write_mark()
+            while not (found := [entry.offset for entry in entries if entry.key == mark]):
+                entries = await end.next()
+            await end.channel.close()
+            if found[0] <= offset:
+                return False
+            there = await self._subscribe(offset)
+            first = (await there.next())[0]
+            await there.channel.close()
+        return first.offset > offset or first.key == key
+
+    async def read(self, offset: int, take: Callable[[list[Entry]], None]) -> None:
+        """Pass the entries after an offset to `take`, until cancelled."""
+        subscription = await self._subscribe("first" if offset < 0 else offset)
         while True:
+            entries = await subscription.next()
+            self._heard_at = time.monotonic()
+            take(entries)
+            for entry in entries:
+                if entry.key == self._mark:
+                    self._took_seconds = time.monotonic() - self._marked_at
+                    self._has_mark.set()
+                elif entry.key.startswith(_OF_ACTIVE):
+                    self._other_at = self._heard_at
+            await asyncio.sleep(PAUSE_SHARE * (time.monotonic() - self._heard_at))
+
+    async def catch_up(self) -> None:
+        """Wait until `read` has passed on all that is in the stream now."""
+        self._marked_at = time.monotonic()
+        self._has_mark.clear()
+        await self._write_mark()
+        while not self._has_mark.is_set():
             try:
-                async with connected(self.login) as connection, refusals(self.login):
-                    await self._consume(connection)
-                self._set_why("the broker ended the subscription")
-            except BrokerRefusal as error:
-                self._set_why(str(error))
-            except sqlite3.Error as error:
-                self._set_why(f"cannot store ({error})")
-            await asyncio.sleep(backoff.seconds())
+                await asyncio.wait_for(self._has_mark.wait(), SILENT_SECONDS)
+            except TimeoutError:
+                if time.monotonic() - self._heard_at >= SILENT_SECONDS:
+                    raise BrokerRefusal(f"the stream {EVENTS} brings nothing") from None
 
-    def _set_why(self, why: str) -> None:
-        if why != self.why:
-            self.why = why
-            self._say(why or "listening")
-
-    async def _consume(self, connection: AbstractConnection) -> None:
-        """Consume until the channel closes or the broker cancels the subscription."""
-        arrived: asyncio.Queue[DeliveredMessage | None] = asyncio.Queue()
-        channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False)
-        channel.closing.add_done_callback(lambda _: arrived.put_nowait(None))
-        channel.on_consumer_cancel_callbacks.add(lambda _: arrived.put_nowait(None))
-        await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
-        await channel.basic_consume(EVENTS, arrived.put, timeout=RPC_TIMEOUT_SECONDS)
-        self._set_why("")
-        while True:
-            messages, size_bytes = list[DeliveredMessage](), 0
-            while not messages or (size_bytes < BATCH_MAX_BYTES and not arrived.empty()):
-                if (message := await arrived.get()) is None:
-                    return
-                messages.append(message)
-                size_bytes += len(message.body)
-            self.heard_at = time.monotonic()
-            self._take([batch for batch in map(self._decode, messages) if batch is not None])
-            await channel.basic_ack(messages[-1].delivery_tag or 0, multiple=True)
-            await asyncio.sleep(PAUSE_SHARE * (time.monotonic() - self.heard_at))
-
-    def _decode(self, message: DeliveredMessage) -> Batch | None:
+    async def try_lock(self) -> None:
+        """Take the lock if it is free, or make sure that it still holds it. The broker frees it with the connection."""
+        if self._was_refused and time.monotonic() - self._other_at < TAKE_OVER_SECONDS:
+            return
         try:
-            stream, number, complete_until_ms = (message.routing_key or "").rsplit(":", 2)
-            return Batch(stream, int(number), decode_events(message.body), message.body, int(complete_until_ms) / 1000)
-        except ValueError:  # msgspec's errors too
-            self.unreadable += 1
-            return None
+            await (await self._own_channel()).queue_declare(EVENTS_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS)
+            self.is_active, self._was_refused = True, False
+        except ChannelLockedResource:
+            self.is_active, self._was_refused, self._other_at = False, True, time.monotonic()
+
+
+async def announce(connection: AbstractConnection, read_state: Callable[[], WatchState]) -> None:
+    """Show the watch's state to the routers' health whenever it has changed, until cancelled. Raises as `Listener`."""
+    channel, tags, shown = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), list[str](), None
+    is_cancelled = asyncio.Event()
+    channel.on_consumer_cancel_callbacks.add(lambda _: is_cancelled.set())
+    await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
+
+    async def skip(message: DeliveredMessage) -> None:
+        await channel.basic_ack(message.delivery_tag or 0)
+
+    for number in count():
+        if channel.is_closed or is_cancelled.is_set():
+            raise BrokerRefusal(_ENDED)
+        if (state := read_state()) != shown:
+            shown = state
+            tags.append(replace(state, number=number).tag())
+            await channel.basic_consume(DIRECTORY, skip, consumer_tag=tags[-1], timeout=RPC_TIMEOUT_SECONDS)
+        if len(tags) > SHOWN_STATES:
+            await channel.basic_cancel(tags.pop(0), timeout=RPC_TIMEOUT_SECONDS)
+        await asyncio.sleep(ANNOUNCE_SECONDS)

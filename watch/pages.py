@@ -1,13 +1,16 @@
 """The pages of `hubex watch`.
 
-Every page needs `watch.token`, except the two for Prometheus and for probes. These name no client and no message.
+Every page needs `watch.token`, except the two for Prometheus and for probes. These name no message.
 """
 
 import asyncio
 import hmac
+import sqlite3
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
+from math import inf
+from pathlib import Path
 from typing import Final, TypeVar
 
 import msgspec
@@ -20,11 +23,11 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
-from watch.api import WAIT_SECONDS_MAX, Events, Query, Summary
-from watch.index import Index
-from watch.listening import Listener
-from watch.metrics import DayMetrics, WatchMetrics
-from watch.store import LATE_SECONDS, PAIRS_MAX, Store
+from watch.api import IDS_MAX, OVERDUE, WAIT_SECONDS_MAX, ClientDay, Events, EventsError, Query, Summary
+from watch.index import is_named
+from watch.metrics import DayMetrics, Findings, WatchMetrics
+from watch.store import Store, Unusable, is_damage
+from watch.waiting import Waiting
 
 MOST_CONNECTIONS: Final = 64
 REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
@@ -37,19 +40,16 @@ _T = TypeVar("_T")
 class WatchPages:
     """Runs in the server's threads. Each request opens the store by itself."""
 
-    def __init__(self, listener: Listener, metrics: WatchMetrics, open_store: Callable[[], Store]) -> None:
-        self._listener, self._metrics, self._open_store = listener, metrics, open_store
-        self.last_number = 0
-        """The number of the newest stored event. The watch sets it, and requests that wait for an event poll it."""
+    def __init__(self, findings: Findings, file: Path) -> None:
+        self._findings, self._file = findings, file
 
     def routes(self) -> list[Route]:
         registry, of_clients = CollectorRegistry(), CollectorRegistry()
-        of_clients.register(DayMetrics(self._open_store))
-        registry.register(self._metrics)
+        of_clients.register(DayMetrics(lambda: self._read(self._days)))
+        registry.register(WatchMetrics(self._findings, lambda: self._read(_count_events)))
         return [
             metrics_route(registry),
             Route("/metrics/clients", metrics_route(of_clients).endpoint),
-            Route("/pairs", self._pairs),
             Route("/events", self._events),
             Route("/totals", self._totals),
             Route("/summary", self._summary),
@@ -63,32 +63,65 @@ class WatchPages:
         except msgspec.ValidationError as error:
             return json_response({"error": str(error)}, 400)
         deadline = time.monotonic() + min(query.wait, WAIT_SECONDS_MAX)
-        while query.after is not None and self.last_number <= query.after and time.monotonic() < deadline:  # noqa: ASYNC110
+        while query.after is not None and self._findings.last_number <= query.after and time.monotonic() < deadline:  # noqa: ASYNC110
             await asyncio.sleep(POLL_SECONDS)
-        return json_response(await run_in_threadpool(self._read, lambda store: _search(store, query)))
+        return json_response(await run_in_threadpool(self._read, lambda store: self._search(store, query)))
+
+    def _search(self, store: Store, query: Query) -> Events:
+        index, now = store.index, time.time()
+        if query.state == OVERDUE:
+            late = sorted(self._findings.judgement.late, key=lambda message: -message.stamp)
+            return index.find({*[message.id for message in late if _matches(message, query, now)][:IDS_MAX]})
+        if query.state:
+            return index.find(store.waiting.find_failed(query, now))
+        if query.after is not None:
+            return index.following(query.after, query.most)
+        return index.find(set(query.id)) if query.id else index.newest(query, now)
 
     def _totals(self, request: Request) -> Response:
-        return json_response(self._read(lambda store: Index(store.database).totals()))
+        return json_response(self._read(lambda store: store.index.totals()))
 
     def _summary(self, request: Request) -> Response:
-        with closing(self._open_store()) as store:
-            daily, inboxes = store.daily, list(store.unanswered.inboxes())
-            found = Summary(
-                self._listener.hears, daily.last_forwarded_at(), daily.minutes(), store.client_days(), inboxes
-            )
-        return json_response(found)
+        day = self._read(lambda store: (store.daily.last_forwarded_at(), store.daily.minutes(), self._days(store)))
+        return json_response(Summary(self._findings.hears, *day, self._findings.verdicts))
 
-    def _pairs(self, request: Request) -> Response:
-        pairs = self._read(lambda store: store.pairs(time.time()))
-        vhosts = {self._listener.login.vhost: {"hears": self._listener.hears, "why": self._listener.why}}
-        return json_response({"late_after_seconds": LATE_SECONDS, "most": PAIRS_MAX, "vhosts": vhosts, "pairs": pairs})
+    def _days(self, store: Store) -> list[ClientDay]:
+        content = self._findings.content
+        return store.daily.clients(client.id for client in (content.clients if content else ()))
 
     async def _livez(self, request: Request) -> Response:
         return json_response({"alive": True})
 
     def _read(self, read: Callable[[Store], _T]) -> _T:
-        with closing(self._open_store()) as store:
-            return read(store)
+        """Read the store. Raises EventsError; if the file is damaged, the watch builds a new one."""
+        inode = _inode(self._file)
+        try:
+            with closing(Store(self._file)) as store:
+                return read(store)
+        except (OSError, sqlite3.Error, msgspec.MsgspecError) as error:
+            if is_damage(error) and not isinstance(error, Unusable) and inode == _inode(self._file):
+                self._findings.damage = str(error)
+            raise EventsError(f"its file cannot be read: {error}") from None
+
+
+def _inode(file: Path) -> int:
+    return file.stat().st_ino if file.exists() else 0
+
+
+def _count_events(store: Store) -> tuple[int, int]:
+    return store.index.last + 1 - store.index.oldest, store.index.early
+
+
+def _matches(message: Waiting, query: Query, now: float) -> bool:
+    senders, age_seconds = (message.sender, message.client), now - message.at
+    asked = (
+        (query.sender, senders),
+        (query.recipient, (message.recipient,)),
+        (query.client, (*senders, message.recipient)),
+    )
+    has_parties = all(not name or any(is_named(name, party) for party in parties) for name, parties in asked)
+    is_in_time = (query.until or -inf) <= age_seconds <= (query.since or inf)
+    return has_parties and is_in_time and query.use_case in ("", message.use_case)
 
 
 def require_token(routes: Sequence[Route], settings: WatchConfig) -> list[Route]:
@@ -107,7 +140,10 @@ class _TokenCheck:
         if not self._is_right(Request(scope).headers.get("authorization", "")):
             page = json_response({"error": "send `Authorization: Bearer <watch.token>`"}, 401)
             page.headers["WWW-Authenticate"] = "Bearer"
-        await page(scope, receive, send)
+        try:
+            await page(scope, receive, send)
+        except EventsError as error:
+            await json_response({"error": str(error)}, 503)(scope, receive, send)
 
     def _is_right(self, authorization: str) -> bool:
         scheme, _, token = authorization.partition(" ")
@@ -117,12 +153,3 @@ class _TokenCheck:
             )
         except ConfigError:
             return False
-
-
-def _search(store: Store, query: Query) -> Events:
-    index = Index(store.database)
-    if query.state:
-        return index.find(store.unanswered.find_ids(query, time.time()))
-    if query.after is not None:
-        return index.following(query.after, query.most)
-    return index.find(set(query.id)) if query.id else index.newest(query, time.time())

@@ -1,112 +1,252 @@
-"""`hubex watch` as a process: it stores the hub's events and serves its pages, until a signal ends it.
+"""`hubex watch` as a process: it stores the hub's events, judges and serves its pages, until a signal ends it.
 
-It can be killed and started again at any time. A second one gets no events while the first one runs.
+It can be killed at any time. Any number may run, each with its own file; the one that holds the lock sends the notices.
 """
 
 import asyncio
+import fcntl
+import os
 import signal
+import socket
 import sqlite3
 import sys
 import time
-from contextlib import closing, suppress
-from functools import partial
-from typing import TYPE_CHECKING, Final
+from collections.abc import Coroutine
+from contextlib import ExitStack, closing, suppress
+from math import inf
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
 
-from client.connect import watch_login
+import msgspec
+
+from client.connect import BrokerRefusal, connected, refusals, watch_login
+from router.broker.backoff import Backoff
 from router.broker.connection import cancel_all
+from router.broker.directory_reader import DirectoryLink
+from router.broker.management import ManagementError
 from router.broker.monitor import monitor_of
-from router.observe.events import MessageEvent
+from router.core.version import Version
 from router.settings.config import Config
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
+from router.settings.tls import next_context
 from router.status.http import HttpServer
+from router.status.watches import WatchState
 from watch.database import Transaction
-from watch.index import Index
-from watch.listening import Batch, Listener
-from watch.metrics import WatchMetrics
-from watch.notices import Notices
+from watch.listening import Entry, Listener, announce
+from watch.metrics import Findings
+from watch.notices import publish_requests
 from watch.pages import WatchPages, require_token
-from watch.presence import Presence
-from watch.store import Store
+from watch.readings import Readings
+from watch.store import Store, Unusable, is_damage, set_aside
+from watch.verdict import Moment, Place, Seen, judge
 
 if TYPE_CHECKING:
     from watch.spans import Spans
 
+ROUND_SECONDS: Final = 1.5
+ROUND_MAX_SECONDS: Final = 5.0
+REST_FACTOR: Final = 4
+"""Between two rounds the watch rests for so many times as long as one took, within the two bounds."""
+READING_STALE_SECONDS: Final = 10.0
+"""An older reading tells nothing: a client may have come back since."""
+HAND_OVER_SECONDS: Final = 2.0
+"""Hub time after taking the lock, in which the events of the last watch's notices arrive."""
 TRIM_SECONDS: Final = 10.0
 
 
 async def watch(config: Config, server: HttpServer) -> None:
-    """Run until SIGTERM or SIGINT. Raises SettingsError at once if the store or `otlp.url` cannot be used."""
-    with closing(Store(config.watch.file)) as store:
-        await Watch(config, store).run(server)
+    """Run until SIGTERM or SIGINT. Raises SettingsError at once if the file or `otlp.url` cannot be used."""
+    with ExitStack() as stack:
+        try:
+            lock = os.open(f"{config.watch.file}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            stack.callback(os.close, lock)
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            running = stack.enter_context(closing(Watch(config)))
+        except (OSError, sqlite3.Error) as error:
+            why = "another watch has it" if isinstance(error, BlockingIOError) else getattr(error, "strerror", error)
+            allowed = "a file of this watch alone, in a folder that it can write"
+            raise SettingsError(SettingsFault("watch.file", f"cannot be used ({why})", allowed)) from None
+        await running.run(server)
 
 
 class Watch:
-    """Connects the queue, the store, the metrics and the pages. Belongs to the event loop's thread."""
+    """Connects the stream, the store, the verdict and the pages. Belongs to the event loop's thread."""
 
-    def __init__(self, config: Config, store: Store) -> None:
-        self._store, self._index = store, Index(store.database)
-        self._index.create(time.time())
-        login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
-        open_store = partial(Store, config.watch.file)
-        self._listener = Listener(login, self.take, _say)
-        self._notices = Notices(store.database, self._listener, monitor_of(config), _say)
-        self._presence = Presence(store, monitor_of(config), self._notices.directory)
-        self.metrics = WatchMetrics(self._listener, self._notices, open_store)
-        self._pages = WatchPages(self._listener, self.metrics, open_store)
-        self._pages.last_number = self._index.last
+    def __init__(self, config: Config) -> None:
         self._settings, self._spans = config.watch, _spans(config.otlp)
+        self._login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
+        self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
+        self._store = _open_store(config.watch.file)
+        self._trouble: dict[str, str] = {}
+        self._acknowledged_at: dict[Place, float] = {}
+        self._hub_time, self._sends_from, self._trimmed_at = -inf, inf, -inf
+        self.findings = Findings()
+
+    def close(self) -> None:
+        self._store.close()
+        if self._spans is not None:
+            self._spans.close()
 
     async def run(self, server: HttpServer) -> None:
-        stop = asyncio.Event()
+        stop, login = asyncio.Event(), self._login
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
         try:
             self._settings.pages_secret()
         except SettingsError as error:  # senders get their overdue notices all the same
             _say(f"its pages refuse everybody, also `hubex trace`: {error}")
-        server.serve(require_token(self._pages.routes(), self._settings))
-        work = stop.wait(), self._listener.run(), self._notices.run(), self._presence.run(), self._trim_often()
-        tasks = [asyncio.create_task(each) for each in work]
-        done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        await cancel_all(*pending)
-        if self._spans is not None:
-            self._spans.close()
-        for task in done:
-            task.result()
+        server.serve(require_token(WatchPages(self.findings, self._settings.file).routes(), self._settings))
+        directory = DirectoryLink(
+            login.url, lambda: next_context(login.tls), self._take_directory, lambda why: self._tell("directory", why)
+        )
+        await _until_one_ends(stop.wait(), directory.run(), self._connect_often(), self._announce_often())
 
-    def take(self, batches: list[Batch]) -> None:
-        """Store the batches that are new, all or none. Raises sqlite3.Error."""
-        events: list[MessageEvent] = []
-        waited: list[tuple[str, float]] = []
-        forgotten, now = 0, time.time()
-        with Transaction(self._store.database):
-            for batch in batches:
-                step = self._index.advance(batch, now)
-                if step > 1:
-                    _say("events were lost: messages that waited until now are no longer watched")
-                    forgotten += self._store.forget()
-                if step > 0:
-                    waited += self._store.take(self._index.add(batch, now))
-                    self._store.daily.count_events(batch.events)
-                    events += batch.events
-                if batch.complete_until:
-                    self._store.owed.hear(batch.worker, batch.complete_until)
-        self._pages.last_number = self._index.last
-        self.metrics.events += len(events)
-        self.metrics.forgotten += forgotten
-        for vhost, seconds in waited:
-            self.metrics.count_acknowledgement(vhost, seconds)
-        if self._spans is not None:
-            self._spans.add(events)
-            self.metrics.lost_spans = self._spans.lost_spans
+    def _take_directory(self, version: Version) -> None:
+        self.findings.content = version.content
+        self._tell("directory", "")
 
-    async def _trim_often(self) -> None:
+    def _tell(self, part: str, why: str) -> None:
+        if why != self._trouble.get(part, ""):
+            _say(f"{part}: {why or 'working again'}")
+        self._trouble[part] = why
+
+    async def _announce_often(self) -> None:
+        """Show the state on a connection of its own, which lasts when the stream or the file fails."""
         while True:
-            await asyncio.sleep(TRIM_SECONDS)
-            with suppress(sqlite3.Error):  # the listener reports it, because it cannot store either
-                self.metrics.forgotten += self._store.trim(time.time())
-                self._index.trim(time.time())
+            with suppress(BrokerRefusal):  # the directory's link reports the same
+                async with connected(self._login) as connection, refusals(self._login):
+                    await announce(connection, self._state)
+            await asyncio.sleep(ROUND_SECONDS)
+
+    def _state(self) -> WatchState:
+        listener, name = self.findings.listener, f"{socket.gethostname()}/{os.getpid()}"
+        trouble = next((f"{part}: {why}" for part, why in self._trouble.items() if why), "")
+        is_active, seconds = (listener.is_active, listener.behind_seconds) if listener else (False, 0.0)
+        clock_seconds = self._readings.clock_ahead_seconds if self._readings else 0
+        return WatchState(name, is_active, int(seconds) if seconds >= 2 else 0, clock_seconds, trouble)
+
+    # ---- reading the stream ----------------------------------------------------------------------
+
+    async def _connect_often(self) -> None:
+        backoff, is_damaged = Backoff(most_seconds=2.0), False
+        while True:
+            try:
+                if is_damaged:
+                    self._store.close()
+                    set_aside(self._settings.file)
+                    self._store, is_damaged = _open_store(self._settings.file), False
+                    self._hub_time, self._acknowledged_at, self.findings.damage = -inf, {}, ""
+                async with connected(self._login) as connection, refusals(self._login):
+                    await self._work(Listener(connection))
+            except BrokerRefusal as error:
+                self._tell("events", str(error))
+            except (OSError, sqlite3.Error, msgspec.MsgspecError) as error:
+                is_damaged = is_damaged or is_damage(error)
+                self._tell("file", f"{'is set aside and built again' if is_damaged else 'cannot be used'} ({error})")
+            self.findings.listener = None
+            await asyncio.sleep(backoff.seconds())
+
+    async def _work(self, listener: Listener) -> None:
+        position = self._store.position()
+        if position.offset >= 0 and not await listener.is_same_stream(position.offset, position.key):
+            _say(f"the broker has lost its data: the senders of {self._store.leave_stream()} messages will be told")
+        self.findings.listener, self._sends_from = listener, inf
+        self._tell("events", "")
+        await _until_one_ends(
+            listener.read(self._store.position().offset, self.take),
+            self._judge_often(listener),
+        )
+
+    def take(self, entries: list[Entry]) -> None:
+        """Store entries of the stream. Raises what `Store` does."""
+        taken = self._store.take(entries)
+        self._tell("file", "")
+        if taken.has_gap:
+            _say("events were lost: a message that waited until now is late only while it lies in its inbox")
+        self.findings.count(taken, self._store.index.last)
+        self._acknowledged_at |= {(wait.vhost, wait.reader): taken.hub_time for wait in taken.waits}
+        if self._spans is not None and self._sends_from < inf:  # no other watch exports them, and none is a replay
+            self._spans.add(taken.events)
+            self.findings.lost_spans = self._spans.lost_spans
+        if self.findings.damage:
+            raise Unusable(self.findings.damage)
+        if time.monotonic() - self._trimmed_at > TRIM_SECONDS:
+            self.findings.forgotten += self._store.trim(time.time())
+            self._trimmed_at = time.monotonic()
+
+    # ---- judging ---------------------------------------------------------------------------------
+
+    async def _judge_often(self, listener: Listener) -> None:
+        while True:
+            await listener.catch_up()
+            was_active = listener.is_active
+            await listener.try_lock()
+            if listener.is_active != was_active:
+                _say("sends the notices" if listener.is_active else "stands by")
+                self._sends_from = self._store.position().time.now + HAND_OVER_SECONDS if listener.is_active else inf
+            began = time.monotonic()
+            # What the watch stores while it asks the broker may be newer than the answer.
+            known_until = self._store.position().time.known_until
+            if (seen := await self._read_broker()) is not None:
+                await self._judge(seen, known_until)
+            await asyncio.sleep(min(max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS))
+
+    async def _read_broker(self) -> dict[Place, Seen] | None:
+        """Return what the broker says; nothing if it cannot be asked. None: wait for the next round."""
+        content, readings = self.findings.content, self._readings
+        if content is None or readings is None:
+            return None if content is None else {}
+        try:
+            seconds = await asyncio.to_thread(readings.renew, content)
+        except ManagementError as error:
+            self._tell("management API", str(error))
+            return None if time.monotonic() - readings.read_at < READING_STALE_SECONDS else {}
+        self._tell("management API", "")
+        present = {client for (_, client), each in readings.seen.items() if each.is_connected}
+        with Transaction(self._store.database):
+            is_connected = {client.id: client.id in present for client in content.clients}
+            self._store.daily.count_presence(is_connected, time.time(), seconds)
+        return readings.seen
+
+    async def _judge(self, seen: dict[Place, Seen], known_until: float) -> None:
+        findings, table = self.findings, self._store.waiting
+        assert findings.content is not None
+        found = judge(findings.content, table.all(), seen, self._acknowledged_at, Moment(known_until, time.time()))
+        findings.judgement = found
+        if known_until > self._hub_time:
+            self._hub_time, findings.heard_at = known_until, time.monotonic()
+        self._tell("workers", "" if findings.hears else "none that is ready is heard")
+        with Transaction(self._store.database):
+            table.drop(found.gone)
+        try:
+            if known_until >= self._sends_from:
+                await publish_requests(self._login, found.requests, table, findings.notices)
+            self._tell("notices", "")
+        except BrokerRefusal as error:
+            self._tell("notices", str(error))
+
+
+async def _until_one_ends(*work: Coroutine[Any, Any, object]) -> None:
+    """Run all, and cancel the others when one ends. Raise its error."""
+    tasks = [asyncio.create_task(each) for each in work]
+    try:
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        await cancel_all(*tasks)
+    done.pop().result()
+
+
+def _open_store(file: Path) -> Store:
+    """Open the file, or a new one in its place if it is unusable. Raises OSError, sqlite3.Error."""
+    try:
+        return Store(file, may_create=True)
+    except sqlite3.Error as error:
+        if not is_damage(error):
+            raise
+        _say(f"file: is set aside and built again ({error})")
+    set_aside(file)
+    return Store(file, may_create=True)
 
 
 def _spans(settings: OtlpConfig) -> "Spans | None":

@@ -1,195 +1,145 @@
-"""The messages that wait for their functional acknowledgement, in SQLite. Survives kill -9 and repeated events.
+"""The watch's SQLite file: a cache of the stream `hub.events`. It survives kill -9, and is built again if it cannot."""
 
-A message waits while its state (`watch.state`) is `DELIVERED`. Rows are limited by age and number. A waiting
-message that is dropped for room counts as forgotten.
-"""
-
+import os
 import sqlite3
-from collections.abc import Iterable, Iterator
+import time
+from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
+from zlib import crc32
 
+import msgspec
 from msgspec import Struct
 
-from router.core.message_ids import ABOUT_ANOTHER
-from router.observe.events import Action, MessageEvent
-from watch import daily, owed, recent, unanswered
-from watch.api import ClientDay
-from watch.database import Transaction, open_database
-from watch.state import State, Status
+from router.observe.events import MessageEvent, decode_events
+from watch import daily, index, waiting
+from watch.database import Transaction, connect
+from watch.hub_time import HubTime, Stamp
+from watch.listening import MARK, Entry
 
-LATE_SECONDS: Final = 300.0
-"""A message without acknowledgement for so long is late."""
-WAITING_SECONDS: Final = 86_400.0
-"""No inbox keeps a message for longer."""
-ENDED_SECONDS: Final = 3_600.0
-"""An acknowledged message is kept for so long, because events may be repeated or come in another order."""
-MESSAGES_MAX: Final = 200_000
-"""Some 300 MB with their events. Ended messages are dropped first, the oldest before the others."""
-
-_SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS delivery (
-    id TEXT NOT NULL, client TEXT NOT NULL, recipient TEXT NOT NULL, vhost TEXT NOT NULL, sender TEXT NOT NULL,
-    sent_at REAL NOT NULL, ended_at REAL, state TEXT NOT NULL,
-    PRIMARY KEY (id, client, recipient)
-) WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS delivery_waiting ON delivery (vhost, sent_at) WHERE ended_at IS NULL;
-"""
-"""`vhost` is the recipient's. `ended_at` is NULL while the message waits."""
-_DROP_UNUSED_EVENTS: Final = """
-DELETE FROM recent WHERE rowid IN (
-    SELECT rowid FROM recent WHERE (at < :before OR rowid <= (SELECT max(rowid) FROM recent) - :most)
-    AND NOT EXISTS (SELECT 1 FROM delivery WHERE delivery.id = recent.id))
-"""
-"""Events without a delivery stay for a while, because an answer may arrive before its message."""
-_PAIRS: Final = """
-SELECT vhost, sender, recipient, sum(ended_at IS NULL), sum(ended_at IS NULL AND sent_at < :late),
-       min(CASE WHEN ended_at IS NULL THEN sent_at END), sum(state = 'acknowledged'),
-       sum(state = 'failed')
-FROM delivery GROUP BY vhost, sender, recipient ORDER BY 6 NULLS LAST LIMIT :most
-"""
-_WAITING: Final = """
-SELECT count(*), min(sent_at) FROM delivery WHERE vhost = ? AND ended_at IS NULL AND sent_at < ?
-"""
-_LATE_PAIRS: Final = """
-SELECT count(*) FROM
-(SELECT DISTINCT sender, recipient FROM delivery WHERE vhost = ? AND ended_at IS NULL AND sent_at < ?)
-"""
-PAIRS_MAX: Final = 1000
+_SCHEMA: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
+VERSION: Final = crc32(f"1{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1
+"""Changes with the tables and with the fields of an event. Raise the 1 when only a meaning changes."""
+ASIDE: Final = ".old"
+ASIDE_SECONDS: Final = 3600.0
+_DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_IOERR_READ", "SQLITE_IOERR_SHORT_READ")
 
 
-class Pair(Struct, frozen=True):
-    """A sender and a recipient. `in_inbox`: messages without acknowledgement; `late`: those older than five minutes;
-    `oldest_seconds`: age of the oldest one. `acknowledged` and `refused` count those of the last hour."""
-
-    vhost: str
-    sender: str
-    recipient: str
-    in_inbox: int
-    late: int
-    oldest_seconds: float
-    acknowledged: int
-    refused: int = 0
+class Unusable(sqlite3.DatabaseError):
+    """The file is missing, of another version, or damaged in a way that SQLite does not notice."""
 
 
-class Waiting(Struct, frozen=True):
-    """A vhost's messages without acknowledgement: how many, how many older than each of `AGES_SECONDS`, and in how many
-    pairs some are late."""
-
-    messages: int
-    older: tuple[int, ...]
-    oldest_seconds: float
-    late_pairs: int
+def is_damage(error: Exception) -> bool:
+    """Return whether only a new file helps against an error."""
+    is_cause = isinstance(error, Unusable | msgspec.MsgspecError)
+    return is_cause or str(getattr(error, "sqlite_errorname", "")).startswith(_DAMAGE)
 
 
-AGES_SECONDS: Final = (60.0, LATE_SECONDS, 900.0, 3_600.0)
+class Position(Struct):
+    """The last entry of the stream that is stored, and the time there. `offset` is -1 before the first."""
+
+    offset: int = -1
+    key: str = ""
+    time: HubTime = msgspec.field(default_factory=HubTime)
+
+
+class Taken(Struct):
+    """What some entries brought. `has_gap`: events before them are missing. `hub_time`: that of the last one."""
+
+    events: list[MessageEvent] = []
+    waits: list[waiting.Wait] = []
+    unreadable: int = 0
+    has_gap: bool = False
+    hub_time: float = 0.0
 
 
 class Store:
-    """The table of waiting messages, on one connection for one thread. Open a second store to read from another."""
+    """One connection, for one thread. Methods raise sqlite3.Error, and msgspec's errors for a damaged file."""
 
-    def __init__(self, file: Path, *, messages_max: int = MESSAGES_MAX) -> None:
-        """Open the file. Raises SettingsError if it is no database or cannot be written."""
-        self._messages_max = messages_max
-        schema = _SCHEMA + recent.SCHEMA + owed.SCHEMA + daily.SCHEMA + unanswered.SCHEMA
-        self._database = open_database(file, "watch.file", schema)
-        self.owed = owed.OwedMessages(self._database)
-        self.daily, self.unanswered = daily.Daily(self._database), unanswered.Unanswered(self._database)
+    def __init__(self, file: Path, *, may_create: bool = False) -> None:
+        """Open the file. Raises OSError too, if it cannot be created."""
+        if not (may_create or file.exists()):
+            raise Unusable("it is missing")
+        self._file, self.database = file, connect(file)
+        self.index, self.daily = index.Index(self.database), daily.Daily(self.database)
+        self.waiting = waiting.WaitingTable(self.database)
+        try:
+            if may_create and not self.database.execute("SELECT 1 FROM sqlite_schema").fetchone():
+                self._create()
+            if self.database.execute("PRAGMA user_version").fetchone() != (VERSION,):
+                raise Unusable("it is of another version")
+        except sqlite3.Error:
+            self.close()
+            raise
+
+    def _create(self) -> None:
+        self.database.executescript(f"BEGIN IMMEDIATE; {_SCHEMA} PRAGMA user_version = {VERSION};")
+        self.index.begin(time.time())
+        self.database.execute("INSERT INTO position VALUES (?)", (msgspec.json.encode(Position()),))
+        self.database.execute("COMMIT")
 
     def close(self) -> None:
-        self._database.close()
+        self.database.close()
 
-    @property
-    def database(self) -> sqlite3.Connection:
-        """The connection, for the other tables of the file."""
-        return self._database
+    def position(self) -> Position:
+        (json,) = self.database.execute("SELECT json FROM position").fetchone() or (b"",)
+        return msgspec.json.decode(json, type=Position)
 
-    def take(self, events: Iterable[MessageEvent]) -> list[tuple[str, float]]:
-        """Store all events or none. Return (vhost, seconds waited) of each message that is now acknowledged.
+    def _set_position(self, position: Position) -> None:
+        self.database.execute("UPDATE position SET json = ?", (msgspec.json.encode(position),))
 
-        Raises sqlite3.Error."""
-        waited: list[tuple[str, float]] = []
-        with Transaction(self._database) as database:
-            for found in recent.add_events(database, _by_message(events)).values():
-                waited += filter(None, map(self._update, found))
-        return waited
+    def take(self, entries: Iterable[Entry]) -> Taken:
+        """Store the entries that are new, all or none."""
+        with Transaction(self.database):
+            position, taken = self.position(), Taken()
+            for entry in entries:
+                if entry.offset > position.offset:
+                    self._take(entry, position, taken)
+                    position.offset, position.key = entry.offset, entry.key
+            self.daily.count_events(taken.events)
+            self.daily.count_acknowledgements(taken.waits)
+            self._set_position(position)
+        taken.hub_time = position.time.now
+        return taken
 
-    def _update(self, status: Status) -> tuple[str, float] | None:
-        """Write a delivered message's row. Return its vhost and its wait if it has just been acknowledged."""
-        if status.delivered_at is None:
-            return None
-        self.owed.note(status)
-        reader = self.unanswered.note(status)
-        subject, sent_at = status.subject, status.delivered_at.timestamp()
-        key, vhost = (subject.distribution_id, subject.client, subject.recipient), subject.inbox_vhost or subject.vhost
-        ended_at = (status.answer or status.last).at.timestamp()
-        query = "SELECT state FROM delivery WHERE id = ? AND client = ? AND recipient = ?"
-        before = self._database.execute(query, key).fetchone()
-        self._database.execute(
-            "INSERT OR REPLACE INTO delivery VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
-            (*key, vhost, subject.sender, sent_at, None if status.state is State.DELIVERED else ended_at, status.state),
-        )
-        if status.state is not State.ACKNOWLEDGED or before == (State.ACKNOWLEDGED,):
-            return None
-        waited_seconds = max(0.0, ended_at - sent_at)
-        self.daily.count_acknowledgement(reader, ended_at, waited_seconds)
-        return vhost, waited_seconds
+    def _take(self, entry: Entry, position: Position, taken: Taken) -> None:
+        step, events = 1, []
+        try:
+            if not entry.key.startswith(MARK):
+                events, step = decode_events(entry.body), position.time.hear(Stamp.of(entry.key))
+        except ValueError:  # msgspec's errors too
+            taken.unreadable += 1
+        if step > 1 or entry.offset - 1 > position.offset >= 0:
+            taken.has_gap = True
+            self.waiting.set_doubtful()
+        if step and events:
+            taken.events += events
+            taken.waits += self.waiting.take(self.index.add(events, time.time()), position.time.now)
+
+    def leave_stream(self) -> int:
+        """Note that the broker has another stream now, so it has lost its data. Return how many messages waited."""
+        with Transaction(self.database):
+            hub_time = self.position().time
+            self._set_position(Position(time=hub_time))
+            return self.waiting.set_lost(hub_time.now)
 
     def trim(self, now: float) -> int:
-        """Apply the limits. Return how many waiting messages were dropped for room."""
-        with Transaction(self._database) as database:
-            database.execute("DELETE FROM delivery WHERE ended_at < ?", (now - ENDED_SECONDS,))
-            database.execute("DELETE FROM delivery WHERE ended_at IS NULL AND sent_at < ?", (now - WAITING_SECONDS,))
-            (count,) = database.execute("SELECT count(*) FROM delivery").fetchone()
-            gone = []
-            if count > self._messages_max:
-                gone = database.execute(
-                    "DELETE FROM delivery WHERE (id, client, recipient) IN (SELECT id, client, recipient FROM delivery"
-                    " ORDER BY ended_at IS NULL, coalesce(ended_at, sent_at) LIMIT ?) RETURNING ended_at",
-                    (count - self._messages_max,),
-                ).fetchall()
-            database.execute(_DROP_UNUSED_EVENTS, {"before": now - ENDED_SECONDS, "most": self._messages_max})
-            self.owed.trim(now)
+        """Apply all limits at this epoch time. Return how many waiting messages were dropped for room."""
+        if not self._file.exists():
+            raise Unusable("it is missing")
+        with suppress(OSError):
+            if now - (aside := Path(f"{self._file}{ASIDE}")).stat().st_ctime > ASIDE_SECONDS:
+                aside.unlink()
+        with Transaction(self.database):
+            self.index.trim(now)
             self.daily.trim(now)
-            self.unanswered.trim(now)
-            return gone.count((None,))
-
-    def forget(self) -> int:
-        """Drop all waiting messages, because their answers may have been missed. Return how many there were."""
-        with Transaction(self._database) as database:
-            self.owed.forget()
-            self.unanswered.forget()
-            database.execute("DELETE FROM recent WHERE id IN (SELECT id FROM delivery WHERE ended_at IS NULL)")
-            return database.execute("DELETE FROM delivery WHERE ended_at IS NULL").rowcount
-
-    def client_days(self) -> list[ClientDay]:
-        """Return the last day of each client of the directory."""
-        return self.daily.clients(client.id for client in self.unanswered.directory.clients)
-
-    def vhosts(self) -> list[str]:
-        """Return the vhosts in which messages wait, or were answered in the last hour."""
-        return [vhost for (vhost,) in self._database.execute("SELECT DISTINCT vhost FROM delivery")]
-
-    def pairs(self, now: float) -> list[Pair]:
-        """Return up to 1000 pairs, the one with the oldest message first."""
-        rows = self._database.execute(_PAIRS, {"late": now - LATE_SECONDS, "most": PAIRS_MAX}).fetchall()
-        return [
-            Pair(vhost, sender, recipient, waiting, late, 0.0 if oldest is None else max(0.0, now - oldest), *ended)
-            for vhost, sender, recipient, waiting, late, oldest, *ended in rows
-        ]
-
-    def waiting(self, vhost: str, now: float) -> Waiting:
-        """Count the waiting messages of a vhost."""
-        (count, oldest) = self._database.execute(_WAITING, (vhost, float("inf"))).fetchone()
-        older = [self._database.execute(_WAITING, (vhost, now - age)).fetchone()[0] for age in AGES_SECONDS]
-        (late_pairs,) = self._database.execute(_LATE_PAIRS, (vhost, now - LATE_SECONDS)).fetchone()
-        return Waiting(count, tuple(older), 0.0 if oldest is None else max(0.0, now - oldest), late_pairs)
+            return self.waiting.trim(self.position().time.now)
 
 
-def _by_message(events: Iterable[MessageEvent]) -> Iterator[tuple[str, MessageEvent]]:
-    """Yield each outcome with the id of the message that it is about. Answers wait for no answer themselves."""
-    for event in events:
-        if owed.is_accepted_answer(event):
-            yield event.references, event
-        elif event.action != Action.RECEIVED and event.distribution_id and event.kind not in ABOUT_ANOTHER:
-            yield event.distribution_id, event
+def set_aside(file: Path) -> None:
+    """Make room for a new file. The old one stays for an hour, in case it was not the watch's. Raises OSError."""
+    with suppress(FileNotFoundError):
+        os.replace(file, f"{file}{ASIDE}")
+    for suffix in ("-wal", "-shm"):
+        Path(f"{file}{suffix}").unlink(missing_ok=True)

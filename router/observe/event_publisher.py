@@ -1,9 +1,9 @@
 """Publishes a worker's events to `hub.events` in the hub's own vhost, on a connection of its own.
 
 The broker slows a publisher down by not reading its socket. With a separate connection that stops only the events,
-never a message. The routing key of a batch is `<stream>:<number>:<ms>`. The stream's name is the worker's id, a dot,
-and a part that is new for each process. With this batch its events are complete up to `<ms>` since 1970; 0 means that
-this is not known, and a negative number that the worker has stopped.
+never a message. The routing key of a batch is `<stream>:<number>:<complete>:<sent>`. The stream's name is the worker's
+id, a dot, and a part that is new for each process. The other two are milliseconds of the worker's monotonic clock: up
+to when this batch completes its events (0: not known; negative: the worker has stopped), and when it was sent.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ class EventLink(PersistentLink):
     """The connection of a stream. It does not log that the broker is away, because the sessions do."""
 
     max_body_bytes = 2 * BATCH_MAX_BYTES
-    """A batch comes back if the queue is missing."""
+    """A batch comes back if the stream is missing."""
     tick_seconds = 0.25
     pause_max_seconds = 2.0
 
@@ -57,7 +57,7 @@ class EventLink(PersistentLink):
 
         def write(number: int, body: bytes) -> None:
             self._was_returned = False
-            key = f"{self._name}:{number}:{int(self._stream.complete_until * 1000)}"
+            key = f"{self._name}:{number}:{int(self._stream.complete_until * 1000)}:{int(time.monotonic() * 1000)}"
             pieces = [writer.publish_method(channel.number, EVENTS, key, mandatory=True)]
             writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)
             link.write(b"".join(pieces))

@@ -1,4 +1,4 @@
-"""A worker's events on their way to the queue of `hubex watch`: the lines of its log, in numbered batches. No I/O.
+"""A worker's events on their way to `hubex watch`: the lines of its log, in numbered batches. No I/O.
 
 It never delays a message. One batch is unconfirmed at a time, and is sent again until the broker has stored it. So
 batches arrive in order, and the watch tells a repetition or a gap by their numbers. When more than `BUFFER_MAX_BYTES`
@@ -16,11 +16,8 @@ BATCH_MAX_BYTES: Final = 512 * 1024
 BUFFER_MAX_BYTES: Final = 8 * 1024 * 1024
 """Some 5 000 messages: half a minute without a broker at 150 messages/s."""
 RETRY_SECONDS: Final = 1.0
-HEARTBEAT_SECONDS: Final = 10.0
-"""An idle worker sends an empty batch so often, so that the watch can tell an idle hub from a broken stream."""
-
-JUDGED_HEARTBEAT_SECONDS: Final = 0.7
-"""The same while the watch sends overdue notices: it judges only up to the time of each worker's last batch."""
+HEARTBEAT_SECONDS: Final = 0.7
+"""An idle worker sends an empty batch so often: the watch takes its time from the batches."""
 STALL_SECONDS: Final = 2.0
 CATCH_UP_SECONDS: Final = 5.0
 """For the acknowledgements that queued up while a worker was away or stalled."""
@@ -41,7 +38,7 @@ class _Batch(Struct, gc=False):
 
 
 class Progress:
-    """Up to when a worker's events are complete (docs/delivery.md#overdue). Times are seconds since 1970.
+    """Up to when a worker's events are complete (docs/delivery.md#overdue). Times are monotonic seconds.
 
     The time stands still while acknowledgements may wait unread in the worker's queues. Otherwise the watch would tell
     senders that recipients are late, when the hub is.
@@ -70,7 +67,6 @@ class EventStream:
         self.published = 0
         """The count of events that the broker has confirmed."""
         self.dropped = 0
-        self.heartbeat_seconds = HEARTBEAT_SECONDS
         self.progress = Progress()
         self._write: Write | None = None
         self._lines: deque[bytes] = deque()
@@ -131,7 +127,7 @@ class EventStream:
     def tick(self, now: float) -> None:
         """Send a refused batch again, or a heartbeat, if it is time. `now` is monotonic seconds."""
         self._now = now
-        if now - self._sent_at >= (self.heartbeat_seconds if self._batch is None else RETRY_SECONDS):
+        if now - self._sent_at >= (HEARTBEAT_SECONDS if self._batch is None else RETRY_SECONDS):
             self._send()
 
     def end(self) -> None:

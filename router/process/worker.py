@@ -35,7 +35,7 @@ from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
-from router.observe.stream import HEARTBEAT_SECONDS, JUDGED_HEARTBEAT_SECONDS, EventStream
+from router.observe.stream import EventStream
 from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import SupervisorLink, crash_marks, refuse, replica_name, supervised_workers
 from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
@@ -157,7 +157,6 @@ class Worker:
         content = content_of(version)
         faults += memory_faults(self._config, len(content.vhosts))
         needs_watch = version is not None and has_deadlines(content.deadlines)
-        self._events.heartbeat_seconds = JUDGED_HEARTBEAT_SECONDS if needs_watch else HEARTBEAT_SECONDS
         number = version.number if version else 0
         layout = Layout(number, content.vhosts, content.shovels, content.shards, needs_watch)
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
@@ -270,7 +269,7 @@ class Worker:
     def _flush(self) -> None:
         self._send_counts()
         are_ready = [not why for vhost, why in self._why.items() if vhost not in self._joining]
-        self._events.progress.advance(time.time(), are_ready)
+        self._events.progress.advance(time.monotonic(), are_ready)
         self._log.flush()
 
     def _send_counts(self) -> None:

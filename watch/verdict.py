@@ -1,0 +1,220 @@
+"""Which messages are late, and the verdict on each client (docs/delivery.md#the-verdict). Pure.
+
+The notices, the operator's page, `hubex trace --late`, the metric and the pager all come from `judge`.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache, partial
+from math import inf
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from router.core.clients import Client
+from router.core.overdue import Overdue, Reason, deadline_seconds
+from router.core.version import Content
+from watch.api import Verdict
+from watch.waiting import Waiting
+
+UNREAD_SECONDS: Final = 10.0
+"""The time for a message whose inbox nobody reads, or whose link is down. A client may reconnect within it."""
+STILL_SECONDS: Final = 6.0
+"""An inbox stands still when nothing has left it for so long: the broker counts every 5 s."""
+HUNG_SECONDS: Final = 60.0
+"""After so long that is a fault even if no message in it has a deadline."""
+COUNTED_SECONDS: Final = 10.0
+"""The broker's figures have a message so long after its arrival."""
+PARTNER_SECONDS: Final = 5.0
+"""A partner hub knows better why a message is late. Its own notice gets so long to come first."""
+EXPIRY_SECONDS: Final = 0.5
+"""A message that expires at the head of its inbox is reported for good within this time, and needs no notice."""
+LOST_SECONDS: Final = 5.0
+"""After the loss of the broker's data, for the acknowledgements whose events the workers still hold."""
+RECOVERED_SECONDS: Final = 900.0
+"""A client that acknowledges a message so long after its newest overdue one is served again."""
+
+Place = tuple[str, str]
+"""A vhost and a client."""
+
+
+class Seen(Struct, frozen=True):
+    """What the broker says of a client and its inbox for messages in one vhost, and for how long that has been so.
+
+    `messages` is None if the broker has not counted them. `settled` changes when the client settles a delivery. A link
+    that sends counts as connection and consumer."""
+
+    is_connected: bool
+    has_consumer: bool
+    messages: int | None
+    settled: int = 0
+    absent_seconds: float = 0.0
+    unread_seconds: float = 0.0
+    still_seconds: float = 0.0
+
+    def after(self, before: "Seen", seconds: float) -> "Seen":
+        """Return this reading with the durations that go on from the one so many seconds before it."""
+        is_still = 0 < (before.messages or 0) <= (self.messages or 0) and self.settled == before.settled
+        return replace(
+            self,
+            absent_seconds=(before.absent_seconds + seconds) * (not (self.is_connected or before.is_connected)),
+            unread_seconds=(before.unread_seconds + seconds) * (not (self.has_consumer or before.has_consumer)),
+            still_seconds=(before.still_seconds + seconds) * is_still,
+        )
+
+
+class Moment(Struct, frozen=True):
+    """When the watch judges: at `hub` time, up to which all events are stored. `wall` only dates what it says."""
+
+    hub: float
+    wall: float
+
+
+class Judgement(Struct):
+    """`requests` are the reports that are due, oldest first. `gone` expect no acknowledgement and are in no inbox."""
+
+    verdicts: list[Verdict] = []
+    late: list[Waiting] = []
+    requests: list[tuple[Waiting, Overdue]] = []
+    gone: list[Waiting] = []
+
+
+def judge(
+    content: Content,
+    waiting: Iterable[Waiting],
+    seen: Mapping[Place, Seen],
+    acknowledged_at: Mapping[Place, float],
+    now: Moment,
+) -> Judgement:
+    """Judge all clients. `waiting` has the newest first; `seen` lacks what the broker has not said; `acknowledged_at`
+    has the hub time of each client's last acknowledgement."""
+    found, clients = Judgement(), {client.id: client for client in content.clients}
+    by_place = defaultdict[Place, list[Waiting]](list, {place: [] for place in places_of(content)})
+    for message in waiting:
+        if message.reader:
+            by_place[message.inbox_vhost, message.reader].append(message)
+        elif message.is_lost and now.hub >= message.stamp + LOST_SECONDS:
+            found.requests.append((message, _request(message, Reason.LOST)))
+    linked = {(link.vhost, link.client) for link in content.links if link.sends}
+    deadline_of, of_client = cache(partial(deadline_seconds, content.deadlines)), defaultdict(list)
+    for place, messages in by_place.items():
+        client = clients.get(place[1]) or Client(place[1])
+        inbox = _Inbox(client, seen.get(place), place in linked or bool(client.speaks_for), now)
+        for message in messages:
+            inbox.add(message, deadline_of(message.use_case))
+        found.late += inbox.late
+        found.gone += inbox.gone
+        found.requests += [(message, inbox.request(message)) for message in inbox.late if not message.is_told]
+        # After a move, messages may still wait where it no longer receives.
+        verdict = inbox.verdict(place[0], acknowledged_at.get(place, -inf))
+        if place[0] in client.vhosts and (client.receives_on(place[0]) or verdict.waiting):
+            of_client[client.id].append(verdict)
+    found.verdicts = sorted((each for own in of_client.values() for each in _merge(own)), key=_urgency)
+    wanted = (each for each in found.requests if _is_wanted(each[0], clients.get(each[0].client)))
+    found.requests = sorted(wanted, key=lambda each: each[0].rowid)
+    return found
+
+
+def _is_wanted(message: Waiting, sender: Client | None) -> bool:
+    """Return whether to tell a sender. After a restore it may not be in the directory yet: then its report waits."""
+    if sender is None or message.is_told or message.vhost not in sender.vhosts:
+        return False
+    return message.is_lost or (sender.notices and sender.reports)
+
+
+def places_of(content: Content) -> dict[Place, Client]:
+    return {(vhost, client.id): client for client in content.clients for vhost in client.vhosts}
+
+
+class _Inbox:
+    """Judges one client in one vhost. `is_linked`: the client is a partner hub."""
+
+    def __init__(self, client: Client, seen: Seen | None, is_linked: bool, now: Moment) -> None:
+        self._client, self._seen, self._is_linked, self._now = client, seen, is_linked, now
+        self._is_still = seen is not None and seen.still_seconds >= STILL_SECONDS
+        self._is_stopped = seen is not None and (self._is_still or not seen.is_connected)
+        self._is_unread = seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
+        self._room = inf if seen is None or seen.messages is None else seen.messages
+        self._cases: set[str] = set()
+        self.late: list[Waiting] = []
+        self.gone: list[Waiting] = []
+
+    def add(self, message: Waiting, deadline_seconds: int) -> None:
+        """Judge the next older message."""
+        age_seconds = self._now.hub - message.stamp
+        # The broker tells how many messages an inbox holds, not which. A queue keeps their order: they are the newest.
+        self._room -= age_seconds >= COUNTED_SECONDS
+        may_be_there = self._room >= 0 and (self._seen is None or self._seen.messages != 0)
+        is_owed = bool(deadline_seconds) and self._client.acknowledges and not message.is_doubtful
+        if self._room < 0 and not is_owed:
+            self.gone.append(message)
+        elif deadline_seconds and (is_owed or may_be_there):
+            self._cases.add(message.case_id or message.id)
+            if is_owed or self._is_stopped:
+                allowed_seconds = deadline_seconds + PARTNER_SECONDS * (self._is_linked and not self._is_stopped)
+                if self._is_unread and may_be_there:
+                    allowed_seconds = min(allowed_seconds, UNREAD_SECONDS)
+                if age_seconds >= min(allowed_seconds, (message.life_seconds or inf) + EXPIRY_SECONDS):
+                    self.late.append(message)
+
+    def _cause(self) -> tuple[Reason, float]:
+        """Return why the client is not served, and for how many seconds at least."""
+        seen, late_seconds = self._seen, self._now.hub - self.late[-1].stamp if self.late else 0.0
+        if seen is None:
+            return Reason.UNKNOWN, late_seconds
+        if self._client.blocked:
+            return Reason.BLOCKED, seen.absent_seconds
+        if not seen.is_connected:
+            return Reason.LINK_DOWN if self._is_linked else Reason.NOT_CONNECTED, seen.absent_seconds
+        if seen.still_seconds >= HUNG_SECONDS or (self._is_still and (self.late or self._is_unread)):
+            return Reason.LINK_DOWN if self._is_linked else Reason.NOT_READING, seen.still_seconds
+        return Reason.NOT_ACKNOWLEDGING if self.late else Reason.SERVED, late_seconds
+
+    def verdict(self, vhost: str, acknowledged_at: float) -> Verdict:
+        (reason, seconds), client = self._cause(), self._client
+        if reason is Reason.NOT_ACKNOWLEDGING and acknowledged_at >= self.late[0].stamp + RECOVERED_SECONDS:
+            reason = Reason.SERVED
+        since = None if reason is Reason.SERVED else self._now.wall - seconds
+        waits = self._seen.messages if self._seen else None, len(self._cases), len(self.late)
+        return Verdict(client.id, reason, (vhost,), since, *waits, client.phone, client.test)
+
+    def request(self, message: Waiting) -> Overdue:
+        (reason, seconds), age_seconds = self._cause(), self._now.hub - message.stamp
+        return replace(
+            _request(message, reason),
+            since=int(self._now.wall - seconds),
+            has_expired=0 < message.life_seconds <= age_seconds,
+            has_left=self._seen is not None and self._seen.messages == 0 and age_seconds >= COUNTED_SECONDS,
+        )
+
+
+def _request(message: Waiting, reason: Reason) -> Overdue:
+    parties = message.id, message.sender, message.recipient
+    return Overdue(*parties, reason, use_case=message.use_case, case_id=message.case_id, delivered_at=int(message.at))
+
+
+def _merge(own: Sequence[Verdict]) -> list[Verdict]:
+    """Make one verdict of those on a client's vhosts; or one for each reason for which messages wait."""
+    urgent = [each for each in own if each.waiting or each.overdue]
+    by_reason = defaultdict[Reason, list[Verdict]](list)
+    for each in urgent or own:
+        by_reason[each.reason].append(each)
+    merged = [
+        replace(
+            same[0],
+            vhosts=tuple(each.vhosts[0] for each in same),
+            since=min(filter(None, (each.since for each in same)), default=None),
+            messages=None if same[0].messages is None else sum(each.messages or 0 for each in same),
+            cases=sum(each.cases for each in same),
+            overdue=sum(each.overdue for each in same),
+        )
+        for same in by_reason.values()
+    ]
+    return merged if urgent else [min(merged, key=_urgency)]
+
+
+def _urgency(verdict: Verdict) -> tuple[float, ...]:
+    """Order real clients first, then by what waits, then the latest first."""
+    is_served = verdict.reason is Reason.SERVED
+    return is_served, verdict.is_test, not verdict.waiting, -verdict.cases, -verdict.waiting, -(verdict.since or 0)

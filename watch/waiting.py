@@ -1,0 +1,235 @@
+"""The one table of the messages that wait, in SQLite. An event costs a few lookups by key, whatever its id.
+
+A message waits from its first outcome until its recipient answers or the hub gives it up. Events come in the order of
+the stream, in which an answer may be ahead of its message: `ended` remembers it. `stamp` is hub time, `at` an event's.
+"""
+
+import sqlite3
+from collections.abc import Iterable
+from typing import Final
+
+from msgspec import Struct
+
+from router import names
+from router.conversions.context import own_id
+from router.core.message_ids import ABOUT_ANOTHER
+from router.observe.events import Action, MessageEvent
+from watch.api import IDS_MAX, Query
+from watch.index import named_as, with_names
+from watch.state import State, is_answer, is_refusal
+
+WAITING_SECONDS: Final = 86_400.0
+"""No inbox keeps a message for longer. Those that failed at their recipient can be searched for as long."""
+ENDED_SECONDS: Final = 3_600.0
+"""For so long a repetition of an acknowledged message waits for nothing."""
+OVERTAKEN_SECONDS: Final = 30.0
+"""The most by which the event of an answer may be ahead of that of a message which was sent again."""
+ROWS_MAX: Final = 200_000
+
+SCHEMA: Final = """
+CREATE TABLE waiting (
+    key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, at, stamp, life_seconds,
+    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, UNIQUE (key, recipient, sender)
+);
+CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
+CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
+"""
+"""`key` is the id by which answers refer to a message. In `ended`, `id` is NULL until the message itself is heard."""
+_KEY: Final = "key = ? AND recipient = ? AND sender = ?"
+_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0)"
+_ENDS: Final = f"""
+INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET at = excluded.at, stamp = excluded.stamp,
+    state = iif(state = '{State.FAILED}' OR excluded.state = '{State.REFUSED}', state, excluded.state)
+"""  # noqa: S608
+_ANSWERED: Final = """
+DELETE FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND ?4 IN (sender, client)
+RETURNING recipient, sender, id, client, use_case, inbox_vhost, reader, at
+"""
+_FAILED: Final = f"""
+SELECT id FROM ended WHERE state = '{State.FAILED}' AND id IS NOT NULL AND at BETWEEN :first AND :last
+  AND {named_as("sender", "sender", "client")} AND {named_as("recipient", "recipient")}
+  AND {named_as("client", "sender", "recipient", "client")} AND :use_case IN ('', use_case)
+ORDER BY at DESC LIMIT {IDS_MAX}
+"""  # noqa: S608
+_DROP_ENDED: Final = f"""
+DELETE FROM ended WHERE iif(state = '{State.FAILED}' AND id IS NOT NULL, stamp < :now - {WAITING_SECONDS},
+    stamp < :now - {ENDED_SECONDS} OR rowid <= (SELECT max(rowid) FROM ended) - :most)
+"""  # noqa: S608
+
+
+class Waiting(Struct, frozen=True, gc=False):
+    """A message that `client` published in `vhost`. It was put into the inbox of `reader` in `inbox_vhost`; both are ""
+    while it is retried or parked. Only `inbox_vhost` is "" if its recipient's error report did not reach its sender."""
+
+    rowid: int
+    id: str
+    recipient: str
+    sender: str
+    client: str
+    vhost: str
+    inbox_vhost: str
+    reader: str
+    use_case: str
+    case_id: str
+    at: float
+    stamp: float
+    life_seconds: float
+    """For how long its inbox keeps it; 0: as long as any."""
+    is_told: bool
+    """Its sender needs no notice any more."""
+    is_doubtful: bool
+    """Events were lost while it waited, and its acknowledgement may be among them."""
+    is_lost: bool
+    """The broker has lost its data; `stamp` is when the watch noticed."""
+
+
+class Wait(Struct, frozen=True, gc=False):
+    """How long a message waited for its acknowledgement, which came at `ended_at` (epoch seconds)."""
+
+    vhost: str
+    reader: str
+    ended_at: float
+    seconds: float
+
+
+class WaitingTable:
+    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise sqlite3.Error."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database, self._execute = database, database.execute
+
+    def take(self, events: Iterable[MessageEvent], now: float) -> list[Wait]:
+        """Follow events at this hub time. Return the waits that an acknowledgement has ended."""
+        waits: list[Wait] = []
+        for event in events:
+            if event.action == Action.RECEIVED:
+                continue
+            if event.kind not in ABOUT_ANOTHER and event.distribution_id:
+                waits += self._step(event, now)
+            elif _is_accepted_answer(event):
+                waits += self._answer(event, now)
+        return waits
+
+    def _step(self, event: MessageEvent, now: float) -> list[Wait]:
+        key = own_id(event.distribution_id), event.recipient, event.sender or event.client
+        match event.action:
+            case Action.FORWARDED:
+                self._execute(f"DELETE FROM waiting WHERE {_KEY}", (key[0], "", event.client))  # noqa: S608
+                return self._arrive(event, key, now)
+            case Action.RETRIED | Action.PARKED:
+                self._arrive(event, key, now)
+            case Action.NOTICED | Action.UNREPORTED:
+                self._execute(f"UPDATE waiting SET is_told = 1 WHERE {_KEY} AND NOT is_lost", key)  # noqa: S608
+            case Action.LOST:
+                self._execute(f"DELETE FROM waiting WHERE {_KEY} AND is_lost", key)  # noqa: S608
+            case _ if event.dead_in and event.recipient:
+                found = self._execute(f"DELETE FROM waiting WHERE {_KEY} RETURNING id", key).fetchone()  # noqa: S608
+                self._execute(_ENDS, (*key, State.REFUSED, event.at.timestamp(), now, found and found[0], "", ""))
+            case _ if event.dead_in or event.action == Action.EXPIRED:  # it was not decoded
+                query = "DELETE FROM waiting WHERE key = ? AND client = ? AND (reader != '') = ?"
+                self._execute(query, (key[0], event.client, bool(event.dead_in)))
+            case _:  # a refused copy ends none that is in an inbox, and anybody may write any id into one
+                query = "DELETE FROM waiting WHERE key = ? AND recipient IN (?, '') AND client = ? AND reader = ''"
+                self._execute(query, (*key[:2], event.client))
+        return []
+
+    def _arrive(self, event: MessageEvent, key: tuple[str, str, str], now: float) -> list[Wait]:
+        """Let a message wait, unless an earlier copy waits in an inbox or it has ended already."""
+        is_delivered, at = event.action == Action.FORWARDED, event.at.timestamp()
+        vhost, reader = (event.inbox_vhost or event.vhost, names.reader_of(event.queue)) if is_delivered else ("", "")
+        if ended := self._execute(f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}", key).fetchone():  # noqa: S608
+            state, ended_at, stamp, is_early = ended
+            if not is_delivered:
+                return []
+            if is_early:
+                about = event.distribution_id, event.client, event.use_case
+                self._execute(f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}", (*about, *key))  # noqa: S608
+                return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))] * (state == State.ACKNOWLEDGED)
+            # A copy that the broker redelivered to the hub does not take a refusal back.
+            is_void = state == State.ACKNOWLEDGED or (state == State.FAILED and event.redelivered)
+            if is_void or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
+                return []
+            self._execute(f"DELETE FROM ended WHERE {_KEY}", key)  # noqa: S608
+        if self._execute(f"SELECT 1 FROM waiting WHERE {_KEY} AND inbox_vhost != ''", key).fetchone():  # noqa: S608
+            return []
+        is_told = reader != event.recipient and self._has_partner_reported(key[0], reader, key[2], now)
+        route = *key[1:], event.client, event.vhost, vhost, reader
+        facts = event.use_case, event.case_id, at, now, event.life_ms / 1000, is_told
+        self._execute(_WAITS, (key[0], event.distribution_id, *route, *facts))
+        return []
+
+    def _has_partner_reported(self, key: str, partner: str, sender: str, now: float) -> bool:
+        query = f"SELECT 1 FROM ended WHERE {_KEY} AND stamp > ?"  # noqa: S608
+        return self._execute(query, (key, partner, sender, now - OVERTAKEN_SECONDS)).fetchone() is not None
+
+    def _answer(self, answer: MessageEvent, now: float) -> list[Wait]:
+        """End the messages that an answer is about. A partner hub may stand for either party."""
+        key, at = answer.references, answer.at.timestamp()
+        if answer.unreported:  # the recipient has done its part, but the sender knows nothing yet
+            query = "UPDATE waiting SET inbox_vhost = '' WHERE key = ? AND recipient IN (?, ?) AND sender = ?"
+            self._execute(query, (key, answer.sender, answer.client, answer.recipient))
+            rows = []
+        else:
+            rows = self._execute(_ANSWERED, (key, answer.sender, answer.client, answer.recipient)).fetchall()
+        state, waits = State.FAILED if is_refusal(answer) else State.ACKNOWLEDGED, []
+        for recipient, sender, identifier, client, use_case, vhost, reader, delivered_at in rows:
+            self._execute(_ENDS, (key, recipient, sender, state, at, now, identifier, client, use_case))
+            if state is State.ACKNOWLEDGED and vhost:
+                waits.append(Wait(vhost, reader, at, max(0.0, at - delivered_at)))
+        if not rows:
+            self._execute(_ENDS, (key, answer.sender, answer.recipient, state, at, now, None, "", ""))
+        if not rows and answer.sender == answer.client and not answer.unreported:
+            # A partner hub's own report about a party behind it takes the place of the notice.
+            query = "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND reader != recipient"
+            self._execute(query, (key, answer.client, answer.recipient))
+        return waits
+
+    def all(self) -> list[Waiting]:
+        """Return the waiting messages, the newest first."""
+        query = f"SELECT {', '.join(Waiting.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
+        return [Waiting(*row) for row in self._execute(query)]
+
+    def is_untold(self, message: Waiting) -> bool:
+        query = "SELECT 1 FROM waiting WHERE rowid = ? AND id = ? AND NOT is_told"
+        return self._execute(query, _row(message)).fetchone() is not None
+
+    def set_told(self, message: Waiting) -> None:
+        self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ? AND id = ?", _row(message))
+
+    def drop(self, messages: Iterable[Waiting]) -> None:
+        self._database.executemany("DELETE FROM waiting WHERE rowid = ? AND id = ?", map(_row, messages))
+
+    def set_doubtful(self) -> None:
+        self._execute("UPDATE waiting SET is_doubtful = 1 WHERE NOT is_doubtful")
+
+    def set_lost(self, now: float) -> int:
+        """Note that the broker has lost all that waits. Return how many messages these are."""
+        query = "UPDATE waiting SET is_lost = 1, is_told = 0, inbox_vhost = '', reader = '', stamp = ?"
+        return self._execute(query, (now,)).rowcount
+
+    def trim(self, now: float) -> int:
+        """Apply the limits. Return how many messages were dropped for room: the oldest of the client with the most."""
+        self._execute(_DROP_ENDED, {"now": now, "most": ROWS_MAX})
+        self._execute("DELETE FROM waiting WHERE stamp < ?", (now - WAITING_SECONDS,))
+        (surplus,) = self._execute("SELECT count(*) - ? FROM waiting", (ROWS_MAX,)).fetchone()
+        if surplus <= 0:
+            return 0
+        largest = "SELECT client FROM waiting GROUP BY client ORDER BY count(*) DESC LIMIT 1"
+        oldest = f"SELECT rowid FROM waiting WHERE client = ({largest}) ORDER BY rowid LIMIT ?"  # noqa: S608
+        return self._execute(f"DELETE FROM waiting WHERE rowid IN ({oldest})", (surplus,)).rowcount  # noqa: S608
+
+    def find_failed(self, query: Query, now: float) -> set[str]:
+        """Return the ids of the newest messages that failed at their recipient and match the query's filters."""
+        times = {"first": now - query.since if query.since else 0.0, "last": now - query.until}
+        return {identifier for (identifier,) in self._execute(_FAILED, with_names(self._database, query) | times)}
+
+
+def _row(message: Waiting) -> tuple[int, str]:
+    """Return what finds a message's row. SQLite uses the number of a deleted row again."""
+    return message.rowid, message.id
+
+
+def _is_accepted_answer(event: MessageEvent) -> bool:
+    """Return whether an event says that the hub has an answer, even if that has not reached its inbox yet."""
+    is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason != names.REASON_REPORT_REFUSED
+    return is_answer(event) or (bool(event.references) and is_on_its_way)
