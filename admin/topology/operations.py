@@ -117,7 +117,7 @@ class DeleteOldEvents(_Delete, frozen=True):
     kind, paths = "queue", ("queues",)
 
     def __str__(self) -> str:
-        return f"{super().__str__()}, with its events (no messages): a stream replaces it"
+        return f"{super().__str__()} (events, no messages): a stream replaces it"
 
 
 class Bind(Operation, frozen=True):

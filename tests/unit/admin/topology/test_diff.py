@@ -116,7 +116,7 @@ def test_a_quorum_queue_of_events_is_replaced_by_the_stream_although_it_is_in_us
     result = repaired(config, with_own(config, old, policies=(policy,)), A)
     assert not result.faults
     assert [text.replace(f" [{config.hub.vhost}]", "") for text in texts(result.operations)] == [
-        "- queue hub.events, with its events (no messages): a stream replaces it",
+        "- queue hub.events (events, no messages): a stream replaces it",
         "+ queue hub.events (stream)",
         "+ binding hub.events -> hub.events",
         "- policy hub-events",
