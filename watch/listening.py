@@ -17,6 +17,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal
+from router.amqp.properties import parse
+from router.broker.transport import raw_properties
 from router.names import DIRECTORY, EVENTS, EVENTS_LOCK
 from router.observe.stream import BATCH_MAX_BYTES
 from router.status.watches import WatchState
@@ -67,8 +69,7 @@ class _Subscription:
         while not entries or (size_bytes < BATCH_MAX_BYTES and not self._arrived.empty()):
             if (message := await self._arrived.get()) is None:
                 raise BrokerRefusal(_ENDED)
-            offset = (message.header.properties.headers or {})["x-stream-offset"]
-            assert isinstance(offset, int)
+            offset = parse(raw_properties(message)).number("x-stream-offset")
             entries.append(Entry(offset, message.routing_key or "", message.body))
             size_bytes, tag = size_bytes + len(message.body), message.delivery_tag or 0
         await self.channel.basic_ack(tag, multiple=True)  # a stream keeps them: this only asks for more

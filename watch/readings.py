@@ -44,7 +44,8 @@ class Readings:
 
     def renew(self, content: Content) -> float:
         """Ask the broker, and return the seconds since the last reading; 0 after a gap. Raises ManagementError."""
-        self.clock_ahead_seconds = self._monitor.clock_ahead_seconds()
+        if abs((ahead_seconds := self._monitor.clock_ahead_seconds()) - self.clock_ahead_seconds) > 2:
+            self.clock_ahead_seconds = ahead_seconds  # less is the error of the measurement, and no new state
         found, before, now = read_places(self._monitor, content), self.seen, time.monotonic()
         if (seconds := now - self.read_at) > GAP_SECONDS:
             before, seconds = {}, 0.0
