@@ -2,14 +2,17 @@
 groups:
   - name: hub-watch
     rules:
-      # Its only label is the client, so a new reason, vhost or watch does not start its time anew. While no watch has
-      # a verdict, the last one holds. A client that is back within a minute wakes nobody.
+      # Its only label is the client, so a new reason, vhost or watch does not start its time anew. The last verdict
+      # holds for up to two minutes while no watch has been up to date for 45 s, or the broker does not answer it.
+      # A client that is back within a minute wakes nobody.
       - alert: HubClientWaiting
         expr: |
           max by (client) (
             max_over_time(hubex_client_waiting{test="false",reason!="blocked"}[30s]) > 0
             or last_over_time(hubex_client_waiting{test="false",reason!="blocked"}[2m]) > 0
-              and on () (absent(hubex_watch_behind_seconds < 10) or hubex_client_waiting{reason="unknown"}))
+              and on () (
+                absent(count_over_time((hubex_watch_behind_seconds < 10)[45s:15s]) >= 3)
+                or hubex_client_waiting{reason="unknown"}))
         for: 90s
         keep_firing_for: 2m
         labels: {severity: critical, team: partners}

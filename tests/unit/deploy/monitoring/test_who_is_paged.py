@@ -88,6 +88,7 @@ UNSTEADY: Final[dict[str, Series]] = {
     "another watch takes over": {ABSENT: "3x2 stale", verdict("not_connected", instance="hub-2:9439"): "_x3 3x200"},
     "the watch is away again and again": {ABSENT: "3 stale _x4 3 3 " * 25, BEHIND: "0 stale _x4 0 0 " * 25},
     "the API fails again and again": {ABSENT: "3 stale _x4 3 3 " * 25, verdict("unknown"): "_ 0x4 stale _ " * 25},
+    "a restarted watch answers before it judges": {ABSENT: "3 3 stale _ _ _ 3x200", BEHIND: "0 0 stale _ 0x200"},
     "a new watch needs a minute to judge": {ABSENT: "3x19 stale _x9 3x200", BEHIND: "0x19 stale _x4 0x200"},
 }
 
