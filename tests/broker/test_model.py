@@ -10,20 +10,28 @@ from pathlib import Path
 
 import pytest
 
+from admin.trace import story
 from deploy.local import LocalCluster
 from router.core.assignment import shard_of
 from router.core.crash_marks import POISON_CRASHES
 from tests.support.hub import MIB, Hub
 from tests.support.model.ledger import Violation
 from tests.support.model.machine import NOBODY, Step, explore
-from tests.support.model.oracle import HOSTILE, INBOX_MAX_BYTES, KIB, A, B, C, E, Inbox, Message
+from tests.support.model.oracle import HOSTILE, INBOX_MAX_BYTES, KIB, SDIS, A, B, C, E, Inbox, Message
 from tests.support.model.site import SHARDS, WORKERS
-from tests.support.model.world import NOTHING_WAITS, SERVED, World
+from tests.support.model.words import IN_TIME, NOTICE, TRACE, VERDICT
+from tests.support.model.world import LOSS_TOLD, NOTHING_WAITS, SERVED, World
+from tests.support.sabotage.watch import FAULTS
 from tests.support.shell import Shell
 
 FIXED_SEED = 4
-BY_A_WRONG_ROUTE = {"a message goes where its recipient reads", "a report is true"}
-"""What a wrong route breaks: the message arrives in the wrong vhost, or is refused because it may not go there."""
+BY_A_WRONG_ROUTE = {
+    "a message goes where its recipient reads",
+    "a report goes where its sender reads",
+    "a report is true",
+}
+"""What a wrong route breaks: a message or a report arrives in the wrong vhost, or a message is refused because it may
+not go there."""
 MakeWorld = Callable[..., World]
 
 
@@ -34,9 +42,9 @@ def make_world(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixt
     hub = Hub(cluster, tmp_path, (), vhost="model", topology=limits, workers={"count": WORKERS})
     made: list[World] = []
 
-    def make(sabotage: str = "poisoned") -> World:
+    def make(sabotage: str = "poisoned", watch_sabotage: str = "") -> World:
         faulthandler.cancel_dump_traceback_later()  # a run may be long, and each of its waits has a deadline
-        made.append(World(hub, Shell(tmp_path, capsys), sabotage))
+        made.append(World(hub, Shell(tmp_path, capsys), sabotage, watch_sabotage))
         return made[-1]
 
     yield make
@@ -48,6 +56,7 @@ def test_the_story_of_a_fixed_seed_with_every_rule_keeps_the_invariants(make_wor
     world = make_world()
     explore(world, FIXED_SEED, tour=True)
     assert any(sent.needs_notice for sent in world.ledger.sent.values())
+    assert world.outcomes["traced as acknowledged"] and world.outcomes["judged not_acknowledging"], world.outcomes
 
 
 @pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "watch", "tests/support/model")
@@ -145,3 +154,52 @@ def test_the_model_finds_a_fault_by_which_one_client_hurts_another(
     with pytest.raises(Violation) as found:
         play(make_world(sabotage), attack)
     assert found.value.invariant in invariants, found.value
+
+
+# ---- the hub's words -----------------------------------------------------------------------------
+
+
+def play_silences(world: World) -> None:
+    """Play a story in which a client acknowledges, one lets a stranger do so, one hangs, one is away, and at last the
+    broker is lost."""
+    world.begin()
+    world.ask_hub()
+    for by in (C, C, C, C, C, B):
+        world.send(Message(E, "v3", C, "RS-DR", acknowledged_by=by))
+        world.expect_due()
+    world.stop_reading(B)
+    world.hang_up(SDIS)
+    world.send(Message(C, "v3", B, "RS-DR"), Message(C, "fire", SDIS, "RS-DR"))
+    world.expect_notices()
+    world.restore_broker()
+    world.end()
+
+
+@pytest.mark.covers("watch", "admin/trace", "router/core/overdue.py", "tests/support/model")
+def test_the_hub_says_only_what_is_true_of_silent_clients(make_world: MakeWorld) -> None:
+    play_silences(world := make_world())
+    said = "judged not_acknowledging", "judged not_reading", "judged not_connected", "loss reported", "traced as lost"
+    assert all(world.outcomes[each] for each in said), world.outcomes
+
+
+@pytest.mark.covers("tests/support/model")
+@pytest.mark.parametrize(
+    ("sabotage", "invariants"),
+    [
+        ("trace_says_delivered", {TRACE}),
+        ("says_taken", {NOTICE}),
+        ("hung_is_absent", {VERDICT, NOTICE}),
+        ("deaf", {IN_TIME, VERDICT}),
+        ("silent_about_loss", {LOSS_TOLD}),
+    ],
+)
+def test_the_model_finds_a_false_word(
+    make_world: MakeWorld, monkeypatch: pytest.MonkeyPatch, sabotage: str, invariants: set[str]
+) -> None:
+    if sabotage == "trace_says_delivered":  # the commands run in this process
+        monkeypatch.setattr(story, "IN_INBOX", "delivered: its inbox has been emptied since")
+    world = make_world(sabotage if sabotage == "says_taken" else "poisoned", sabotage * (sabotage in FAULTS))
+    with pytest.raises(Violation) as found:
+        play_silences(world)
+    print(found.value)
+    assert found.value.invariant in invariants

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import pytest
 from pamqp import commands
+from watch.presence import find_connected
 
 from deploy.local import LocalCluster
 from ihm.public.health import Reading, national_health
@@ -24,8 +25,8 @@ from tests.support.messages import encoded, message
 from tests.support.needs import RABBITMQ_4
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
-from watch.notices import _find_unread
-from watch.presence import find_connected
+from watch.readings import read_places
+from watch.verdict import Seen
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
 
@@ -43,7 +44,7 @@ NEXSIS = Client(
     force="fr.fire",
     reports=False,
 )
-INBOX = VHOST, "fr.health.fire.message"
+INBOX = "fr.health.fire.message"
 
 
 class Site(NamedTuple):
@@ -54,6 +55,11 @@ class Site(NamedTuple):
     @property
     def content(self) -> Content:
         return Content(self.hub.clients, vhosts=self.hub.vhosts, links=self.hub.links)
+
+    @property
+    def seen(self) -> Seen:
+        """What a watch would find of the partner."""
+        return read_places(Monitor(self.hub.management), self.content)[VHOST, NEXSIS.id]
 
     def wait_for_link(self, *, is_up: bool) -> None:
         def is_so() -> bool:
@@ -136,12 +142,11 @@ def test_a_message_that_names_its_far_publisher_does_not_stop_the_link(site: Sit
 def test_the_partner_reads_its_inbox_itself_and_is_not_taken_for_its_link(site: Site) -> None:
     samu, api = site.hub.party(SAMU.id), site.hub.management
     sent = samu.send(samu.message(SDIS))
-    wait_until("it waits in the inbox", lambda: site.hub.admin.depth(INBOX[1]) == 1)
+    wait_until("it waits in the inbox", lambda: site.hub.admin.depth(INBOX) == 1)
     wait_until("the shovel is logged in", lambda: any(each.get("user") == LOGIN for each in api.get("connections")))
-    assert not find_connected(Monitor(api), site.content) & {(VHOST, NEXSIS.id), (VHOST, LOGIN)}
-    assert _find_unread(Monitor(api), site.content, {INBOX: NEXSIS}) == [INBOX]
+    assert not (site.seen.is_connected or site.seen.has_consumer)
     with site.log_in_as_nexsis() as nexsis:
-        assert (arrived := nexsis.take(INBOX[1])) is not None and arrived.body == sent
+        assert (arrived := nexsis.take(INBOX)) is not None and arrived.body == sent
 
 
 def test_a_missing_far_queue_is_not_declared_and_stops_only_what_comes_in(site: Site) -> None:
@@ -150,9 +155,8 @@ def test_a_missing_far_queue_is_not_declared_and_stops_only_what_comes_in(site: 
     site.far.call(commands.Queue.Delete(queue=FAR_QUEUE))
     site.wait_for_link(is_up=False)
     with site.log_in_as_nexsis() as nexsis:
-        nexsis.consume(INBOX[1])
-        wait_until("its inbox counts as read", lambda: not _find_unread(Monitor(api), site.content, {INBOX: NEXSIS}))
-        wait_until("it counts as connected", lambda: (VHOST, NEXSIS.id) in find_connected(Monitor(api), site.content))
+        nexsis.consume(INBOX)
+        wait_until("it counts as connected and reading", lambda: site.seen.is_connected and site.seen.has_consumer)
     wait_until("health says so", lambda: site.link_health() == ["DEGRADED"])
     assert api.get("queues", FAR_VHOST) == []
     site.make_queue()

@@ -9,12 +9,12 @@ import pytest
 from client.messages import use_case_of
 from router.core.clients import Client, Format
 from router.core.message_ids import redact
-from router.core.overdue import Deadline
+from router.core.overdue import Deadline, Reason
 from tests.support.hub import FENCE, Hub
 from tests.support.messages import in_seconds
 from tests.support.party import error_of
 from tests.support.waiting import wait_until
-from tests.support.watch import Watch
+from tests.support.watch import Watch, health_of
 
 HERE, THERE = "overdue", "overdue-15-18"
 SENDER, DECLINES = "fr.health.sends", "fr.health.declines"
@@ -57,15 +57,10 @@ def watch(hub: Hub) -> Iterator[Watch]:
     print(hub.tail())
 
 
-def watch_part(hub: Hub) -> str:
-    parts = json.loads(hub.get("/health")[1])["parts"]
-    return str(next((part["health"] + part["why"] for part in parts if part["kind"] == "watch"), ""))
-
-
 def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch) -> None:
-    wait_until("health says that no watch runs", lambda: watch_part(hub).startswith("DEGRADEDnone runs"))
+    wait_until("health says that no watch runs", lambda: health_of(hub, "watch").startswith("DEGRADED none runs"))
     watch.spawn()
-    wait_until("health has the watch", lambda: watch_part(hub) == "UP")
+    wait_until("health has the watch", lambda: health_of(hub, "watch") == "UP")
     sender, declines, answers = hub.party(SENDER), hub.party(DECLINES), hub.party(ANSWERS)
     for client_id in (HUNG, NEVER_HUNG, ANSWERS):
         party = hub.party(client_id)
@@ -89,7 +84,7 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
         ELSEWHERE: "is not connected",
         "fr.fire.far": "The link to fr.fire.far is down",
         HUNG: "is connected and does not read",
-        TAKES: "was taken for",
+        TAKES: "is connected. The hub has no record of an acknowledgement. The message is no longer in the inbox",
     }
     recipients = {redact(body["distributionID"]): to for to, body in bodies.items()}
     causes: dict[str, str] = {}
@@ -106,12 +101,11 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
     case_id = use_case_of(bodies[ABSENT])["createCase"]["caseId"]
     assert "the RC-EDA message that passed the hub at 20" in causes[ABSENT]
     assert f"Case: {case_id}." in causes[ABSENT] and "Case" not in causes[HUNG]
-    wait_until(
-        "the operator is told who hangs, although its sender declines notices",
-        lambda: any(
-            each["client"] == NEVER_HUNG and each.get("held") for each in json.loads(watch.get("/summary"))["inboxes"]
-        ),
-    )
+    watch.wait_verdict(NEVER_HUNG, Reason.NOT_READING, overdue=1)  # although its sender declines notices
+    watch.wait_verdict(TAKES, Reason.NOT_ACKNOWLEDGING, overdue=1, messages=0)
+    assert watch.wait_verdict(ABSENT, Reason.NOT_CONNECTED, overdue=1, messages=1).phone == PHONE
+    for client_id in (ANSWERS, NEVER):
+        watch.wait_verdict(client_id, Reason.SERVED, overdue=0)
 
     # The next notice comes behind any that the restarted watch would repeat, or send for the others.
     watch.kill()
@@ -148,4 +142,4 @@ def test_no_notice_is_sent_about_an_acknowledgement_that_waits_unread(hub: Hub, 
         watch.spawn()
     error = error_of(json.loads(sender.take("info", 120).body))
     assert error["referencedDistributionID"] == bodies[-1]["distributionID"]
-    assert "was taken for" in error["errorCause"]
+    assert "is connected. The hub has no record of an acknowledgement" in error["errorCause"]

@@ -2,9 +2,12 @@
 
 import json
 import time
-from collections import defaultdict
-from collections.abc import Callable
+from collections import Counter, defaultdict
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -12,14 +15,15 @@ from deploy.local import LocalCluster
 from router.core.clients import Client, Format
 from router.names import EVENTS
 from tests.support.amqp import Closed, Lost
+from tests.support.clock import Clock
 from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import MIB, Hub
 from tests.support.mesh import SAMU, SDIS, linked_hubs
-from tests.support.messages import Body, inner
+from tests.support.messages import Body, in_seconds, inner
 from tests.support.needs import RABBITMQ
 from tests.support.party import KINDS, Party, error_of
 from tests.support.waiting import wait_until
-from tests.support.watch import Watch
+from tests.support.watch import Watch, health_of
 
 pytestmark = [
     pytest.mark.needs(RABBITMQ),
@@ -35,6 +39,14 @@ CLIENTS = (
 """Each writes to the next one: within a vhost, to the fire service, and from it."""
 ANSWERED, UNANSWERED = 10_000, 100
 PATIENCE_SECONDS = 180.0
+HOUR_SECONDS = 3600
+OPTIONS: dict[str, Any] = {
+    "vhost": HEALTH,
+    "other_vhosts": ({"name": FIRE, "pack": "v3", "perimeter": "15-18"},),
+    "shards": 2,
+    "deadlines": (),
+    "topology": {"disk_budget_bytes": 4096 * MIB},
+}
 
 
 def test_behind_a_hub_with_a_disk_alarm_the_link_is_blocked(tmp_path: Path) -> None:
@@ -71,7 +83,7 @@ class Software:
         self.party, self._ignored = party, ignored
         self.unconfirmed: list[Body] = []
         self.acknowledged: set[str] = set()
-        self.notices: defaultdict[str, set[str]] = defaultdict(set)
+        self.notices: defaultdict[str, Counter[str]] = defaultdict(Counter)
         """The ids of the hub's reports, by the id that they are about."""
         self._kinds: dict[str, str] = {}
 
@@ -87,7 +99,7 @@ class Software:
             if last is not None:
                 amqp.ack(last, multiple=True)
             for body in self.unconfirmed:
-                party.publish(body)
+                party.publish(body | {"dateTimeExpires": in_seconds(4 * HOUR_SECONDS)})  # whatever clock is wrong
             if amqp.confirm(20.0):
                 self.unconfirmed.clear()
         except (Closed, Lost, OSError):
@@ -96,46 +108,70 @@ class Software:
 
     def _read(self, kind: str, body: Body) -> None:
         if kind == "info":
-            self.notices[error_of(body)["referencedDistributionID"]].add(body["distributionID"])
+            self.notices[error_of(body)["referencedDistributionID"]][body["distributionID"]] += 1
         elif kind == "ack":
             self.acknowledged.add(inner(body)["reference"]["distributionID"])
         elif body["distributionID"] not in self._ignored:
             self.unconfirmed.append(self.party.message(body["senderID"], "Ack", about=body["distributionID"]))
 
 
+class Traffic:
+    """Cases between the clients, of which some are never acknowledged."""
+
+    def __init__(self, hub: Hub) -> None:
+        self._ignored = set[str]()
+        self._clients = [Software(hub.party(client.id), self._ignored) for client in CLIENTS]
+
+    def play(self, total: int, faults: Mapping[int, Callable[[], object]]) -> None:
+        """Send so many cases, and wait until all but `UNANSWERED` are acknowledged. A fault precedes its number."""
+        began = time.monotonic()
+        for number in range(total):
+            if fault := faults.get(number):
+                fault()
+            self._send(number, is_ignored=number % (total // UNANSWERED) == 0)
+            if number % 100 == 99:  # at most 300 are under way, so that each is acknowledged in time
+                self._work_until("cases are acknowledged", partial(self._has_answered, number - 200))
+        self._work_until("all are acknowledged", partial(self._has_answered, total))
+        print(f"{total} cases in {time.monotonic() - began:.0f} s, {len(self._ignored)} of them left unacknowledged")
+
+    def expect_notices(self) -> list[Counter[str]]:
+        """Assert that exactly the unacknowledged cases get a notice. Return how often each id came, for each case."""
+        assert len(self._ignored) == UNANSWERED
+        # The notice about a last case of each sender comes behind any false one.
+        for number in range(len(self._clients)):
+            self._send(number, is_ignored=True)
+        self._work_until("each unacknowledged case has its notice", lambda: self.noticed().keys() >= self._ignored)
+        assert self.noticed().keys() == self._ignored
+        return [*self.noticed().values()]
+
+    def noticed(self) -> dict[str, Counter[str]]:
+        return {about: ids for client in self._clients for about, ids in client.notices.items()}
+
+    def _send(self, number: int, *, is_ignored: bool) -> None:
+        sender, recipient = (self._clients[each % len(self._clients)] for each in (number, number + 1))
+        is_fire = sender.party.id.startswith("fr.fire.")
+        body = holding(sender.party, recipient.party, SAMPLES["RC-EDA" if is_fire else "RS-EDA"])
+        self._ignored.update([body["distributionID"]] * is_ignored)
+        sender.unconfirmed.append(body)
+
+    def _has_answered(self, cases: int) -> bool:
+        return len(self._ignored) + sum(len(client.acknowledged) for client in self._clients) >= cases
+
+    def _work_until(self, what: str, holds: Callable[[], bool]) -> None:
+        def is_done() -> bool:
+            for client in self._clients:
+                client.work()
+            return holds()
+
+        wait_until(what, is_done, PATIENCE_SECONDS)
+
+
 def test_only_unacknowledged_cases_get_a_notice_whatever_dies(three: LocalCluster, tmp_path: Path) -> None:
     three.up()
-    others = ({"name": FIRE, "pack": "v3", "perimeter": "15-18"},)
-    room = {"disk_budget_bytes": 4096 * MIB}
-    hub = Hub(three, tmp_path, CLIENTS, vhost=HEALTH, other_vhosts=others, shards=2, deadlines=(), topology=room)
-    with hub, Watch(hub) as watch:
+    with Hub(three, tmp_path, CLIENTS, **OPTIONS) as hub, Watch(hub) as watch:
         hub.apply()
         hub.start()
         watch.start()
-        ignored, total = set[str](), ANSWERED + UNANSWERED
-        clients = [Software(hub.party(client.id), ignored) for client in CLIENTS]
-
-        def send(number: int, is_ignored: bool) -> None:
-            sender, recipient = (clients[each % len(clients)] for each in (number, number + 1))
-            is_fire = sender.party.id.startswith("fr.fire.")
-            body = holding(sender.party, recipient.party, SAMPLES["RC-EDA" if is_fire else "RS-EDA"])
-            ignored.update([body["distributionID"]] * is_ignored)
-            sender.unconfirmed.append(body)
-
-        def work_until(what: str, holds: Callable[[], bool]) -> None:
-            def is_done() -> bool:
-                for client in clients:
-                    client.work()
-                return holds()
-
-            wait_until(what, is_done, PATIENCE_SECONDS)
-
-        def answered() -> int:
-            return len(ignored) + sum(len(client.acknowledged) for client in clients)
-
-        def noticed() -> dict[str, set[str]]:
-            return {about: ids for client in clients for about, ids in client.notices.items()}
-
         faults: dict[int, Callable[[], object]] = {
             2000: watch.kill,
             3000: watch.spawn,
@@ -143,20 +179,53 @@ def test_only_unacknowledged_cases_get_a_notice_whatever_dies(three: LocalCluste
             8000: watch.kill,
             8500: watch.spawn,
         }
-        began = time.monotonic()
-        for number in range(total):
-            if fault := faults.get(number):
-                fault()
-            send(number, number % (total // UNANSWERED) == 0)
-            if number % 100 == 99:  # at most 300 are under way, so that each is acknowledged in time
-                work_until("cases are acknowledged", lambda: answered() >= number - 200)  # noqa: B023
-        work_until("all are acknowledged", lambda: answered() == total)
-        print(f"{total} cases in {time.monotonic() - began:.0f} s, {len(ignored)} of them left unacknowledged")
-        # The notice about a last case of each sender comes behind any false one.
-        for number in range(len(clients)):
-            send(number, is_ignored=True)
-        work_until("each unacknowledged case has its notice", lambda: noticed().keys() >= ignored)
-        assert noticed().keys() == ignored and len(ignored) == UNANSWERED + len(clients)
-        assert all(len(ids) == 1 for ids in noticed().values())
+        traffic = Traffic(hub)
+        traffic.play(ANSWERED + UNANSWERED, faults)
+        assert all(len(ids) == 1 for ids in traffic.expect_notices())
         three.up()
         hub.remove()
+
+
+@pytest.mark.parametrize("heir", ("the stand-by", "a new watch"))
+def test_only_unacknowledged_cases_get_a_notice_when_the_active_watch_is_lost_and_clocks_step(
+    make_hub: Callable[..., Hub], tmp_path: Path, heir: str
+) -> None:
+    """Two machines have a router and a watch each. Their clocks step an hour each way, apart and together, and stay
+    wrong. A new watch has no file, and begins after the last case."""
+    hub = make_hub(CLIENTS, workers={"count": 1}, **OPTIONS)
+    clocks = [Clock(tmp_path / f"{name}.clock") for name in ("first", "second")]
+    with ExitStack() as stack:
+        hub.start(within=clocks[0].within)
+        stack.enter_context(hub.replica("second", clocks[1].within)).wait_ready()
+        active, stand_by, new = (
+            stack.enter_context(Watch(hub, name, within=clocks[name != "active"].within))
+            for name in ("active", "stand-by", "new")
+        )
+        active.start()
+        wait_until("the first watch is active", lambda: active.is_active)
+        stand_by.start()
+        wait_until("health has both", lambda: hub.get("/health")[1].count("stands by") and not stand_by.is_active)
+        traffic = Traffic(hub)
+
+        def lose_watches() -> None:
+            assert not traffic.noticed()
+            for watch in (active, stand_by) if heir == "a new watch" else (active,):
+                watch.kill()
+                watch.remove_file()
+
+        def step(*hours: int) -> None:
+            for clock, ahead in zip(clocks, hours, strict=True):
+                clock.set_ahead(ahead * HOUR_SECONDS)
+
+        steps = {500: (1, 1), 1500: (0, 0), 3000: (-1, -1), 4500: (1, -1), 6000: (-1, 1), 7500: (0, 0), 9000: (1, 1)}
+        traffic.play(ANSWERED, {1000: lose_watches} | {at: partial(step, *hours) for at, hours in steps.items()})
+        step(0, -1)
+        began = time.monotonic()
+        if heir == "a new watch":
+            new.spawn()
+            wait_until("it has read all", lambda: new.is_active)
+            print(f"the new watch was active after {time.monotonic() - began:.1f} s")
+        notices = traffic.expect_notices()
+        print(f"{len(notices)} cases have {sum(ids.total() for ids in notices)} notices, {len(CLIENTS)} of them fences")
+        assert all(ids.total() == 1 for ids in notices)
+        assert health_of(hub, "watch") == "UP" and "clock is 3" in health_of(hub, "clock")

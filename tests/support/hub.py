@@ -263,14 +263,14 @@ class Hub:
         command = (sys.executable, "-m", "tests.support.sabotage", sabotage) if sabotage else ROUTER
         return HubexProcess(self.config, self.folder, self.bench.config.http.port, command)
 
-    def replica(self, name: str) -> HubexProcess:
+    def replica(self, name: str, within: Sequence[str] = ()) -> HubexProcess:
         """Start another router of the same hub, with its log in `<name>.log`. The caller ends it."""
         table = tomllib.loads(self.config.read_text())
         table["log"]["target"] = str(self.folder / f"{name}.log")
         table["http"]["port"] = port = free_port()
         config_file = self.folder / f"{name}.toml"
         config_file.write_text(settings_toml(table))
-        return HubexProcess(config_file, self.folder, port)
+        return HubexProcess(config_file, self.folder, port, (*within, *ROUTER))
 
     def load(self, clients: Sequence[Client] = (), **options: Any) -> LoadRun:
         """Prepare a load in which each client sends to the next one."""

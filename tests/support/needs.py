@@ -57,6 +57,7 @@ KUSTOMIZE: Final = Need(
     "sigs.k8s.io/kustomize/kustomize/v5@v5.8.1",
     lambda: _has(f"{sys.prefix}/bin/kustomize"),
 )
+COMPILER: Final = Need("a C compiler", "gcc libc6-dev", lambda: _has("cc"))
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))
 FUZZER: Final = Need("the fuzzer atheris", "requirements-fuzz.lock", lambda: find_spec("atheris") is not None)
 

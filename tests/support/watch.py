@@ -1,24 +1,33 @@
 """A running `hubex watch` beside a test's hub."""
 
 import json
-import os
-import signal
 import subprocess
-from contextlib import suppress
-from typing import Any
+import sys
+from collections.abc import Sequence
 
+from router.core.overdue import Reason
 from router.settings.config import load_config
-from tests.support.hub import CHECKOUT, HUBEX, A, Hub, wait_until
+from tests.support.hub import CHECKOUT, HUBEX, Hub, wait_until
+from tests.support.listening import free_port
 from tests.support.pages import page
+from watch.api import EventsError, Verdict, WatchClient
 
 
 class Watch:
-    """A running `hubex watch`."""
+    """A `hubex watch`. One with a `name` is another watch of the same hub, with a file and a port of its own.
 
-    def __init__(self, hub: Hub) -> None:
+    `within` is a command that runs it and is replaced by it. `sabotage` names a fault of tests/support/sabotage/watch.
+    """
+
+    def __init__(self, hub: Hub, name: str = "", *, within: Sequence[str] = (), sabotage: str = "") -> None:
         self._hub = hub
-        settings = load_config(hub.config, {}).watch
-        self.port, self.token = settings.port, settings.pages_secret()
+        own = {"HUBEX_WATCH__FILE": str(hub.folder / f"{name}.sqlite"), "HUBEX_WATCH__PORT": str(free_port())}
+        own = own if name else {}
+        settings = load_config(hub.config, own).watch
+        self.port, self.token, self.file = settings.port, settings.pages_secret(), settings.file
+        self.api = WatchClient(settings)
+        program = (sys.executable, "-m", "tests.support.sabotage.watch", sabotage) if sabotage else HUBEX
+        self._command = [*within, "env", *map("=".join, own.items()), *program, "watch", "--config", str(hub.config)]
         self.process: subprocess.Popen[bytes] | None = None
 
     def __enter__(self) -> "Watch":
@@ -30,42 +39,71 @@ class Watch:
     def spawn(self) -> None:
         with self._hub.output.open("ab") as output:
             self.process = subprocess.Popen(
-                [*HUBEX, "watch", "--config", str(self._hub.config)],
-                cwd=CHECKOUT,
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
+                self._command, cwd=CHECKOUT, stdin=subprocess.DEVNULL, stdout=output, stderr=output
             )
 
     def start(self) -> None:
         self.spawn()
-        wait_until("the watch hears", lambda: any(each["hears"] for each in self.page().get("vhosts", {}).values()))
+        try:
+            wait_until("the watch hears", self.verdicts)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{self._hub.tail()}") from None
 
     def kill(self) -> None:
         if self.process is not None:
-            with suppress(ProcessLookupError):
-                os.kill(self.process.pid, signal.SIGKILL)
+            self.process.kill()
             self.process.wait()
+
+    def remove_file(self) -> None:
+        for part in self.file.parent.glob(f"{self.file.name}*"):
+            part.unlink()
 
     def get(self, path: str) -> str:
         return page(self.port, path, self.token)[1]
 
-    def page(self) -> dict[str, Any]:
-        """What it knows; nothing while it does not answer."""
-        status, text = page(self.port, "/pairs", self.token)
-        known: dict[str, Any] = json.loads(text) if status == 200 else {}
-        return known
+    def metric(self, name: str) -> float | None:
+        """Return a metric without labels; None while the watch does not answer."""
+        lines = (line.partition(" ") for line in self.get("/metrics").splitlines())
+        return next((float(value) for series, _, value in lines if series == name), None)
 
-    def wait_pair(self, in_inbox: int, acknowledged: int) -> None:
-        """Until it knows so much of A's messages to S."""
+    @property
+    def is_active(self) -> bool:
+        return self.metric("hubex_watch_active") == 1
 
-        def seen() -> bool:
-            of_a = [pair for pair in self.page()["pairs"] if pair["sender"] == A]
-            found = [(pair["in_inbox"], pair["acknowledged"]) for pair in of_a]
-            return found == [(in_inbox, acknowledged)]
+    def verdicts(self) -> list[Verdict]:
+        """Return its verdicts; none while it does not answer or hear. It must not have crashed."""
+        assert self.process is None or (self.process.poll() or 0) <= 0, f"the watch has ended\n{self._hub.tail()}"
+        try:
+            return self.api.summary().verdicts
+        except EventsError:
+            return []
+
+    def wait_verdict(self, client: str, reason: Reason | None = None, **counts: int) -> Verdict:
+        """Wait for a verdict on a client with this reason and these values of its fields."""
+
+        def find() -> Verdict | None:
+            fitting = (each for each in self.verdicts() if each.client == client and reason in (None, each.reason))
+            return next((each for each in fitting if all(getattr(each, name) == counts[name] for name in counts)), None)
 
         try:
-            wait_until(f"{in_inbox} in the inbox, {acknowledged} acknowledged", seen)
+            return wait_until(f"{client} is {reason or 'judged'} with {counts}", find)
         except AssertionError as error:
-            streams = [line for line in self._hub.get("/metrics")[1].splitlines() if line.startswith("hubex_events_")]
-            raise AssertionError("\n".join([str(error), str(self.page()), *streams, self._hub.tail()])) from None
+            raise AssertionError(f"{error}\n{self.verdicts()}\n{self._hub.tail()}") from None
+
+    def wait_stored(self, identifier: str, action: str = "forwarded") -> None:
+        """Wait until it has this event of a message."""
+
+        def is_stored() -> bool:
+            try:
+                return any(each.action == action for each in self.api.find([identifier]))
+            except EventsError:
+                return False
+
+        wait_until(f"the watch has `{action}` of {identifier}", is_stored)
+
+
+def health_of(hub: Hub, kind: str) -> str:
+    """Return what health says of its parts of a kind: "UP", what is wrong with them, or "" if it has none."""
+    parts = [part for part in json.loads(hub.get("/health")[1])["parts"] if part["kind"] == kind]
+    wrong = "; ".join(f"{part['health']} {part['why']}" for part in parts if part["health"] != "UP")
+    return wrong or "UP" * bool(parts)

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
@@ -23,6 +24,7 @@ from tests.support.model.oracle import (
     Inbox,
     Message,
 )
+from tests.support.model.words import IN_TIME, LAG_SECONDS, LOSS, NOTICE, TRACE, VERDICT, Words
 from tests.support.selection import ROOT
 
 INBOX_OF_B, INBOX_OF_SDIS = Inbox(B, "v3", "message"), Inbox(SDIS, "fire", "message")
@@ -36,7 +38,7 @@ def send(ledger: Ledger, client: str = A, to: str = B, use_case: str = "RS-EDA",
 
 
 def test_it_imports_nothing_of_the_hub() -> None:
-    code = "import sys, tests.support.model.ledger; print(*{name.partition('.')[0] for name in sys.modules})"
+    code = "import sys, tests.support.model.words; print(*{name.partition('.')[0] for name in sys.modules})"
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
     assert {name for name in done.stdout.split() if (ROOT / name).is_dir()} == {"tests"}
 
@@ -214,3 +216,104 @@ def test_a_case_is_owed_one_notice_which_does_not_settle_it() -> None:
     assert ledger.unnoticed() == [] and case in ledger.open()
     with pytest.raises(Violation, match="same id"):
         ledger.noticed(case, INFO_OF_A, "second", B, is_final=False)
+
+
+# ---- the hub's words -----------------------------------------------------------------------------
+
+
+class Scene:
+    """B has long been connected and reading when A sends it a case."""
+
+    def __init__(self) -> None:
+        self.now = 0.0
+        self.ledger, self.words = Ledger(FIRST), Words(lambda: self.now)
+        self.words.present({(B, "v3")}, {(B, "v3")}, {INBOX_OF_B}, set())
+        self.now = 100.0
+        self.sent = send(self.ledger)
+        self.words.published(self.sent, self.now)
+
+    def read(self) -> None:
+        self.ledger.read(self.sent, INBOX_OF_B, 0, "RS-EDA", "", is_marked=False)
+
+    def acknowledge(self) -> None:
+        self.words.acknowledged(self.sent)
+        self.words.answered(self.sent.id, A)
+
+    def pause(self) -> None:
+        self.words.present({(B, "v3")}, {(B, "v3")}, set(), set())
+
+    def hang_up(self) -> None:
+        self.words.present(set(), set(), set(), set())
+
+    def block(self) -> None:
+        self.words.present(set(), set(), set(), {B})
+
+    def restore(self) -> None:
+        self.words.restored()
+
+    def notice(self, sentence: str) -> None:
+        self.words.check_notice(self.sent, f"En français. / {sentence}.")
+
+    def verdict(self, reason: str, overdue: int = 0) -> None:
+        self.words.check_verdict(B, ["v3"], reason, overdue)
+
+    def trace(self, outcome: str, state: str = "") -> None:
+        self.words.check_trace({"distribution_id": self.sent.id, "outcome": outcome, "state": state})
+
+
+Act = Callable[[Scene], None]
+AWAY = f"{B} is not connected, at least since 1970-01-01 00:0"
+
+
+@pytest.mark.parametrize(
+    ("invariant", "say", "make_true"),
+    [
+        (NOTICE, lambda scene: scene.notice(f"{AWAY}1:40 UTC"), Scene.hang_up),
+        (NOTICE, lambda scene: scene.notice(f"{B} is connected and does not read its messages"), Scene.pause),
+        (
+            NOTICE,
+            lambda scene: scene.notice("The message is no longer in the inbox, and only an acknowledgement proves it"),
+            Scene.read,
+        ),
+        (LOSS, lambda scene: scene.words.check_loss(scene.sent, ""), Scene.restore),
+        (VERDICT, lambda scene: scene.verdict("not_connected"), Scene.hang_up),
+        (VERDICT, lambda scene: scene.verdict("not_reading"), Scene.pause),
+        (VERDICT, lambda scene: scene.verdict("blocked"), Scene.block),
+        (TRACE, lambda scene: scene.trace("acknowledged"), Scene.acknowledge),
+        (TRACE, lambda scene: scene.trace("delivered", "delivered: its inbox is empty"), Scene.acknowledge),
+        (TRACE, lambda scene: scene.trace("lost"), Scene.restore),
+    ],
+)
+def test_a_word_is_false_until_it_has_happened(invariant: str, say: Act, make_true: Act) -> None:
+    scene = Scene()
+    scene.now += 2
+    with pytest.raises(Violation, match=invariant):
+        say(scene)
+    make_true(scene)
+    say(scene)
+
+
+@pytest.mark.parametrize(
+    ("invariant", "say", "make_false"),
+    [
+        (IN_TIME, lambda scene: scene.notice("The message may still arrive"), Scene.acknowledge),
+        (VERDICT, lambda scene: scene.verdict("not_acknowledging", 1), Scene.acknowledge),
+        (VERDICT, lambda scene: scene.verdict("served"), Scene.hang_up),
+    ],
+)
+def test_a_word_is_false_long_after_the_opposite_has_happened(invariant: str, say: Act, make_false: Act) -> None:
+    untouched, changed = Scene(), Scene()
+    make_false(changed)
+    untouched.now = changed.now = changed.now + LAG_SECONDS + 1
+    say(untouched)
+    with pytest.raises(Violation, match=invariant):
+        say(changed)
+
+
+def test_a_notice_may_not_invent_a_time_or_a_sentence() -> None:
+    scene = Scene()
+    scene.hang_up()
+    scene.now += 2
+    for sentence in (f"{AWAY}0:30 UTC", f"The message was taken for {B}"):
+        with pytest.raises(Violation, match=NOTICE):
+            scene.notice(sentence)

@@ -3,14 +3,19 @@
 import json
 import signal
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
+from router.core.overdue import Deadline, Reason
+from router.names import EVENTS
 from router.settings.config import load_config
+from tests.support.amqp import Amqp, Properties
 from tests.support.collector import Collector
 from tests.support.hub import FENCE, A, Hub, S, started, wait_until
+from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
 
@@ -25,7 +30,12 @@ def collector() -> Iterator[Collector]:
 
 @pytest.fixture(scope="module")
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collector: Collector) -> Iterator[Hub]:
-    with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="watched", otlp={"url": collector.url}) as running:
+    options: dict[str, Any] = {
+        "vhost": "watched",
+        "deadlines": [Deadline("RC-EDA", 3600)],
+        "otlp": {"url": collector.url},
+    }
+    with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, **options) as running:
         running.apply()
         running.start()
         yield running
@@ -34,10 +44,9 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collect
 
 @pytest.fixture(scope="module")
 def watch(hub: Hub) -> Iterator[Watch]:
-    watch = Watch(hub)
-    watch.start()
-    yield watch
-    watch.kill()
+    with Watch(hub) as watch:
+        watch.start()
+        yield watch
 
 
 def deliver(hub: Hub) -> str:
@@ -58,25 +67,32 @@ def test_it_knows_what_waits_whatever_happens_to_it(hub: Hub, watch: Watch) -> N
     first = deliver(hub)
     a, third = hub.party(A), hub.party(FENCE)
     a.receives(third.send(third.message(a, kind="Ack", about=first)), "ack")  # whose message it was not
-    watch.wait_pair(1, 0)  # taken and settled by its recipient: in no inbox, and not acknowledged for all that
+    watch.wait_verdict(
+        S, cases=1, messages=0
+    )  # taken and settled by its recipient: in no inbox, and not acknowledged for all that
     acknowledge(hub, first)
-    watch.wait_pair(0, 1)
+    watch.wait_verdict(S, cases=0)
     second = deliver(hub)
-    watch.wait_pair(1, 1)
+    watch.wait_verdict(S, cases=1)
     watch.kill()
     third = deliver(hub)
     acknowledge(hub, second)
     watch.start()
-    watch.wait_pair(1, 2)
+    watch.wait_stored(third)
+    watch.wait_verdict(S, cases=1)
     acknowledge(hub, third)
-    watch.wait_pair(0, 3)
+    watch.wait_verdict(S, cases=0)
+    assert [day.acknowledged for day in watch.api.summary().clients if day.client == S] == [3]
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_its_metrics_name_nobody(watch: Watch) -> None:
-    text = watch.get("/metrics")
-    assert "hubex_watch_connected 1.0" in text and "hubex_watch_waiting{" in text
-    assert A not in text and S not in text
+def test_its_open_metrics_name_only_clients_that_are_not_served(hub: Hub, watch: Watch) -> None:
+    hub.party(FENCE).close()
+    watch.wait_verdict(FENCE, Reason.NOT_CONNECTED)
+    text = page(watch.port, "/metrics")[1]
+    (series,) = (line for line in text.splitlines() if line.startswith("hubex_client_waiting{"))
+    assert f'client="{FENCE}"' in series and 'reason="not_connected"' in series and series.endswith(" 0.0")
+    assert A not in text and S not in text and watch.is_active
 
 
 def test_a_message_that_was_rejected_and_is_sent_again_waits(hub: Hub, watch: Watch) -> None:
@@ -92,12 +108,12 @@ def test_a_message_that_was_rejected_and_is_sent_again_waits(hub: Hub, watch: Wa
         return len(json.loads(done.stdout)["stages"]) if done.stdout and not done.stderr else 0
 
     wait_until("the watch has all its events", lambda: stages() == 6)
-    assert [pair["in_inbox"] for pair in watch.page()["pairs"] if pair["sender"] == FENCE] == [1]
+    watch.wait_verdict(A, cases=1)
 
 
 def test_trace_follows_through_the_watch_even_with_elasticsearch_set(hub: Hub, watch: Watch) -> None:
     identifier = deliver(hub)
-    wait_until("the watch has it", lambda: '"forwarded"' in watch.get(f"/events?id={identifier}"))
+    watch.wait_stored(identifier)
     arguments = ("trace", identifier, "--follow", "--json", "--config", str(hub.config))
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv("HUBEX_ELASTICSEARCH__URL", "http://127.0.0.1:1")
@@ -125,40 +141,30 @@ def test_a_trace_context_is_passed_on_and_its_message_is_a_span(hub: Hub, watch:
     assert "\nhubex_watch_spans_lost_total 0.0\n" in watch.get("/metrics")
 
 
-# A gap makes the watch forget what waits, so the tests that may cause one come last.
+def test_after_a_gap_nothing_that_has_left_its_inbox_is_waited_for(hub: Hub, watch: Watch) -> None:
+    """It may have been acknowledged in the gap."""
+    watch.wait_stored(deliver(hub))
+    wait_until("a case waits", lambda: watch.wait_verdict(S).cases)
+    cluster = hub.cluster
+    login = hub.bench.config.hub.vhost, cluster.admin_user, cluster.admin_password
+    with Amqp(cluster.address, cluster.amqp_port, *login) as amqp:
+        for number in (1, 3):  # a worker whose second batch is missing
+            amqp.publish(EVENTS, f"elsewhere/0.a:{number}:0:0", b"", Properties())
+        assert amqp.confirm()
+    watch.wait_verdict(S, cases=0)
+    assert "events were lost" in hub.output.read_text()
 
 
-def published(hub: Hub) -> None:
-    """Wait until the broker has every event of the log."""
-
-    def is_done() -> bool:
-        logged = [line for line in hub.events() if line["event"] != "notice"]
-        return hub.metric("hubex_events_published_total") == len(logged)
-
-    wait_until("all events are confirmed", is_done)
+# A new stream means lost data to the watch, so this test comes last.
 
 
-def test_events_wait_in_the_workers_while_their_queue_is_missing(hub: Hub, watch: Watch) -> None:
-    hub.management.delete("queues", load_config(hub.config, {}).hub.vhost, "hub.events")
+def test_events_wait_in_the_workers_while_their_stream_is_missing(hub: Hub, watch: Watch) -> None:
+    hub.management.delete("queues", load_config(hub.config, {}).hub.vhost, EVENTS)
     identifier = deliver(hub)
     hub.wait_event("forwarded", distribution_id=identifier)
     assert "hub.events" in hub.apply()
-    wait_until("the watch has it", lambda: '"forwarded"' in watch.get(f"/events?id={identifier}"))
+    watch.wait_stored(identifier)
     assert hub.metric("hubex_events_dropped_total") == 0
-
-
-def test_after_a_gap_nothing_is_called_late(hub: Hub, watch: Watch) -> None:
-    """Whatever waited may have been acknowledged in the gap."""
-    watch.kill()
-    hub.wait_event("forwarded", distribution_id=deliver(hub))
-    published(hub)
-    queue = ("queues", load_config(hub.config, {}).hub.vhost, "hub.events")
-    hub.management.delete(*queue)  # as if it had overflowed
-    hub.apply()
-    watch.start()
-    acknowledge(hub, deliver(hub))
-    wait_until("it has noticed", lambda: "hubex_watch_forgotten_total 0.0" not in watch.get("/metrics"))
-    wait_until("nothing waits", lambda: all(not pair["in_inbox"] for pair in watch.page()["pairs"]))
 
 
 def test_it_ends_when_told(watch: Watch) -> None:

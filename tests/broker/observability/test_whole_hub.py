@@ -29,8 +29,6 @@ MESSAGES = 1000
 SENDERS = tuple(f"fr.health.samu{number:03d}" for number in range(1, 9))
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE), *map(Client, SENDERS))
 REFUSED, RETRIED = 50, 5
-NO_BROKER = {"HUBEX_MANAGEMENT__PASSWORD_FILE": "", "HUBEX_MONITOR__PASSWORD_FILE": ""}
-"""Otherwise a trace would say, after 15 s, that an inbox has been emptied."""
 
 
 class Replica:
@@ -151,8 +149,8 @@ def sent(hub: Hub, second: Replica, watch: Watch) -> list[str]:
     return ids
 
 
-def traced(hub: Hub, config: Any, identifier: str, **environment: str) -> list[dict[str, Any]]:
-    done = hub.hubex("trace", identifier, "--json", "--config", str(config), **NO_BROKER, **environment)
+def traced(hub: Hub, config: Any, identifier: str) -> list[dict[str, Any]]:
+    done = hub.hubex("trace", identifier, "--json", "--config", str(config))
     assert done.returncode == 0 and done.stderr == "", done.stderr
     return [json.loads(line) for line in done.stdout.splitlines()]
 

@@ -19,7 +19,7 @@ from router.core.budget import LEAST_BYTES
 from router.core.clients import Client
 from router.core.delivery import Untold
 from router.core.overdue import UNREAD_SECONDS
-from router.names import ACK, EVENTS, INFO, MESSAGE
+from router.names import ACK, INFO, MESSAGE
 from router.observe.events import Action, read_line
 from router.settings.sections import TopologyConfig
 from tests.support.bombs import Room, bombs
@@ -114,15 +114,16 @@ def recorded(hub: Hub) -> set[int]:
     return {int(found[1]) for found in named if found}
 
 
-def is_calm(hub: Hub) -> bool:
+def is_calm(hub: Hub, watch: Watch) -> bool:
     """Return whether no input waits, the flooder's own notices are over, the watch has read all events, and health
     says UP."""
     before = hub.metric("hubex_publishes_total", kind="notice")
     time.sleep(2.0)  # asking costs the broker as much as a hundred messages
     if hub.metric("hubex_publishes_total", kind="notice") - before > NEIGHBOURS_NOTICES_MAX:
         return False
-    events = hub.management.get("queues", hub.bench.config.hub.vhost, EVENTS)["messages_ready"]
-    return not hub.waiting() and not events and json.loads(hub.get("/health")[1])["health"] == "UP"
+    behind_seconds = watch.metric("hubex_watch_behind_seconds")
+    has_read_all = behind_seconds is not None and behind_seconds < 2
+    return not hub.waiting() and has_read_all and json.loads(hub.get("/health")[1])["health"] == "UP"
 
 
 def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict[str, set[int]]:
@@ -144,7 +145,7 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
         with at_work(*errands.values()):
             confirmed, nacks = processes.apply_async(flood, job).get(seconds + PATIENCE_SECONDS)
             ended_at = time.monotonic()
-            wait_until("all is calm", lambda: is_calm(hub), 3 * CALM_SECONDS)
+            wait_until("all is calm", lambda: is_calm(hub, watch), 3 * CALM_SECONDS)
             calm_seconds = time.monotonic() - ended_at
             print(f"{kind}: {len(confirmed)} confirmed, {nacks} nacked; calm after {calm_seconds:.1f} s")
             for each in errands.values():
@@ -164,7 +165,7 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
     return fates
 
 
-@pytest.mark.covers("deploy/rabbitmq/hubex_pace.erl", "router/core/budget.py", "watch/notices.py")
+@pytest.mark.covers("deploy/rabbitmq/hubex_pace.erl", "router/core/budget.py", "watch")
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_neighbours_are_served_while_a_client_floods(
     make_hub: Callable[..., Hub], pytestconfig: pytest.Config, kind: Flood

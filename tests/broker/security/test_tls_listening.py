@@ -38,9 +38,7 @@ def test_the_watch_listens_by_its_own_certificate_and_nobody_by_a_clients(
         try:
             payload = a.send(a.message(s))
             s.receives(payload)
-            watch.wait_pair(1, 0)
-            a.receives(s.send(s.message(a, "Ack", about=json.loads(payload)["distributionID"])), "ack")
-            watch.wait_pair(0, 1)
+            watch.wait_stored(json.loads(payload)["distributionID"])
             listening = wait_until(
                 "the broker's statistics tell of its connection", lambda: connection_of_the_watch(hub)
             )
@@ -51,6 +49,7 @@ def test_the_watch_listens_by_its_own_certificate_and_nobody_by_a_clients(
             with pytest.MonkeyPatch.context() as environment:
                 environment.setenv("HUBEX_WATCH__CERTIFICATE_FILE", str(certificates.client(A2)))
                 watch.spawn()
-            wait_until("a client's certificate is refused", lambda: "may not enter it" in watch.get("/pairs"))
+            wait_until("a client's certificate is refused", lambda: "may not enter it" in hub.output.read_text())
+            assert not watch.verdicts()
         finally:
             watch.kill()

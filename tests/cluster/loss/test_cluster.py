@@ -168,7 +168,7 @@ def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
 
 @pytest.mark.covers("watch", "router/observe")
 def test_the_watch_misses_nothing_while_it_restarts_and_each_node_dies(hub: Hub, trio: LocalCluster) -> None:
-    """One of the nodes leads the queue of events, and one has each worker's connection."""
+    """One of the nodes leads the stream of events, and one has each worker's connection."""
     trio.up()
     watch = Watch(hub)
     with hub.run() as router, hub.load(rate=CUT_RATE) as load:

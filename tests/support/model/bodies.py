@@ -68,6 +68,8 @@ def write(message: Message, identifier: str, story: str, number: int) -> tuple[b
         _add_canary(message.use_case, body)
     if message.padding_bytes:
         body["request"]["freetext"] = "x" * message.padding_bytes
+    if message.about:
+        body = {"distributionID": message.about}
     if message.poison:
         whole["descriptor"]["explicitAddress"]["explicitAddressScheme"] = POISON.decode()
     times = _add_vehicles(message, body, number)

@@ -1,6 +1,7 @@
-"""The software of the model test's clients: it publishes, reads, and tells the ledger of both. Nothing here waits."""
+"""The software of the model test's clients: it publishes, reads, and tells the judges of both. Nothing here waits."""
 
 import contextlib
+import time
 from collections import Counter
 from collections.abc import Iterator
 
@@ -18,6 +19,7 @@ from tests.support.model.oracle import (
     Message,
 )
 from tests.support.model.site import Site
+from tests.support.model.words import Words
 from tests.support.party import KINDS, is_marked
 
 BALLAST = bytes(INBOX_MAX_BYTES * 2 // 3)
@@ -36,17 +38,20 @@ class Link:
 class Clients:
     """The clients of the ledger's directory. `outcomes` counts what they read."""
 
-    def __init__(self, site: Site, ledger: Ledger, outcomes: Counter[str]) -> None:
+    def __init__(self, site: Site, ledger: Ledger, words: Words, outcomes: Counter[str]) -> None:
         self._site, self._outcomes = site, outcomes
         self._links: dict[tuple[str, str], Link] = {}
-        self.begin("", ledger)
+        self.begin("", ledger, words)
 
-    def begin(self, story: str, ledger: Ledger) -> None:
+    def begin(self, story: str, ledger: Ledger, words: Words) -> None:
         """Forget the story before. The connections stay."""
-        self._story, self._ledger = story, ledger
+        self._story, self._ledger, self._words = story, ledger, words
         self._payloads: dict[str, bytes] = {}
         self.paused: set[str] = set()
         """The clients that have stopped reading."""
+        self.absent: set[str] = set()
+        """The clients that have hung up."""
+        self._to_acknowledge: dict[Sent, Inbox] = {}
         self.ignored = {Inbox(HOSTILE, vhost, "info") for vhost in ledger.directory.members[HOSTILE].vhosts}
         """The inboxes that their client never reads."""
         self.ballast: Counter[Inbox] = Counter()
@@ -68,8 +73,9 @@ class Clients:
     # ---- connections -----------------------------------------------------------------------------
 
     def connect(self) -> None:
-        """Connect each client to all its vhosts. Unless it has paused, it reads its inboxes there."""
-        for client, vhost in _rights(self._directory):
+        """Connect each client that is not absent to all its vhosts. Unless it has paused, it reads its inboxes."""
+        self._hang_up([way for way in self._links if way[0] in self.absent])
+        for client, vhost in (way for way in _rights(self._directory) if way[0] not in self.absent):
             if (client, vhost) not in self._links:
                 self._links[client, vhost] = Link(self._site.log_in(self._directory.login_of(client), vhost))
             link = self._links[client, vhost]
@@ -78,20 +84,33 @@ class Clients:
                 self._unsubscribe(link)
                 for inbox in sorted(wanted):
                     link.inboxes[link.amqp.consume(self.queue(inbox), prefetch=100)] = inbox
+        self._note_presence()
 
     def hang_up_before(self, after: Directory) -> None:
         """Close the connections of each login that will lose a right: the hub closes those of its other clients too."""
         losing = {self._directory.login_of(client) for client, _ in self._links.keys() - _rights(after)}
-        for client, vhost in [way for way in self._links if self._directory.login_of(way[0]) in losing]:
+        self._hang_up([way for way in self._links if self._directory.login_of(way[0]) in losing])
+
+    def _hang_up(self, ways: list[tuple[str, str]]) -> None:
+        for client, vhost in ways:
             link = self._links.pop((client, vhost))
             with link.amqp:
                 self._unsubscribe(link)
                 link.amqp.depth(self.queue(Inbox(client, vhost, "info")))  # the broker answers after the settlements
+        self._note_presence()
 
     def disconnect(self) -> None:
         for link in self._links.values():
             link.amqp.close()
         self._links.clear()
+        self._note_presence()
+
+    def _note_presence(self) -> None:
+        directory = self._directory
+        logins = {(directory.login_of(client), vhost) for client, vhost in self._links if client in directory.members}
+        logged_in = {way for way in _rights(directory) if (directory.login_of(way[0]), way[1]) in logins}
+        blocked = {client for client, member in directory.members.items() if member.blocked}
+        self._words.present({*self._links}, logged_in, self.reading, blocked)
 
     def expect_shut_out(self, client: str, member: Member) -> None:
         """Try a login that has lost this client. It may come in for another one, but not read or publish for this."""
@@ -121,7 +140,7 @@ class Clients:
 
     def send(self, *messages: Message) -> list[Sent]:
         """Publish the messages of those who are connected, each client's in one burst, and wait for the confirms."""
-        first = len(self._ledger.sent)
+        first, began_at = len(self._ledger.sent), time.time()
         written = []
         for number, message in enumerate(filter(self.can_send, messages), first):
             identifier = f"{message.sender}_{self._story}-{number}"
@@ -130,7 +149,20 @@ class Clients:
         for amqp, message, identifier, facts in written:
             _expect_confirm(amqp, identifier)
             self._ledger.confirmed(message, identifier, facts, len(self._payloads[identifier]))
+            self._words.published(self._ledger.sent[identifier], began_at)
         return list(self._ledger.sent.values())[first:]
+
+    def acknowledge(self) -> None:
+        """Publish the acknowledgements of what was read. Call it only while the workers have the ledger's directory."""
+        for sent, inbox in [self._to_acknowledge.popitem() for _ in range(len(self._to_acknowledge))]:
+            party, to = sent.message.acknowledged_by, sent.message.sender
+            client = inbox.client if party == sent.message.to else party
+            vhosts = [vhost for each, vhost in self._links if each == client]
+            if vhosts:
+                vhost, speaks_as = inbox.vhost if inbox.vhost in vhosts else vhosts[0], party * (party != client)
+                if client == inbox.client:
+                    self._words.acknowledged(sent)
+                self.send(Message(client, vhost, to, "RC-REF", "Ack", speaks_as=speaks_as, about=sent.id))
 
     def send_again(self, sent: Sent, *, must_be_marked: bool) -> None:
         _expect_confirm(self._publish(sent.message, sent.id), sent.id)
@@ -150,6 +182,7 @@ class Clients:
 
     def read(self) -> None:
         """Take all that has arrived. Raises Violation."""
+        self._words.waiting(self._ledger.open())
         for link in self._links.values():
             self._read(link)
 
@@ -178,20 +211,31 @@ class Clients:
             return True  # a late copy from an earlier story
         if xml is not None and xml is not read.is_xml:
             raise Violation("a client can read what it gets", f"{' '.join(inbox)} got the other format", sent)
-        if is_report and "may still arrive" in read.body["errorCause"]:
-            self._outcomes[f"notice in {VHOSTS[inbox.vhost].pack} {'XML' if read.is_xml else 'JSON'}"] += 1
-            is_final = arrived.headers.get("x-hub-not-final") is not True
-            self._ledger.noticed(sent, inbox, read.id, read.body["errorCause"], is_final=is_final)
-            return True
         if is_report:
-            code, cause = read.body["errorCode"]["statusCode"], read.body["errorCause"]
-            self._outcomes[outcome_of(code, cause)] += 1
-            self._ledger.reported(sent, inbox, code, cause)
+            self._receive_report(sent, inbox, read, is_final=arrived.headers.get("x-hub-not-final") is not True)
             return True
         self._outcomes["marked" if is_marked(arrived) else "delivered"] += 1
         text, may_be_copy = f"{read.text} {arrived.headers}", is_marked(arrived) or arrived.redelivered
         self._ledger.read(sent, inbox, int(part or 1) - 1, read.use_case, text, is_marked=may_be_copy)
+        if sent.message.about:
+            self._words.answered(sent.message.about, inbox.client)
+        if sent.message.acknowledged_by and not sent.message.rejected:
+            self._to_acknowledge[sent] = inbox
         return not sent.message.rejected
+
+    def _receive_report(self, sent: Sent, inbox: Inbox, read: bodies.Read, *, is_final: bool) -> None:
+        code, cause = read.body["errorCode"]["statusCode"], read.body["errorCause"]
+        if "may still arrive" in cause or "no longer in the inbox" in cause:
+            self._outcomes[f"notice in {VHOSTS[inbox.vhost].pack} {'XML' if read.is_xml else 'JSON'}"] += 1
+            self._ledger.noticed(sent, inbox, read.id, cause, is_final=is_final)
+            self._words.check_notice(sent, cause)
+        elif "has lost data" in cause:
+            self._outcomes["loss reported"] += 1
+            self._ledger.reported_lost(sent, inbox, cause, is_final=is_final)
+            self._words.check_loss(sent, cause)
+        else:
+            self._outcomes[outcome_of(code, cause)] += 1
+            self._ledger.reported(sent, inbox, code, cause)
 
 
 def outcome_of(code: int, cause: str) -> str:

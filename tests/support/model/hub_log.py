@@ -7,6 +7,7 @@ from typing import Any
 from tests.support import log_lines
 from tests.support.model.clients import outcome_of
 from tests.support.model.ledger import UNDELIVERED, Ledger, Sent
+from tests.support.model.words import Words
 
 
 class HubLog:
@@ -18,8 +19,8 @@ class HubLog:
         self.workers_by_version: dict[str, set[int]] = defaultdict(set)
         """The workers that have used each version of the directory."""
 
-    def read(self, ledger: Ledger) -> None:
-        """Tell the ledger of the new lines. Raises Violation."""
+    def read(self, ledger: Ledger, words: Words) -> None:
+        """Tell both judges of the new lines. Raises Violation."""
         with self._file.open("rb") as log:
             log.seek(self._offset)
             text = log.read()
@@ -29,6 +30,7 @@ class HubLog:
                 self.workers_by_version[event["text"].split()[1]].add(event["worker"])
             elif event.get("name") == "worker_ended" and event["level"] == "error":
                 self._outcomes["worker died"] += 1
+                words.worker_died()
             elif (sent := ledger.sent.get(event.get("distribution_id", "").partition(":hub-")[0])) is not None:
                 self._tell(ledger, sent, event)
 
@@ -40,6 +42,9 @@ class HubLog:
         if action == "unreported":
             self._outcomes["notice recorded"] += 1
             ledger.recorded_notice(sent, why)
+        elif action == "lost":
+            self._outcomes["loss recorded"] += 1
+            ledger.recorded_lost(sent, why)
         elif action == "discarded":
             self._outcomes["client's report recorded"] += 1
             ledger.recorded_itself(sent, why)

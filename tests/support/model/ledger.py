@@ -77,9 +77,16 @@ class Sent:
     unmarked_allowed: int = 1
     may_be_noticed: bool = False
     may_lack_notice: bool = False
-    """Its sender has declined notices or was removed, or a killed worker may have lost its events."""
+    """It was acknowledged, its sender has declined notices or was removed, or a killed worker may have lost its
+    events."""
     notice_id: str = ""
     is_notice_recorded: bool = False
+    needs_loss_report: bool = False
+    """It was overdue when the broker was lost, and its sender has not been told that yet."""
+
+    @property
+    def is_timed(self) -> bool:
+        return self.message.use_case in WITH_DEADLINE and self.message.kind not in ("Ack", "Error")
 
     @property
     def places(self) -> set[Inbox]:
@@ -155,7 +162,9 @@ class Ledger:
     def restored(self) -> None:
         self.full.clear()
         self._lists_known.clear()
+        self._unread_report_bytes += INBOX_MAX_BYTES  # the watch also reports what was lost of earlier stories
         for sent in self.sent.values():
+            sent.needs_loss_report = sent.needs_notice and bool(sent.notice_id)
             sent.is_excused = True
             sent.untold.add(NO_INBOX)
 
@@ -187,8 +196,7 @@ class Ledger:
         )
         member = self.directory.members.get(message.client)
         wants_notices = member is not None and member.notices and member.reports
-        is_timed = message.use_case in WITH_DEADLINE and message.kind not in ("Ack", "Error")
-        sent.may_be_noticed |= wants_notices and is_timed and bool(sent.inboxes)
+        sent.may_be_noticed |= wants_notices and sent.is_timed and bool(sent.inboxes)
         sent.may_lack_notice |= not wants_notices
         sent.is_held_up |= self._finds_no_room(sent) or self._waits(sent)
 
@@ -317,6 +325,15 @@ class Ledger:
             raise Violation("a repeated notice has the same id", detail, sent)
         sent.notice_id = identifier
 
+    def reported_lost(self, sent: Sent, inbox: Inbox, cause: str, *, is_final: bool) -> None:
+        """Judge a report that the broker has lost its data. Raises Violation."""
+        detail = f"it came to {' '.join(inbox)}: {cause}"
+        if inbox not in sent.report_inboxes:
+            raise Violation("a report goes where its sender reads", detail, sent)
+        if not is_final or sent.message.kind == "Error":
+            raise Violation("a report of a loss is final, and about no report", detail, sent)
+        sent.needs_loss_report = False
+
     # ---- what the operator finds -----------------------------------------------------------------
 
     def recorded(self, sent: Sent, why: str, code: int, cause: str) -> None:
@@ -336,6 +353,11 @@ class Ledger:
         """Judge the record of an overdue notice. Raises Violation."""
         self._check_untold(sent, sent.message.client, why)
         sent.is_notice_recorded = True
+
+    def recorded_lost(self, sent: Sent, why: str) -> None:
+        """Judge the record of a report that the broker has lost its data. Raises Violation."""
+        self._check_untold(sent, sent.message.client, why)
+        sent.needs_loss_report = False
 
     def _check_untold(self, sent: Sent, client: str, why: str) -> None:
         has_filled_it = (client, why) == (HOSTILE, INBOX_FULL) and self._unread_report_bytes > INBOX_MAX_BYTES
@@ -358,6 +380,9 @@ class Ledger:
         """Return the messages whose senders still lack their overdue notice."""
         owed = (sent for sent in self.sent.values() if sent.needs_notice)
         return [sent for sent in owed if not (sent.notice_id or sent.is_notice_recorded)]
+
+    def untold_of_loss(self) -> list[Sent]:
+        return [sent for sent in self.sent.values() if sent.needs_loss_report]
 
     def unsettled(self) -> list[Sent]:
         """Return the open messages that the hub still has in hand, although nothing may delay them."""

@@ -43,7 +43,7 @@ from tests.support.party import KINDS
 
 STORIES, STORY_RULES = 3, 20
 SHRINK_SECONDS = 180.0
-SLOW = ("restore_broker", "add_vhost", "stop_router", "kill_worker", "flood", "poison")
+SLOW = ("restore_broker", "add_vhost", "stop_router", "kill_worker", "flood", "poison", "ask_hub")
 """Shrinking tries early whether a story fails without these steps."""
 USUAL = {
     HEALTH: ("RS-EDA", "RS-RI", "RS-SR", "RC-REF", "RS-DR", "RS-ERROR"),
@@ -127,6 +127,23 @@ class Story(RuleBasedStateMachine):
         client = self._pick(data, sorted(self.world.clients.paused) or self._clients)
         self._do("resume_reading" if client in self.world.clients.paused else "stop_reading", client)
         self._talk(data, client)
+
+    @rule(data=st.data())
+    def a_client_hangs_up_or_returns(self, data: Any) -> None:
+        client = self._pick(data, sorted(self.world.clients.absent) or self._clients)
+        self._do("resume_reading" if client in self.world.clients.absent else "hang_up", client)
+        self._talk(data, client)
+        self._do("ask_hub")
+
+    @rule(data=st.data())
+    def clients_acknowledge(self, data: Any) -> None:
+        """Let everybody write to a party, which acknowledges. Another client does so for what the party does not."""
+        to = self._pick(data, PARTIES)
+        for client, vhost in self._ways:
+            by = self._pick(data, (to, to, self._pick(data, self._clients)))
+            self._do("send", Message(client, vhost, to, "RS-DR", acknowledged_by=by))
+            self._do("expect_due")
+        self._do("ask_hub")
 
     @rule(data=st.data())
     def clients_speak_for_others(self, data: Any) -> None:
@@ -282,7 +299,7 @@ class Story(RuleBasedStateMachine):
         """The watch does too, as on their common machine."""
         self._do("stop_router")
         self._talk(data, self._pick(data, PARTIES))
-        self._do("kill_watch")
+        self._do("kill_watch", self._pick(data, (True, False)))
         self._do("start_router")
         self._maybe_wait(data)
 
@@ -374,6 +391,7 @@ class Story(RuleBasedStateMachine):
             rejected=rarely(6),
             case=self._pick(data, (1, 2)),
             vehicles=self._pick(data, (1, 2)),
+            acknowledged_by=to if rarely(3) and not kind and HOSTILE not in (client, to) else "",
         )
 
     def _maybe_wait(self, data: Any) -> None:

@@ -27,7 +27,8 @@ BETWEEN_VERSIONS = (
 ABOUT_VEHICLES = ("RS-RI", "RS-SR", "RC-RI")
 INBOX_OF_KIND = {"Report": "message", "Update": "message", "Cancel": "message", "Ack": "ack", "Error": "info"}
 WITH_DEADLINE = ("RS-EDA", "RC-EDA", "RS-DR")
-"""The use cases that must be acknowledged within a second. No client of the model does, so they are all overdue."""
+"""The use cases that must be acknowledged within `DEADLINE_SECONDS`."""
+DEADLINE_SECONDS = 1
 CODE_OF_FLAW = {"transient": 100, "content_type": 101, "cut_json": 102, "invalid": 300, "expired": 400}
 NOT_CONVERTED = frozenset((501, 600))
 """A client of v2 reads 501 for 600."""
@@ -117,6 +118,10 @@ class Message:
     """The length of the free text of an RS-DR."""
     poison: bool = False
     """Whether it kills the worker that decodes it."""
+    acknowledged_by: str = ""
+    """Who acknowledges it once it was read. Only its recipient's acknowledgement counts."""
+    about: str = ""
+    """The id that an RC-REF acknowledges."""
 
     @property
     def sender(self) -> str:

@@ -10,7 +10,7 @@ from router.core.assignment import NOBODY, readers
 from router.names import shard_queue
 from tests.support.amqp import Amqp
 from tests.support.hub import Hub
-from tests.support.model.oracle import FIRST, GROUP, PARTIES, VHOSTS, WITH_DEADLINE
+from tests.support.model.oracle import DEADLINE_SECONDS, FIRST, GROUP, PARTIES, VHOSTS, WITH_DEADLINE
 from tests.support.sabotage import POISON
 
 WORKERS = 2
@@ -49,7 +49,8 @@ class Site:
             }
             for client, member in FIRST.members.items()
         ]
-        deadlines = [{"use_case": "*", "seconds": 0}, *({"use_case": each, "seconds": 1} for each in WITH_DEADLINE)]
+        seconds = {"*": 0} | dict.fromkeys(WITH_DEADLINE, DEADLINE_SECONDS)
+        deadlines = [{"use_case": each, "seconds": seconds[each]} for each in seconds]
         vhosts = [*map(self.vhost_table, FIRST.vhosts)]
         return {"shards": SHARDS, "vhost": vhosts, "deadline": deadlines, "client": clients}
 
@@ -59,6 +60,10 @@ class Site:
     def name(self, vhost: str) -> str:
         """Return a vhost's name on the broker."""
         return f"{self._hub.vhost}-{vhost}"
+
+    def vhost_of(self, name: str) -> str:
+        """Return the model's name of a vhost on the broker."""
+        return name.removeprefix(self.name(""))
 
     # ---- the broker ------------------------------------------------------------------------------
 

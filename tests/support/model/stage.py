@@ -2,12 +2,12 @@
 clients read, a command, a change of the directory."""
 
 import itertools
+import json
 import re
 import time
 import tomllib
 from collections import Counter
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 import tomlkit
@@ -19,8 +19,10 @@ from tests.support.model.hub_log import HubLog
 from tests.support.model.ledger import Ledger, Sent, Violation
 from tests.support.model.oracle import FIRST, HOSTILE, LOG, Directory
 from tests.support.model.site import WORKERS, Site
+from tests.support.model.words import Words
 from tests.support.shell import Shell
 from tests.support.watch import Watch
+from watch.api import Verdict
 
 REFUSED = 2
 """The exit code of a command that refuses."""
@@ -30,21 +32,25 @@ PATIENCE_SECONDS = 180.0
 """For all else. After a restore the router's pauses between its attempts have grown to 30 s."""
 _IDENTIFIER = re.compile(rb"[\w.]+_S\d+-\d+")
 _POLL_SECONDS, _POLL_MAX_SECONDS = 0.01, 0.25
+_VERDICTS_SECONDS = 1.0
 
 
 class Stage:
-    """One hub, on which one story after the other is played. `sabotage` names the router's workers."""
+    """One hub, on which one story after the other is played. `sabotage` names the router's workers, and
+    `watch_sabotage` a fault of the watch."""
 
-    def __init__(self, hub: Hub, shell: Shell, sabotage: str) -> None:
+    def __init__(self, hub: Hub, shell: Shell, sabotage: str, watch_sabotage: str = "") -> None:
         self.hub, self._shell, self._sabotage = hub, shell, sabotage
-        self.ledger = Ledger(FIRST)
+        self.ledger, self.words = Ledger(FIRST), Words()
         self.outcomes: Counter[str] = Counter()
         """What clients have read and the hub has recorded in all stories: it shows what a run has tried."""
         self.site = Site(hub)
-        self.clients = Clients(self.site, self.ledger, self.outcomes)
+        self.clients = Clients(self.site, self.ledger, self.words, self.outcomes)
         self._log = HubLog(hub.log, self.outcomes)
         self._file = hub.folder / "clients.toml"
-        self._watch = Watch(hub)
+        self._watch = Watch(hub, sabotage=watch_sabotage)
+        self._verdicts: list[Verdict] = []
+        self._verdicts_at = 0.0
         self._stories = itertools.count(1)
         self._old_files: list[tuple[Directory, str]] = []
         self._remembered: set[str] = set()
@@ -67,7 +73,8 @@ class Stage:
             self.stop_router()
         self._is_broken = True
         self.ledger = Ledger(FIRST)
-        self.clients.begin(f"S{next(self._stories)}", self.ledger)
+        self.words = Words() if is_new else self.words
+        self.clients.begin(f"S{next(self._stories)}", self.ledger, self.words)
         self._old_files.clear()
         if is_new:
             self.close()
@@ -83,8 +90,10 @@ class Stage:
         self._is_broken = False
 
     def close(self) -> None:
-        """End the router, and delete all that the hub has on the broker."""
+        """End the router and the watch, and delete all that they have."""
         self.hub.kill()
+        self._watch.kill()
+        self._watch.remove_file()
         self._wipe_broker()
 
     def stop_router(self) -> None:
@@ -100,11 +109,7 @@ class Stage:
             self._wait_until_up()
 
     def _wipe_broker(self) -> None:
-        """Delete the hub's vhosts and clients. The watch goes with them, and so does its file."""
-        self._watch.kill()
-        file = self.hub.bench.config.watch.file
-        for part in file.parent.glob(f"{file.name}*"):
-            part.unlink()
+        """Delete the hub's vhosts and clients."""
         self.clients.disconnect()
         self.site.wipe()
 
@@ -165,12 +170,35 @@ class Stage:
                     self.ledger.parked_as_refused(sent)
         return staying
 
+    # ---- the hub's words -------------------------------------------------------------------------
+
+    def _trace(self, *arguments: str) -> dict[str, str]:
+        """Judge what `hubex trace` says, and return the outcome of each message."""
+        _, lines, _ = self._shell("trace", *arguments, "--json", "--config", str(self.hub.config))
+        traced = [*map(json.loads, lines)]
+        for each in traced:
+            self.outcomes[f"traced as {each['outcome']}"] += 1
+            self.words.check_trace(each)
+        return {each["distribution_id"]: each["outcome"] for each in traced}
+
+    def _read_verdicts(self) -> None:
+        if time.monotonic() > self._verdicts_at + _VERDICTS_SECONDS:
+            self._verdicts, self._verdicts_at = self._watch.verdicts(), time.monotonic()
+            for each in self._verdicts:
+                self.outcomes[f"judged {each.reason}"] += 1
+                self.words.check_verdict(each.client, map(self.site.vhost_of, each.vhosts), each.reason, each.overdue)
+
     # ---- waiting ---------------------------------------------------------------------------------
 
     def expect_due(self, invariant: str = "messages pass") -> None:
-        """Read until all has come that no full or unread inbox holds up."""
+        """Read and acknowledge until all has come that no full or unread inbox holds up."""
+
+        def list_due() -> list[Sent]:
+            self.clients.acknowledge()
+            return self.ledger.due({*self.clients.reading, LOG})
+
         if self.hub.process is not None:
-            self._expect_none(invariant, partial(self.ledger.due, {*self.clients.reading, LOG}))
+            self._expect_none(invariant, list_due)
 
     def _expect_none(self, invariant: str, missing: Callable[[], list[Sent]]) -> None:
         self._wait(invariant, lambda: not missing(), missing, DUE_SECONDS)
@@ -211,4 +239,5 @@ class Stage:
 
     def _read_all(self) -> None:
         self.clients.read()
-        self._log.read(self.ledger)
+        self._log.read(self.ledger, self.words)
+        self._read_verdicts()

@@ -7,6 +7,7 @@ out of a story. A step waits for conditions, never for a time.
 import os
 import signal
 from dataclasses import replace
+from functools import partial
 
 import psutil
 
@@ -19,6 +20,7 @@ from tests.support.model.oracle import (
     GROUP,
     HOSTILE,
     NEXSIS,
+    PLATFORM,
     POLICIES,
     VHOSTS,
     Directory,
@@ -32,6 +34,9 @@ from tests.support.party import KINDS
 
 SERVED = "the neighbours of a hostile client are served"
 NOTHING_WAITS = "nothing waits for a client that reads no reports"
+ACKNOWLEDGED = "a trace shows each acknowledgement"
+LOSS_TOLD = "the sender of a lost message is told"
+TRACED_BY_ID = 8
 
 
 class World(Stage):
@@ -58,6 +63,12 @@ class World(Stage):
         self._wait(
             "each message is delivered, reported or recorded", is_accounted_for, self.ledger.open, 2 * DUE_SECONDS
         )
+        self.expect_notices()
+        self._expect_none(LOSS_TOLD, self.ledger.untold_of_loss)
+        self.ask_hub()
+
+    def expect_notices(self) -> None:
+        """Wait for each notice that is owed. Their senders must be reading."""
         unnoticed = self.ledger.unnoticed
         self._wait("the sender of an overdue message is told", lambda: not unnoticed(), unnoticed)
 
@@ -74,8 +85,8 @@ class World(Stage):
         return sent
 
     def send_again(self, back: int) -> None:
-        """Publish the same bytes as `back` messages ago, not counting the hostile client's."""
-        sent = next(iter([each for each in self.ledger.sent.values() if each.message.client != HOSTILE][-back:]), None)
+        """Publish the same bytes as `back` messages ago, not counting the hostile client's and the answers."""
+        sent = next(iter([each for each in self.ledger.sent.values() if _is_own(each.message)][-back:]), None)
         if sent is not None and self.clients.can_send(sent.message) and self.hub.process:
             self._wait_until_calm()
             self.clients.send_again(sent, must_be_marked=sent.id in self._remembered)
@@ -85,7 +96,12 @@ class World(Stage):
         self.clients.paused.add(client)
         self._connect()
 
+    def hang_up(self, client: str) -> None:
+        self.clients.absent.add(client)
+        self.stop_reading(client)
+
     def resume_reading(self, client: str) -> None:
+        self.clients.absent.discard(client)
         self.clients.paused.discard(client)
         self._connect()
 
@@ -247,6 +263,34 @@ class World(Stage):
         self._sort_out_parking()
         self._command("parked", "replay", "--all")
 
+    def ask_hub(self) -> None:
+        """Trace the story's messages. Wait until the hub knows each acknowledgement, who is away and what is late."""
+        if self.hub.process is None:
+            return
+        sent = self.ledger.sent.values()
+
+        def is_judged(client: str, member: Member) -> bool:
+            verdicts = [each for each in self._verdicts if each.client == client]
+            reasons, overdue = {each.reason for each in verdicts}, sum(each.overdue for each in verdicts)
+            if member.blocked or (client in self.clients.absent and member.login != PLATFORM):
+                return reasons == {
+                    "blocked" if member.blocked else "link_down" if member.speaks_for else "not_connected"
+                }
+            waiting = (each.inboxes for each in sent if each.needs_notice and not (each.parts or each.is_resent))
+            if client in self.clients.paused and any({inbox.client for inbox in each} == {client} for each in waiting):
+                return bool(reasons & {"not_reading", "not_connected", "link_down"})
+            due = self.words.list_overdue(client, sent)
+            return bool(verdicts) and overdue >= len(due) and not (due and reasons == {"served"})
+
+        for client, member in self.directory.members.items():
+            self._wait(f"the verdict says what is wrong with {client}", partial(is_judged, client, member))
+        self._trace("--since", "1h")
+        for each in self.words.list_answered(sent)[-TRACED_BY_ID:]:
+            self._wait(ACKNOWLEDGED, partial(self._is_traced_as_acknowledged, each), partial(list, [each]), DUE_SECONDS)
+
+    def _is_traced_as_acknowledged(self, sent: Sent) -> bool:
+        return self._trace(sent.id).get(sent.id) == "acknowledged"
+
     # ---- faults ----------------------------------------------------------------------------------
 
     def kill_worker(self, index: int) -> None:
@@ -259,23 +303,33 @@ class World(Stage):
             self._wait("the supervisor notices a death", lambda: not psutil.pid_exists(pid))
             self.ledger.worker_killed()
 
-    def kill_watch(self) -> None:
-        """Kill the watch, and start it again with its file."""
+    def kill_watch(self, keeps_file: bool) -> None:
+        """Kill the watch, and start it again."""
         self._watch.kill()
+        if not keeps_file:
+            self._watch.remove_file()
         self._watch.spawn()
 
     def restore_broker(self) -> None:
-        """Lose all that the broker has, and make it again from clients.toml. The router runs on."""
+        """Lose all that the broker has, and make it again from clients.toml. The router and the watch run on."""
+        self.ask_hub()  # a watch that has not built its file again cannot tell what is lost
         self._lose_calm()
         self._wipe_broker()
         self.ledger.restored()
+        self.words.restored()
         self.clients.ballast.clear()
         self._old_files.clear()
         self._command("topology", "apply")
-        self._watch.spawn()
         self._follow(self.directory)
         self._wait_until_calm()
         self._wait_until_up()
+        reading = self.clients.reading
+        told = self.ledger.untold_of_loss
+        self._expect_none(LOSS_TOLD, lambda: [each for each in told() if each.report_inboxes <= reading])
+
+
+def _is_own(message: Message) -> bool:
+    return message.client != HOSTILE and not message.about
 
 
 def _content(directory: Directory) -> object:
