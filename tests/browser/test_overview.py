@@ -10,12 +10,15 @@ from http.client import HTTPConnection, HTTPResponse
 from typing import Any
 from urllib.parse import urlencode, urlsplit
 
+import msgspec
 import pytest
+from pamqp.commands import Basic
 from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
+from router import names
 from router.core.clients import Client, Format
-from router.core.overdue import Deadline
+from router.core.overdue import Deadline, Overdue, Reason
 from tests.support.browser import SIZES, look, window
 from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
 from tests.support.ihm import Site
@@ -23,8 +26,14 @@ from tests.support.pages import Guest, page
 from tests.support.policies import Policies
 
 PHONE = "02 33 00 00 15"
-CLIENTS = (Client(A, phone=PHONE), Client(B), Client(S, format=Format.JSON, notices=False))
-LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", test=True, budget_bytes=40_000)
+HERE, THERE = "overview", "overview-15-18"
+CLIENTS = (
+    Client(A, phone=PHONE, vhosts=(HERE,)),
+    Client(B, vhosts=(HERE,)),
+    Client(S, format=Format.JSON, notices=False, vhosts=(HERE,)),
+)
+LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", test=True, budget_bytes=40_000, vhosts=(HERE,))
+ON_BOTH = Client("fr.health.samu140", phone="02 31 00 00 15", vhosts=(HERE, THERE))
 REASONS = {
     "monitor.password is not set": "monitor.password n'est pas renseigné",
     "memory alarm: publishers are blocked; apart from rabbit@b": (
@@ -51,7 +60,9 @@ REASONS = {
 @pytest.fixture(scope="module")
 def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     folder, deadlines = tmp_path_factory.mktemp("hub"), [Deadline("*", 2)]
-    with Hub(cluster, folder, CLIENTS, vhost="overview", deadlines=deadlines) as hub, removed_afterwards(hub):
+    fire = {"name": THERE, "pack": "v3", "perimeter": "15-18"}
+    hub = Hub(cluster, folder, CLIENTS, vhost=HERE, other_vhosts=[fire], deadlines=deadlines)
+    with hub, removed_afterwards(hub):
         hub.apply()
         hub.start()
         site = Site(hub)
@@ -140,7 +151,7 @@ def test_the_first_screen_names_a_client_that_has_stopped(production: Site, brow
         tab.goto(production.invite(operator=True))
         tab.get_by_role("button", name="Entrer").click()
         first_screen_shows(tab, "#health", "Les messages passent, sauf vers")
-        row = "SAMU 50 n'est pas connecté", "au moins depuis", "2 dossiers en attente", PHONE
+        row = "SAMU 50 n'est pas connecté", "au moins depuis", f"vhost {HERE}", "2 dossiers en attente", PHONE
         first_screen_shows(tab, "#calls li >> nth=0", *row)
         expect(tab.locator("header")).not_to_contain_text("données fictives")
         expect(tab.locator("#chart-hour rect.forwarded").first).to_be_visible()  # from before the page was opened
@@ -156,11 +167,63 @@ def test_the_first_screen_names_a_client_that_has_stopped(production: Site, brow
         expect(tab.locator("#calls")).to_contain_text("2 cases wait")
 
 
+def test_the_page_and_trace_name_the_vhost_on_which_a_case_waits_and_its_cause(
+    production: Site, browser: Browser
+) -> None:
+    """The client has never connected to its other vhost, where nothing waits."""
+    hub, operator = production.hub, Guest(production.invite(operator=True))
+    hub.write_clients((*CLIENTS, ON_BOTH))
+    hub.apply()
+    sender, taker = hub.party(S), hub.party(ON_BOTH.id)
+    sender.send(sender.message(taker))
+    taker.take("message")
+
+    def calls() -> list[tuple[str, list[str], int]]:
+        found = json.loads(operator.ask("/api/overview"))["calls"] or ()
+        return [(each["reason"], each["vhosts"], each["overdue"]) for each in found if each["client"] == taker.id]
+
+    wait_until("it does not acknowledge", lambda: calls() == [("not_acknowledging", [HERE], 1)])
+    late = hub.hubex("trace", "--late", "--config", str(hub.config)).stdout
+    said = rf"{taker.id}: does not acknowledge\n  vhost {HERE}  at least since .*\n  1 message overdue.*\n"
+    assert re.search(f"{said}  telephone {ON_BOTH.phone}", late), late
+    with window(browser, bypass_csp=True) as context:
+        tab = context.new_page()
+        tab.goto(production.invite(operator=True))
+        tab.get_by_role("button", name="Entrer").click()
+        row = tab.locator("#calls li", has_text="140")
+        for words in ("SAMU 140 n'acquitte pas", f"vhost {HERE}", "1 message en retard", ON_BOTH.phone):
+            expect(row).to_contain_text(words)
+        expect(row).not_to_contain_text(THERE)
+        tab.locator("#clients").scroll_into_view_if_needed()
+        look(tab, "overview-two-vhosts", "light")
+
+
+def test_a_report_of_lost_data_comes_back_from_a_retry_queue_and_the_page_shows_it(
+    production: Site, browser: Browser
+) -> None:
+    hub, operator = production.hub, Guest(production.invite(operator=True))
+    sender = hub.party(S)
+    sender.send(case := sender.message(B))
+    hub.party(B).take("message")
+    request = msgspec.json.encode(Overdue(case["distributionID"], S, B, Reason.LOST))
+    properties = Basic.Properties(delivery_mode=2, headers={names.HEADER_CLIENT: S})
+    hub.admin.publish(names.RETRY_QUEUES[0].name, names.OVERDUE, request, properties)
+    wait_until("the message is lost", lambda: json.loads(operator.ask("/api/operations?state=lost"))["messages"])
+    with window(browser, bypass_csp=True) as context:
+        context.request.post(f"{production.url}/api/enter", data=production.invite(operator=True).partition("#")[2])
+        tab = context.new_page()
+        tab.goto(f"{production.url}/exploitation?state=lost")
+        tab.locator("#search tr", has_text="peut-être perdu").get_by_role("button").click()
+        expect(tab.locator("#search")).to_contain_text("son émetteur a été prié de le renvoyer")
+        tab.locator("#search table").scroll_into_view_if_needed()
+        look(tab, "overview-lost", "light")
+
+
 def test_the_page_names_a_client_that_floods_and_does_not_listen_and_finds_its_reports(
     production: Site, browser: Browser
 ) -> None:
     hub = production.hub
-    hub.write_clients((*CLIENTS, LOOPING))
+    hub.write_clients((*hub.clients, LOOPING))
     hub.apply()
     looping = hub.party(LOOPING.id)
     with Policies(hub) as policies, window(browser, bypass_csp=True) as context:

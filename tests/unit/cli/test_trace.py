@@ -14,12 +14,12 @@ HUNG = Verdict("fr.health.hung", Reason.NOT_READING, ("v",), 90.0, messages=3)
 AWAY = Verdict("fr.health.away", Reason.NOT_CONNECTED, ("v",), 90.0)
 BUSY = Verdict("fr.health.busy", Reason.SERVED, ("v",), messages=9)
 BACK = Verdict("fr.health.back", Reason.SERVED, ("v",), overdue=1)
-Late = Callable[..., tuple[int, str, str]]
+Late = Callable[..., tuple[int, list[str], str]]
 
 
 @pytest.fixture
 def late(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Late:
-    def run(verdicts: list[Verdict], *options: str, hears: bool = True) -> tuple[int, str, str]:
+    def run(verdicts: list[Verdict], *options: str, hears: bool = True) -> tuple[int, list[str], str]:
         monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], verdicts))
         (config := tmp_path / "hubex.toml").touch()
         return Shell(tmp_path, capsys)("trace", "--late", "--config", str(config), *options)
@@ -29,14 +29,14 @@ def late(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest
 
 def test_late_lists_only_the_clients_for_which_something_waits_or_is_overdue(late: Late) -> None:
     code, out, _ = late([HUNG, AWAY, BUSY, BACK], "--json")
-    assert (code, [json.loads(line)["client"] for line in out.splitlines()]) == (0, [HUNG.client, BACK.client])
-    assert late([HUNG])[1].startswith("fr.health.hung: is connected and does not read\n")
-    assert late([AWAY, BUSY]) == (1, "", "hubex: nothing is late\n")
+    assert (code, [json.loads(line)["client"] for line in out]) == (0, [HUNG.client, BACK.client])
+    assert late([HUNG])[1][0] == "fr.health.hung: is connected and does not read"
+    assert late([AWAY, BUSY]) == (1, [], "hubex: nothing is late\n")
 
 
 def test_late_fails_while_the_watch_does_not_hear(late: Late) -> None:
     code, out, error = late([], hears=False)
-    assert (code, out) == (2, "") and "hears no router" in error
+    assert (code, out) == (2, []) and "hears no router" in error
 
 
 def test_late_does_not_say_that_nothing_waits_while_the_broker_cannot_be_asked(late: Late) -> None:
