@@ -1,15 +1,15 @@
-"""A real Prometheus and Alertmanager on the deployed configuration, in a hurry, and a webhook and a mailbox that
-keep what comes.
+"""A real Prometheus and Alertmanager on the deployed configuration, and a webhook and a mailbox that keep what comes.
 
-The law: the rules, routes and inhibitions are those of deploy/. Only times are shortened, and the servers are those
-of the test.
+The law: the rules, routes and inhibitions are those of deploy/. Only times may be shortened, and the servers are
+those of the test.
 """
 
 import json
 import subprocess
 import threading
+import time
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from email.message import EmailMessage
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -35,7 +35,7 @@ Alert = dict[str, Any]
 
 class Receivers:
     """Every receiver of the configuration, on loopback: `alerts` has what Alertmanager posted, with `receiver`, the
-    path that it went to; mail is in the mailbox."""
+    path that it went to, and `at`, in monotonic seconds; mail is in the mailbox."""
 
     def __init__(self) -> None:
         self.mailbox = Mailbox()
@@ -45,7 +45,8 @@ class Receivers:
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                receivers.alerts += [alert | {"receiver": self.path.lstrip("/")} for alert in body["alerts"]]
+                came = {"receiver": self.path.lstrip("/"), "at": time.monotonic()}
+                receivers.alerts += [alert | came for alert in body["alerts"]]
                 self.send_response(200)
                 self.send_header("Content-Length", "0")
                 self.end_headers()
@@ -93,21 +94,31 @@ class Receivers:
 
 
 @contextmanager
-def monitoring(folder: Path, hub_port: int, broker_port: int, broker_host: str = "127.0.0.1") -> Iterator[Receivers]:
+def monitoring(
+    folder: Path,
+    hub_port: int,
+    broker_port: int,
+    broker_host: str = "127.0.0.1",
+    *,
+    watch_port: int = 0,
+    is_hurried: bool = True,
+) -> Iterator[Receivers]:
     """Both, scraping a hub and a broker on loopback; nothing of them is left afterwards."""
     base = free_base_port("127.0.0.1")
     receivers = Receivers()
     ports = {"hubex": hub_port, "rabbitmq": broker_port, "rabbitmq-queues": broker_port, "prometheus": base}
-    ports["alertmanager"] = base + 1
+    ports |= {"alertmanager": base + 1} | ({"hubex-watch": watch_port} if watch_port else {})
+    prometheus, alertmanager = _prometheus(ports, broker_host), _alertmanager(receivers)
+    rules = {file.relative_to(PROMETHEUS): load(file) for file in RULE_FILES}
+    if is_hurried:
+        _hurry(prometheus, alertmanager, rules.values())
     (folder / "alerts").mkdir()
-    _write(folder / "prometheus.yml", _prometheus(ports, broker_host))
-    for file in RULE_FILES:
-        _write(folder / file.relative_to(PROMETHEUS), _hurried_rules(load(file)))
-    _write(folder / "alertmanager.yml", _alertmanager(receivers))
+    for name, content in (("prometheus.yml", prometheus), ("alertmanager.yml", alertmanager), *rules.items()):
+        _write(folder / name, content)
     started: list[subprocess.Popen[bytes]] = []
     try:
         started.append(_start(folder, "prometheus-alertmanager", base + 1, "--cluster.listen-address="))
-        started.append(_start(folder, "prometheus", base, "--rules.alert.resend-delay=1s"))
+        started.append(_start(folder, "prometheus", base, *["--rules.alert.resend-delay=1s"] * is_hurried))
         for port in (base, base + 1):
             wait_until(f"port {port} is ready", lambda port=port: _ready(port))  # type: ignore[misc]
         yield receivers
@@ -151,10 +162,8 @@ def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str
 
 def _prometheus(ports: dict[str, int], broker_host: str) -> dict[str, Any]:
     settings: dict[str, Any] = load(PROMETHEUS / "prometheus.yml")
-    settings["global"] |= {"scrape_interval": SCRAPE, "scrape_timeout": SCRAPE, "evaluation_interval": HURRY}
     settings["scrape_configs"] = [job for job in settings["scrape_configs"] if job["job_name"] in ports]
     for job in settings["scrape_configs"]:
-        job.pop("scrape_interval", None)
         job.pop("dns_sd_configs", None)
         host = broker_host if job["job_name"].startswith("rabbitmq") else "127.0.0.1"
         job["static_configs"] = [{"targets": [f"{host}:{ports[job['job_name']]}"]}]
@@ -163,22 +172,21 @@ def _prometheus(ports: dict[str, int], broker_host: str) -> dict[str, Any]:
     return settings
 
 
-def _hurried_rules(rules: dict[str, Any]) -> dict[str, Any]:
-    for group in rules["groups"]:
-        group.pop("interval", None)
-        for rule in group["rules"]:
-            if "for" in rule:
-                rule["for"] = HURRY
-            rule["expr"] = rule["expr"].replace("hubex_health[30s]", "hubex_health[5s]")
-    return rules
+def _hurry(prometheus: dict[str, Any], alertmanager: dict[str, Any], rule_files: Iterable[dict[str, Any]]) -> None:
+    """Shorten the times of these settings."""
+    prometheus["global"] |= {"scrape_interval": SCRAPE, "scrape_timeout": SCRAPE, "evaluation_interval": HURRY}
+    for job in prometheus["scrape_configs"]:
+        job.pop("scrape_interval", None)
+    for rule in (rule for file in rule_files for group in file["groups"] for rule in group["rules"]):
+        rule |= {key: HURRY for key in ("for", "keep_firing_for") if key in rule}
+        rule["expr"] = rule["expr"].replace("[30s]", "[5s]").replace("[45s:15s]", "[3s:1s]")
+    for route in (alertmanager["route"], *alertmanager["route"]["routes"]):
+        route |= {"group_wait": "0s", "group_interval": HURRY}
 
 
 def _alertmanager(receivers: Receivers) -> dict[str, Any]:
     settings: dict[str, Any] = load(ALERTMANAGER)
     settings["global"]["smtp_smarthost"] = receivers.mailbox.address
-    routes = [settings["route"], *settings["route"]["routes"]]
-    for route in routes:
-        route |= {"group_wait": "0s", "group_interval": HURRY}
     for receiver in settings["receivers"]:
         for hook in receiver["webhook_configs"]:
             hook["url"] = f"{receivers.url}/{receiver['name']}"

@@ -15,6 +15,7 @@ from tests.support.amqp import Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.messages import encoded
 from tests.support.monitoring import PAGE_SECONDS, Alert, Receivers, monitoring
+from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monitoring
 
 pytestmark = [
@@ -36,7 +37,12 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 @pytest.fixture(scope="module")
 def receivers(hub: Hub, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Receivers]:
-    with monitoring(tmp_path_factory.mktemp("monitoring"), hub.http_port, hub.cluster.prometheus_port) as running:
+    folder = tmp_path_factory.mktemp("monitoring")
+    with (
+        Watch(hub) as watch,
+        monitoring(folder, hub.http_port, hub.cluster.prometheus_port, watch_port=watch.port) as running,
+    ):
+        watch.start()
         running.wait("watchdog", "Watchdog", "firing")
         yield running
 
@@ -50,16 +56,15 @@ def check(alert: Alert, name: str, severity: str, **labels: str) -> None:
 
 
 def test_a_stopped_recipient(hub: Hub, receivers: Receivers) -> None:
-    name, a, s = "HubInboxWithoutConsumer", hub.party(A), hub.party(S)
-    inbox = s.inbox("message")
-    s.amqp.consume(inbox)
+    name, a, s = "HubClientWaiting", hub.party(A), hub.party(S)
+    s.amqp.consume(s.inbox("message"))
     s.close()  # it was there, and is gone
     payload = a.send(a.message(s))
     for receiver in ("pager", "partners"):
-        alert = receivers.wait(receiver, name, "firing", vhost=hub.vhost, queue=inbox)
-        check(alert, name, "critical", vhost=hub.vhost, queue=inbox)
+        alert = receivers.wait(receiver, name, "firing", client=S)
+        check(alert, name, "critical", client=S)
     s.receives(payload)
-    receivers.wait("pager", name, "resolved", vhost=hub.vhost, queue=inbox)
+    receivers.wait("pager", name, "resolved", client=S)
 
 
 def test_a_parked_message(hub: Hub, receivers: Receivers) -> None:

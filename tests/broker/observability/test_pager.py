@@ -1,0 +1,81 @@
+"""Control rooms that fail reach the pager through a real Prometheus and Alertmanager, at the shipped times."""
+
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from deploy.local import LocalCluster
+from router.core.clients import Client
+from router.core.overdue import Reason
+from tests.support.hub import Hub, removed_afterwards
+from tests.support.monitoring import monitoring
+from tests.support.party import Party
+from tests.support.watch import Watch
+from tests.unit.deploy.monitoring.deployed import needs_monitoring
+
+pytestmark = [needs_monitoring, pytest.mark.covers("deploy/prometheus", "deploy/alertmanager", "watch")]
+VHOST: Final = "pager"
+CASES: Final = 3
+PAGED_WITHIN_SECONDS: Final = 300
+FAULTS: Final[dict[str, tuple[Callable[[Party], object], Reason, str]]] = {
+    "absent": (Party.close, Reason.NOT_CONNECTED, "is not connected"),
+    "hung": (
+        lambda party: party.amqp.consume(party.inbox("message"), prefetch=10),
+        Reason.NOT_READING,
+        "is connected and does not read its messages",
+    ),
+    "mute": (
+        lambda party: (party.take_many("message", CASES), party.amqp.consume(party.inbox("message"))),
+        Reason.NOT_ACKNOWLEDGING,
+        "is connected and does not acknowledge its messages",
+    ),
+}
+"""Name -> what the client does with its cases, the verdict, and the page's words."""
+PHONES: Final = {name: f"02 33 00 00 1{number}" for number, name in enumerate(FAULTS)}
+
+
+def client(name: str, is_test: bool) -> Client:
+    return Client(f"fr.health.{'test' if is_test else 'samu'}-{name}", test=is_test, phone=PHONES.get(name, ""))
+
+
+def test_three_faults_of_control_rooms_page_within_five_minutes_and_those_of_test_clients_do_not(
+    cluster: LocalCluster, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    clients = [client(name, is_test) for name in ("sender", *FAULTS) for is_test in (True, False)]
+    folder = tmp_path_factory.mktemp("monitoring")
+    with (
+        Hub(cluster, tmp_path, clients, vhost=VHOST, deadlines=(), workers={"count": 1}) as hub,
+        removed_afterwards(hub),
+        Watch(hub) as watch,
+    ):
+        hub.apply()
+        hub.start()
+        watch.start()
+        with monitoring(
+            folder, hub.http_port, cluster.prometheus_port, watch_port=watch.port, is_hurried=False
+        ) as told:
+            began = time.monotonic()
+            # Test clients first: a page for one would not come later than that for its real twin.
+            for is_test in (True, False):
+                sender = hub.party(client("sender", is_test).id)
+                for name, (fail, _, _) in FAULTS.items():
+                    recipient = hub.party(client(name, is_test).id)
+                    for _ in range(CASES):
+                        sender.send(sender.message(recipient))
+                    fail(recipient)
+
+            for name, (_, reason, words) in FAULTS.items():
+                real = client(name, False)
+                page = told.wait("pager", "HubClientWaiting", "firing", PAGED_WITHIN_SECONDS, client=real.id)
+                text, seconds = page["annotations"]["summary"], page["at"] - began
+                print(f"paged after {seconds:.0f} s: {text}")
+                assert text == f"{real.id} {words}: {CASES} messages wait on {VHOST}. Telephone: {real.phone}"
+                assert seconds < PAGED_WITHIN_SECONDS
+                assert watch.wait_verdict(client(name, True).id, reason).waiting == CASES
+
+            pages = [each for each in told.alerts if each["receiver"] == "pager"]
+            print("all that paged:", sorted({each["labels"]["alertname"] for each in pages}))
+            assert [each for each in pages if "fr.health.test-" in str(each) or each["status"] != "firing"] == []
