@@ -131,10 +131,6 @@ def _last_step(own: list[MessageEvent]) -> MessageEvent:
             [event for event in first_time if event.replayed and not event.attempt],
         ),
         (
-            [event for event in steps if event.dead_in],
-            [event for event in first_time if event.action == Action.FORWARDED][1:],
-        ),
-        (
             [event for event in received if event.at not in ended_at],
             [event for event in received if event.at in ended_at and event.redelivered],
         ),

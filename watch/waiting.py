@@ -32,14 +32,17 @@ CREATE TABLE waiting (
     is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, UNIQUE (key, recipient, sender)
 );
 CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
-CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
+CREATE TABLE ended (
+    key, recipient, sender, state, at, stamp, id, client, use_case, has_died, UNIQUE (key, recipient, sender)
+);
 """
 """`key` is the id by which answers refer to a message. In `ended`, `id` is NULL until the message itself is heard."""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
 _WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0)"
 _ENDS: Final = f"""
-INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET at = excluded.at, stamp = excluded.stamp,
-    state = iif(state = '{State.FAILED}' OR excluded.state = '{State.REFUSED}', state, excluded.state)
+INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?4 = '{State.REFUSED}') ON CONFLICT DO UPDATE
+SET at = excluded.at, stamp = excluded.stamp, has_died = has_died OR excluded.has_died,
+    state = iif(state = '{State.FAILED}' OR excluded.has_died, state, excluded.state)
 """  # noqa: S608
 _ANSWERED: Final = """
 DELETE FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND ?4 IN (sender, client)
@@ -137,8 +140,9 @@ class WaitingTable:
         """Let a message wait, unless an earlier copy waits in an inbox or it has ended already."""
         is_delivered, at = event.action == Action.FORWARDED, event.at.timestamp()
         vhost, reader = (event.inbox_vhost or event.vhost, names.reader_of(event.queue)) if is_delivered else ("", "")
-        if ended := self._execute(f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}", key).fetchone():  # noqa: S608
-            state, ended_at, stamp, is_early = ended
+        query = f"SELECT state, at, stamp, id IS NULL, has_died FROM ended WHERE {_KEY}"  # noqa: S608
+        if ended := self._execute(query, key).fetchone():
+            state, ended_at, stamp, is_early, has_died = ended
             if not is_delivered:
                 return []
             if is_early:
@@ -146,8 +150,9 @@ class WaitingTable:
                 self._execute(f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}", (*about, *key))  # noqa: S608
                 return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))] * (state == State.ACKNOWLEDGED)
             # A copy that the broker redelivered to the hub does not take a refusal back.
-            is_void = state == State.ACKNOWLEDGED or (state == State.FAILED and event.redelivered)
+            is_void = state == State.ACKNOWLEDGED or (event.redelivered and not has_died)
             if is_void or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
+                self._execute(f"UPDATE ended SET has_died = 0 WHERE {_KEY}", key)  # noqa: S608
                 return []
             self._execute(f"DELETE FROM ended WHERE {_KEY}", key)  # noqa: S608
         if self._execute(f"SELECT 1 FROM waiting WHERE {_KEY} AND inbox_vhost != ''", key).fetchone():  # noqa: S608

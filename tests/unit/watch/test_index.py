@@ -1,29 +1,23 @@
 """The events of all messages: each once, in their order, found by id, by parties and by number."""
 
-import sqlite3
+import time
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
-from client.connect import Login
 from router.observe.events import MessageEvent
-from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
 from watch import index as index_module
 from watch.api import Events, IndexedEvent, Query, WatchClient
-from watch.index import KEPT_SECONDS, NEW_FILE_SECONDS, Index
-from watch.listening import Batch, Listener
-from watch.metrics import WatchMetrics
-from watch.notices import Notices
+from watch.index import KEPT_SECONDS, Index
+from watch.metrics import Findings
 from watch.pages import WatchPages
-from watch.run import Watch
 from watch.store import Store
 
 T0 = 1_800_000_000.0
@@ -35,24 +29,13 @@ def event(number: int, stage: str = "forwarded", sender: str = A, recipient: str
     return msgspec.structs.replace(made, sender=sender, recipient=recipient, **more)
 
 
-def batch(*events: MessageEvent) -> Batch:
-    return Batch("s", 1, list(events), msgspec.json.Encoder().encode_lines(events))
+def batch(*events: MessageEvent) -> list[MessageEvent]:
+    return list(events)
 
 
 @pytest.fixture
-def index(tmp_path: Path) -> Index:
-    made = Index(Store(tmp_path / "watch.sqlite").database)
-    made.create(T0)
-    return made
-
-
-def pages_of(folder: Path) -> WatchPages:
-    listener, file = Listener(Login("127.0.0.1", 1, "v", "u", "p"), print, print), folder / "watch.sqlite"
-    return WatchPages(
-        listener,
-        WatchMetrics(listener, Notices(sqlite3.connect(":memory:"), listener, None, print), lambda: Store(file)),
-        lambda: Store(file),
-    )
+def index(store: Store) -> Index:
+    return store.index
 
 
 def ids(events: Events) -> list[str]:
@@ -74,26 +57,6 @@ def test_events_come_back_as_they_were_with_numbers_without_holes(index: Index) 
     assert index.following(found.last, 10) == Events(found.oldest, found.last, [])
 
 
-def test_repetitions_and_gaps_are_told_by_the_numbers_of_each_stream(index: Index) -> None:
-    def steps(stream: str, numbers: list[int], now: float) -> list[int]:
-        return [index.advance(Batch(stream, number, [], b""), now) for number in numbers]
-
-    assert steps("running", [70, 71, 70, 71, 72, 75], T0) == [1, 1, 0, 0, 1, 3]
-    assert steps("new", [1, 2], T0 + NEW_FILE_SECONDS) == [1, 1]
-    assert steps("its beginning is lost", [5], T0 + NEW_FILE_SECONDS) == [5]
-
-
-def test_the_watch_takes_a_repetition_once_and_forgets_what_waited_before_a_gap(tmp_path: Path) -> None:
-    file = tmp_path / "watch.sqlite"
-    first, second, third = (replace(batch(event(number, kind="Report")), number=number) for number in (1, 2, 4))
-    with closing(Store(file)) as store:
-        watch = Watch(Config(watch=WatchConfig(file=file)), store)
-        watch.take([first, first, second])
-        assert (watch.metrics.events, store.waiting("v", T0).messages) == (2, 2)
-        watch.take([second, third])
-        assert (watch.metrics.events, watch.metrics.forgotten, store.waiting("v", T0).messages) == (3, 2, 1)
-
-
 def test_the_index_counts_all_refusals_beyond_a_budget_and_keeps_the_first_of_each_client_and_hour(
     index: Index, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -102,6 +65,7 @@ def test_the_index_counts_all_refusals_beyond_a_budget_and_keeps_the_first_of_ea
     others = [event(5, client=A), replace(flood[0], client=B)]
     assert index.add(batch(*flood[:4], *others), T0) == [*flood[:2], *others]
     assert index.add(batch(flood[4]), T0 + 3599) == []
+    flood[4].at += timedelta(hours=1)
     assert index.add(batch(flood[4]), T0 + 3600) == [flood[4]]
     found, counters = index.following(0, 10), index.totals().counters
     assert [heard.event for heard in found.events] == [*flood[:2], *others, flood[4]]
@@ -123,7 +87,7 @@ def test_any_id_finds_its_message_and_what_refers_to_it(index: Index, monkeypatc
 
 def test_the_newest_first_by_who_what_and_when(index: Index) -> None:
     index.add(batch(event(1), event(2, "refused", status_code=300), event(3, sender=B, recipient=A)), T0)
-    index.add(batch(event(4, sender="x", client=A)), T0 + 100)
+    index.add(batch(event(4, sender="x", client=A, at=datetime.fromtimestamp(T0 + 100, UTC))), T0 + 100)
 
     def newest(**query: object) -> list[str]:
         return ids(index.newest(msgspec.convert(query, Query), T0 + 110))
@@ -139,7 +103,7 @@ def test_the_newest_first_by_who_what_and_when(index: Index) -> None:
 
 def test_what_is_old_goes_and_what_goes_early_is_counted(index: Index, monkeypatch: pytest.MonkeyPatch) -> None:
     for seconds in range(10):
-        index.add(batch(event(seconds)), T0 + seconds)
+        index.add(batch(event(seconds, at=datetime.fromtimestamp(T0 + seconds, UTC))), T0 + 99)
     index.trim(T0 + KEPT_SECONDS + 2.5)
     assert ids(index.following(0, 100))[0] == f"{A}_3" and index.early == 0
     monkeypatch.setattr(index_module, "EVENTS_MAX", 4)
@@ -155,8 +119,7 @@ def test_what_is_old_goes_and_what_goes_early_is_counted(index: Index, monkeypat
 
 def test_a_reader_of_an_older_file_sees_the_gap(index: Index, tmp_path: Path) -> None:
     index.add(batch(event(1)), T0)
-    newer = Index(Store(tmp_path / "new.sqlite").database)
-    newer.create(T0 + 1)
+    newer = Store(tmp_path / "new.sqlite", may_create=True).index
     newer.add(batch(event(2)), T0 + 1)
     found = newer.following(index.last, 10)
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
@@ -171,7 +134,7 @@ def test_totals_are_by_the_labels_of_the_hubs_own_counters(index: Index) -> None
     ]  # fmt: skip
     index.add(batch(*stages), T0)
     totals = index.totals()
-    assert totals.since == T0
+    assert 0 <= time.time() - totals.since < 60
     assert totals.counters == {
         "received": {"": 1}, "forwarded": {"": 1}, "refused": {"300": 1}, "retried": {"hub.retry.1s": 1},
         "parked": {"poison": 1}, "discarded": {"parked_expired": 1},
@@ -180,29 +143,21 @@ def test_totals_are_by_the_labels_of_the_hubs_own_counters(index: Index) -> None
     assert totals.latency["+Inf"] == 2
 
 
-def test_a_batch_that_cannot_be_stored_leaves_nothing(index: Index) -> None:
-    broken = event(2)
-    broken.sender = ["no text"]  # type: ignore[assignment]
-    with pytest.raises(sqlite3.Error):
-        index.add(batch(event(1), broken), T0)
-    assert index.following(0, 10).events == [] and index.totals().counters["forwarded"] == {}
-
-
-def test_who_waits_is_woken_by_the_next_event(tmp_path: Path, index: Index) -> None:
-    pages = pages_of(tmp_path)
-    with served(pages.routes()) as port, ThreadPoolExecutor() as threads:
+def test_who_waits_is_woken_by_the_next_event(file: Path, index: Index) -> None:
+    findings = Findings()
+    with served(WatchPages(findings, file).routes()) as port, ThreadPoolExecutor() as threads:
         watch = WatchClient(WatchConfig(port=port, token=WATCH_TOKEN), 60.0)
         waiting = threads.submit(watch.following, index.last)
         assert watch.following(0, 0.0).events == []
         index.add(batch(event(1)), T0)
-        pages.last_number = index.last
+        findings.last_number = index.last
         assert ids(waiting.result()) == [f"{A}_1"]
         assert watch.totals().counters["forwarded"] == {"": 1}
         assert watch.find([f"{A}_1", *("/" * 255 + str(number) for number in range(200))]) == [event(1)]
 
 
-def test_a_question_that_is_none_is_refused(tmp_path: Path) -> None:
-    with served(pages_of(tmp_path).routes()) as port:
+def test_a_question_that_is_none_is_refused(file: Path) -> None:
+    with served(WatchPages(Findings(), file).routes()) as port:
         for text in ("most=many", "most=0", "after=x", "form=a"):
             assert page(port, f"/events?{text}")[0] == 400, text
 

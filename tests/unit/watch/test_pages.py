@@ -1,52 +1,48 @@
-"""What the watch shows: no actor's name in a metric, no claim about what it cannot hear."""
+"""What the watch shows: no message in a metric, and no verdict while it does not hear."""
 
-import sqlite3
 import time
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from pathlib import Path
+from unittest.mock import Mock
 
 import msgspec
 import pytest
 
-from client.connect import Login
+from router.core.overdue import Reason
 from router.observe.catalogue import METRICS, Home
-from router.observe.events import message_event
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
-from tests.support.shell import Shell
-from watch.api import EventsError, WatchClient
-from watch.index import Index
-from watch.listening import BLIND_SECONDS, Listener
-from watch.metrics import WatchMetrics
-from watch.notices import Notices
+from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, event, take
+from watch.api import EventsError, Query, WatchClient
+from watch.listening import Listener
+from watch.metrics import BLIND_SECONDS, OF_A_DAY, Findings
 from watch.pages import OPEN_PATHS, WatchPages, require_token
 from watch.store import Store
+from watch.verdict import Moment, Seen, judge
 
 
 @pytest.fixture
-def listener() -> Listener:
-    made = Listener(Login("127.0.0.1", 1, "v", "u", "p"), lambda _: None, lambda _: None)
-    made.why = ""
+def findings(store: Store) -> Findings:
+    made, at = Findings(), time.time() - 100
+    events = event("late", at), event("1"), answer("1", NOW + 2), event("2"), answer("2", NOW + 9999)
+    made.count(take(store, *events), store.index.last)
+    seen = {("v", SAMU.id): Seen(False, False, 3), ("v", HUB.id): Seen(True, True, 0)}
+    made.judgement = judge(CONTENT, store.waiting.all(), seen, {}, Moment(100, NOW))
+    made.content, made.listener, made.heard_at = CONTENT, Listener(Mock()), time.monotonic()
     return made
 
 
 @pytest.fixture
-def port(listener: Listener, tmp_path: Path) -> Iterator[int]:
-    file = tmp_path / "watch.sqlite"
-    old = datetime.fromtimestamp(time.time() - 400, UTC)
-    store = Store(file)
-    Index(store.database).create(time.time())
-    store.take(
-        [message_event("forwarded", at=old, vhost="v", distribution_id="a_1", sender="a", recipient="b", kind="Report")]
-    )
-    metrics = WatchMetrics(listener, Notices(sqlite3.connect(":memory:"), listener, None, print), lambda: Store(file))
-    metrics.count_acknowledgement("v", 2.0)
-    metrics.count_acknowledgement("v", 9999.0)
+def port(findings: Findings, file: Path, tmp_path: Path) -> Iterator[int]:
     (tmp_path / "token").write_text(f"{WATCH_TOKEN}\n")
-    routes = WatchPages(listener, metrics, lambda: Store(file)).routes()
-    with served(require_token(routes, WatchConfig(token_file=str(tmp_path / "token")))) as port:
+    settings = WatchConfig(token_file=str(tmp_path / "token"))
+    with served(require_token(WatchPages(findings, file).routes(), settings)) as port:
         yield port
+
+
+@pytest.fixture
+def client(port: int) -> WatchClient:
+    return WatchClient(WatchConfig(port=port, token=WATCH_TOKEN))
 
 
 def test_every_metric_of_the_watch_is_exported(port: int) -> None:
@@ -55,56 +51,64 @@ def test_every_metric_of_the_watch_is_exported(port: int) -> None:
     assert status == 200
     for metric in METRICS:
         if metric.home is Home.WATCH:
-            assert f"# HELP {metric.name} {metric.meaning}" in (of_clients if "client" in metric.labels else text)
-    assert 'hubex_watch_waiting{vhost="v"} 1.0' in text and 'hubex_watch_late_pairs{vhost="v"} 1.0' in text
-    assert 'hubex_watch_waiting_older{seconds="300",vhost="v"} 1.0' in text
-    assert 'hubex_watch_waiting_older{seconds="900",vhost="v"} 0.0' in text
+            assert f"# HELP {metric.name} {metric.meaning}" in (of_clients if metric in OF_A_DAY else text)
+    labels = f'client="{SAMU.id}",phone="{SAMU.phone}",reason="not_connected",test="false",vhost="v"'
+    assert f"hubex_client_waiting{{{labels}}} 3.0" in text
     assert 'hubex_watch_acknowledgement_seconds_bucket{le="5.0",vhost="v"} 1.0' in text
     assert 'hubex_watch_acknowledgement_seconds_bucket{le="+Inf",vhost="v"} 2.0' in text
     assert 'hubex_watch_acknowledgement_seconds_sum{vhost="v"} 10001.0' in text
-    assert '"a"' not in text and '"b"' not in text
+    assert HUB.id not in text, "a sender, and served"
 
 
-def test_pairs_are_told_with_their_names(port: int) -> None:
-    status, body = page(port, "/pairs?x=1", WATCH_TOKEN)
-    told = msgspec.json.decode(body)
-    assert status == 200
-    assert told["vhosts"] == {"v": {"hears": True, "why": ""}}
-    (pair,) = told["pairs"]
-    assert (pair["sender"], pair["recipient"], pair["in_inbox"], pair["late"]) == ("a", "b", 1, 1)
-    assert 400 <= pair["oldest_seconds"] < 500
+def test_the_summary_and_the_search_show_the_same_overdue_message(client: WatchClient) -> None:
+    verdicts = [(each.client, each.reason, each.overdue) for each in client.summary().verdicts]
+    assert verdicts == [(SAMU.id, Reason.NOT_CONNECTED, 1), (HUB.id, Reason.SERVED, 0)]
+
+    def found(**filters: object) -> list[str]:
+        query = msgspec.convert({"state": "overdue", **filters}, Query)
+        return [each.event.distribution_id for each in client.events(query).events]
+
+    assert found() == found(**{"from": "SDIS 50"}, to="SAMU 50", since=200.0, use_case="RC-EDA") == ["late"]
+    assert found(to="SDIS 50") == found(until=200.0) == found(since=50.0) == found(use_case="EMSI") == []
 
 
 @pytest.mark.parametrize("deafness", ["long ago", "disconnected"])
-def test_who_hears_nothing_claims_nothing(port: int, listener: Listener, deafness: str) -> None:
+def test_a_watch_that_hears_nothing_gives_no_verdict(
+    port: int, client: WatchClient, findings: Findings, deafness: str
+) -> None:
     if deafness == "long ago":
-        listener.heard_at = time.monotonic() - BLIND_SECONDS - 1
+        findings.heard_at -= BLIND_SECONDS
     else:
-        listener.why = "no broker answers"
-    text = page(port, "/metrics")[1]
-    assert "hubex_watch_late_pairs{" not in text and "hubex_watch_waiting{" not in text
-    connected = 0 if deafness == "disconnected" else 1
-    assert f"hubex_watch_connected {connected}.0" in text
-    assert msgspec.json.decode(page(port, "/pairs", WATCH_TOKEN)[1])["vhosts"]["v"]["hears"] is False
+        findings.listener = None
+    assert "hubex_client_waiting{" not in page(port, "/metrics")[1]
+    assert (client.summary().hears, client.summary().verdicts) == (False, [])
+
+
+def test_a_page_that_meets_damage_asks_for_a_new_file_and_the_verdict_is_still_exported(
+    port: int, findings: Findings, store: Store
+) -> None:
+    store.database.execute("UPDATE event SET fields = x'c1'")
+    assert page(port, "/events?id=late", WATCH_TOKEN)[0] == 503 and findings.damage
+    store.database.execute("PRAGMA user_version = 1")
+    assert "hubex_client_waiting{" in page(port, "/metrics")[1]
 
 
 def test_other_paths_are_named(port: int) -> None:
     assert page(port, "/livez")[0] == 200
     status, body = page(port, "/")
-    assert status == 404 and "/pairs" in body
+    assert status == 404 and "/summary" in body
 
 
 def test_every_page_but_metrics_and_the_probe_needs_the_token(port: int) -> None:
     closed = set(msgspec.json.decode(page(port, "/")[1])["paths"]) - set(OPEN_PATHS)
-    assert closed >= {"/pairs", "/events", "/totals"}
+    assert closed >= {"/summary", "/events", "/totals"}
     for path in closed:
         assert page(port, path, WATCH_TOKEN)[0] == 200
         for wrong in ("", WATCH_TOKEN[:-1], WATCH_TOKEN + "x", "é"):
             assert page(port, path, wrong)[0] == 401, (path, wrong)
 
 
-def test_the_probe_tells_nothing_of_the_broker(port: int, listener: Listener) -> None:
-    listener.why = "mq.internal refuses hubex-watch"
+def test_the_probe_tells_nothing_of_the_broker(port: int) -> None:
     assert page(port, "/livez") == (200, '{"alive":true}\n')
 
 
@@ -112,15 +116,8 @@ def test_a_new_token_needs_no_restart_and_without_one_nobody_enters(port: int, t
     (tmp_path / "token").write_text(WATCH_TOKEN.upper())
     with pytest.raises(EventsError, match="it has another watch.token"):
         WatchClient(WatchConfig(port=port, token=WATCH_TOKEN)).totals()
-    assert WatchClient(WatchConfig(port=port, token_file=str(tmp_path / "token"))).pairs()
+    assert WatchClient(WatchConfig(port=port, token_file=str(tmp_path / "token"))).summary()
     (tmp_path / "token").write_text("short")
-    assert [page(port, "/pairs", token)[0] for token in ("", " ", "short")] == [401, 401, 401]
+    assert [page(port, "/summary", token)[0] for token in ("", " ", "short")] == [401, 401, 401]
     with pytest.raises(EventsError, match="watch.token_file: is not set"):
         WatchClient(WatchConfig(port=port)).totals()
-
-
-def test_trace_lists_the_late_pairs(port: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    config = tmp_path / "watch.toml"
-    config.write_text(f'[watch]\nport = {port}\ntoken_file = "token"\n')
-    code, out, _ = Shell(tmp_path, capsys)("trace", "--late", "--config", str(config))
-    assert code == 0 and "a to b: 1 late, the oldest for 7 min" in out

@@ -57,7 +57,6 @@ STORIES = {
         State.DELIVERED,
     ),
     "its worker killed, clock set back": (step("received", HOUR) + sent(1, redelivered=True), State.DELIVERED),
-    "rejected, clock set back, sent again": (sent(HOUR) + died(HOUR + 1) + sent(2), State.DELIVERED),
     "refused, clock set back, corrected": (failed_as("refused", HOUR) + sent(1) + answered(2), State.ACKNOWLEDGED),
     "stored without a confirm, parked, acknowledged": (failed_as("parked", 9) + answered(2), State.ACKNOWLEDGED),
     "refused, and answered by a guess": (failed_as("refused", 0) + answered(1), State.REFUSED),

@@ -1,233 +1,83 @@
-"""What waits for its functional acknowledgement: whatever the order, the number and the end of what is heard."""
+"""The file is a cache of the stream: each entry once, all or nothing, and built again when it is unusable."""
 
-import os
-import signal
 import sqlite3
-import subprocess
-import sys
-from datetime import UTC, datetime
+from contextlib import closing
 from pathlib import Path
-from typing import Any
 
-import msgspec
 import pytest
 
-from router.observe.events import MessageEvent, message_event
-from router.settings.strict import SettingsError
-from watch.recent import EVENTS_MAX
-from watch.store import AGES_SECONDS, ENDED_SECONDS, LATE_SECONDS, WAITING_SECONDS, Pair, Store
-
-T0 = 1_800_000_000.0
-A, B, C = "fr.health.a", "fr.fire.b", "fr.fire.c"
-ROOT = Path(__file__).parents[4]
+from router.settings.config import Config
+from router.settings.sections import WatchConfig
+from tests.unit.watch.making import answer, entry, event, take, waiting_ids
+from watch.listening import MARK, Entry
+from watch.run import Watch
+from watch.store import ASIDE, ASIDE_SECONDS, Store, is_damage
 
 
-def at(seconds: float) -> datetime:
-    return datetime.fromtimestamp(T0 + seconds, UTC)
+def test_the_store_takes_an_entry_once_and_a_repeated_batch_once(store: Store) -> None:
+    first = entry(0, event("1"))
+    taken = store.take([first, first, Entry(1, f"{MARK}x", b""), entry(2, event("1"), number=1), Entry(3, "?", b"?")])
+    assert (len(taken.events), taken.unreadable, taken.has_gap) == (1, 1, False)
+    assert (store.position().offset, store.position().key) == (3, "?")
 
 
-def event(action: str, seconds: float, sender: str, **more: Any) -> MessageEvent:
-    return message_event(action, at=at(seconds), **{"vhost": "v", "sender": sender, "client": sender, **more})
+@pytest.mark.parametrize("after", (entry(1, event("2"), number=3), entry(9, event("2"), number=2)))
+def test_a_gap_puts_in_doubt_what_waited_before_it(store: Store, after: Entry) -> None:
+    take(store, event("1"))
+    assert store.take([after]).has_gap
+    assert [(message.id, message.is_doubtful) for message in store.waiting.all()] == [("2", False), ("1", True)]
 
 
-def sent(number: int, seconds: float = 0.0, kind: str = "Report", **more: str) -> MessageEvent:
-    return event("forwarded", seconds, A, distribution_id=f"{A}_{number}", recipient=B, kind=kind, **more)
+def test_entries_that_cannot_be_stored_leave_nothing(store: Store) -> None:
+    store.database.execute("CREATE TEMP TRIGGER full BEFORE UPDATE ON position BEGIN SELECT raise(FAIL, 'full'); END")
+    with pytest.raises(sqlite3.Error) as raised:
+        take(store, event("1"))
+    assert not is_damage(raised.value)
+    assert (waiting_ids(store), store.index.following(0, 9).events, store.position().offset) == ([], [], -1)
 
 
-def about(number: int, seconds: float = 0.0, kind: str = "Ack") -> MessageEvent:
-    ids = {"distribution_id": f"{B}_{number}", "references": f"{A}_{number}"}
-    return event("forwarded", seconds, B, recipient=A, kind=kind, **ids)
+def test_what_waited_on_another_stream_is_lost_unless_it_is_answered_or_sent_again(store: Store) -> None:
+    take(store, *map(event, "1234"), event("1", action="noticed"), event("5", action="parked"), answer("4"))
+    assert store.leave_stream() == 4 and store.position().offset == -1
+    store.take([entry(0, answer("2"), event("3"), number=2)])
+    found = [(message.id, message.is_lost, message.is_told) for message in store.waiting.all()]
+    assert sorted(found) == [("1", True, False), ("3", False, False), ("5", True, False)]
+    store.take([entry(1, event("1", action="lost"), event("3", action="lost"), number=3)])
+    assert waiting_ids(store) == ["3", "5"]
 
 
-def dead(number: int, seconds: float = 1.0) -> MessageEvent:
-    return event("refused", seconds, A, distribution_id=f"{A}_{number}", kind="Report", status_code=500, dead_in="q")
+@pytest.mark.parametrize("damage", ("header", "version", "foreign"))
+def test_the_watch_sets_an_unusable_file_aside_for_an_hour(file: Path, damage: str) -> None:
+    with closing(sqlite3.connect(file) if damage == "foreign" else Store(file, may_create=True).database) as database:
+        database.execute("CREATE TABLE other (one)" if damage == "foreign" else "PRAGMA user_version = 7")
+    if damage == "header":
+        file.write_bytes(bytes(100) + file.read_bytes()[100:])
+    before, aside = file.read_bytes(), Path(f"{file}{ASIDE}")
+    with closing(Watch(Config(watch=WatchConfig(file=file)))) as watch, closing(Store(file)) as store:
+        watch.take([entry(0, event("1"))])
+        assert waiting_ids(store) == ["1"] and aside.stat().st_size == len(before)
+        store.trim(aside.stat().st_ctime + ASIDE_SECONDS + 1)
+    assert not aside.exists()
 
 
-@pytest.fixture
-def store(tmp_path: Path) -> Store:
-    return Store(tmp_path / "watch.sqlite")
+@pytest.mark.parametrize("damage", ("pages", "position", "removed"))
+def test_damage_that_shows_later_is_told_from_other_errors(file: Path, damage: str) -> None:
+    with closing(Store(file, may_create=True)) as store:
+        take(store, event("1"))
+        if damage == "position":
+            store.database.execute("UPDATE position SET json = 'x'")
+    if damage == "pages":
+        with file.open("r+b") as opened:
+            opened.seek(4096 * 2)
+            opened.write(bytes(4096 * 3))
+    with closing(Store(file)) as store, pytest.raises(Exception) as raised:  # noqa: PT011, PT012
+        if damage == "removed":
+            file.unlink()
+        take(store, event("2"))
+        store.trim(0.0)
+    assert is_damage(raised.value)
 
 
-def waiting(store: Store, seconds: float = 0.0) -> int:
-    return store.waiting("v", T0 + seconds).messages
-
-
-@pytest.mark.parametrize("kind", ["Report", "Update", "Cancel"])
-def test_a_message_waits_until_its_acknowledgement(store: Store, kind: str) -> None:
-    assert store.take([sent(1, 0.0, kind)]) == []
-    assert waiting(store) == 1
-    assert store.take([about(1, 2.5)]) == [("v", 2.5)]
-    assert waiting(store) == 0
-    assert store.pairs(T0 + 3) == [Pair("v", A, B, 0, 0, 0.0, 1)]
-
-
-@pytest.mark.parametrize("end", [about(1, 1.0, "Error"), dead(1, 1.0)])
-def test_an_error_of_its_recipient_or_its_death_ends_it_without_acknowledgement(
-    store: Store, end: MessageEvent
-) -> None:
-    assert store.take([sent(1), end]) == []
-    assert store.pairs(T0 + 3) == [Pair("v", A, B, 0, 0, 0.0, 0, refused=int(end.kind == "Error"))]
-
-
-@pytest.mark.parametrize("says", [{"ack_refused": True}, {"ack_step": "ERREUR"}])
-def test_an_acknowledgement_that_refuses_is_none(store: Store, says: dict[str, Any]) -> None:
-    """It may follow one that says "received", and another of those may follow it."""
-    received, refusal = about(1, 1.0), msgspec.structs.replace(about(1, 2.0), **says)
-    for events in ([refusal], [received, refusal], [received, refusal, received]):
-        store.take([sent(1), *events])
-        assert waiting(store) == 0
-        assert store.pairs(T0 + 3) == [Pair("v", A, B, 0, 0, 0.0, 0, refused=1)]
-
-
-@pytest.mark.parametrize("kind", ["Ack", "Error"])
-def test_the_answer_of_a_third_party_ends_nothing(store: Store, kind: str) -> None:
-    """Nor does it when it comes first; the recipient's own ends it afterwards."""
-    third = msgspec.structs.replace(about(1, 1.0, kind), sender=C, client=C)
-    assert store.take([third, sent(1), third]) == []
-    assert waiting(store) == 1
-    assert store.pairs(T0) == [Pair("v", A, B, 1, 0, 0.0, 0)]
-    assert store.take([about(1, 2.0)]) == [("v", 2.0)]
-    assert waiting(store) == 0
-
-
-def test_one_id_to_two_recipients_waits_for_each(store: Store) -> None:
-    store.take([sent(1), msgspec.structs.replace(sent(1), recipient=C)])
-    assert waiting(store) == 2
-    store.take([about(1)])
-    assert [(pair.recipient, pair.in_inbox) for pair in store.pairs(T0)] == [(C, 1), (B, 0)]
-    store.take([dead(1)])
-    assert waiting(store) == 0
-
-
-def test_a_partner_hub_may_answer_in_the_name_of_somebody_behind_it(store: Store) -> None:
-    behind = msgspec.structs.replace(about(1, 1.0), sender="fr.fire.sdis", client=B)
-    assert store.take([sent(1), behind]) == [("v", 1.0)]
-    assert waiting(store) == 0
-
-
-def test_what_is_no_end_ends_nothing(store: Store) -> None:
-    other = about(1)
-    other.recipient = "fr.health.other"  # to somebody else than the sender
-    nothing = about(1)
-    nothing.references = ""
-    store.take([sent(1), other, nothing])
-    assert waiting(store) == 1
-
-
-def test_a_recipient_may_answer_on_another_vhost_than_it_receives_on(store: Store) -> None:
-    store.take([sent(1), msgspec.structs.replace(about(1), vhost="w")])
-    assert waiting(store) == 0
-
-
-def test_acknowledgements_and_reports_wait_for_nothing(store: Store) -> None:
-    store.take([sent(1, kind="Ack"), sent(2, kind="Error")])
-    assert waiting(store) == 0
-
-
-def test_an_acknowledgement_may_come_first(store: Store) -> None:
-    """Two workers, two batches: nobody promises an order between them."""
-    assert store.take([about(1, 0.2)]) == []
-    assert store.take([sent(1, 0.0)]) == [("v", pytest.approx(0.2, abs=1e-3))]
-    assert waiting(store) == 0
-    assert store.pairs(T0 + 1) == [Pair("v", A, B, 0, 0, 0.0, 1)]
-
-
-def test_taking_the_same_events_again_changes_nothing(store: Store) -> None:
-    events = [sent(1), sent(2), about(1, 1.0)]
-    assert store.take(events) == [("v", 1.0)]
-    before = store.pairs(T0 + 5)
-    assert store.take(events) == [] and store.take([sent(1, 99.0)]) == []
-    assert store.pairs(T0 + 5) == before == [Pair("v", A, B, 1, 0, 5.0, 1)]
-
-
-def test_late_ones_are_told_by_pair_and_counted_without_names(store: Store) -> None:
-    for event, to in ((sent(1, 0.0), B), (sent(2, 100.0), B), (sent(3, 400.0), B), (sent(4, 390.0), "fr.fire.c")):
-        event.recipient = to
-        store.take([event])
-    now = T0 + LATE_SECONDS + 101
-    assert store.pairs(now) == [Pair("v", A, B, 3, 2, 401.0, 0), Pair("v", A, "fr.fire.c", 1, 0, 11.0, 0)]
-    figures = store.waiting("v", now)
-    assert (figures.messages, figures.late_pairs, figures.oldest_seconds) == (4, 1, 401.0)
-    assert dict(zip(AGES_SECONDS, figures.older, strict=True)) == {60.0: 2, 300.0: 2, 900.0: 0, 3600.0: 0}
-    assert store.waiting("w", now).messages == 0
-
-
-def test_what_is_old_goes_by_itself(store: Store) -> None:
-    store.take([sent(1), sent(2), about(2)])
-    assert not store.trim(T0 + ENDED_SECONDS - 1) and len(store.pairs(T0)) == 1
-    assert not store.trim(T0 + ENDED_SECONDS + 1)
-    assert store.pairs(T0)[0].acknowledged == 0 and waiting(store) == 1
-    assert not store.trim(T0 + WAITING_SECONDS + 1), "no inbox has it any more: nothing is forgotten"
-    assert store.pairs(T0) == []
-
-
-def test_rows_are_bounded_and_who_goes_unended_is_counted(tmp_path: Path) -> None:
-    store = Store(tmp_path / "watch.sqlite", messages_max=10)
-    store.take([sent(number, number) for number in range(12)])
-    store.take([about(0, 0.0)])
-    assert store.trim(T0) == 1
-    assert waiting(store) == 10
-    store.take([sent(number, number) for number in range(20, 25)])
-    store.take([about(number, 99.0) for number in range(20, 25)])
-    assert not store.trim(T0), "what has ended goes before what waits, however old that is"
-    assert waiting(store) == 10
-    assert store.forget() == 10
-    assert waiting(store) == 0
-
-
-def test_a_batch_that_fails_leaves_nothing_of_itself(store: Store) -> None:
-    broken = sent(2)
-    broken.client = [A]  # type: ignore[assignment]
-    with pytest.raises(sqlite3.Error):
-        store.take([sent(1), broken])
-    assert waiting(store) == 0
-    store.take([sent(1)])
-    assert waiting(store) == 1
-
-
-KILLED = """
-import os, signal, sys
-from tests.unit.watch.test_store import *
-store = Store(Path(sys.argv[1]))
-store.take([sent(number) for number in range(50)])
-os.kill(os.getpid(), signal.SIGKILL)
-"""
-
-
-def test_what_was_taken_survives_a_kill(tmp_path: Path) -> None:
-    file = tmp_path / "watch.sqlite"
-    done = subprocess.run([sys.executable, "-c", KILLED, str(file)], cwd=ROOT, env=os.environ, check=False)
-    assert done.returncode == -signal.SIGKILL
-    assert waiting(Store(file)) == 50
-
-
-def test_a_file_that_is_something_else_is_refused(tmp_path: Path) -> None:
-    (tmp_path / "watch.sqlite").write_text("x" * 2000)
-    with pytest.raises(SettingsError, match="watch.file: cannot be used"):
-        Store(tmp_path / "watch.sqlite")
-    with pytest.raises(SettingsError, match="watch.file: cannot be used"):
-        Store(tmp_path / "missing" / "watch.sqlite")
-
-
-def test_its_files_are_its_owners_only(tmp_path: Path) -> None:
-    store = Store(tmp_path / "watch.sqlite")
-    store.take([sent(1)])
-    modes = {file.name: file.stat().st_mode & 0o777 for file in tmp_path.iterdir()}
-    assert len(modes) == 3 and set(modes.values()) == {0o600}, modes
-
-
-@pytest.mark.parametrize("end", [about(1, 1.0), dead(1, 1.0)])
-def test_a_converted_message_waits_in_its_recipients_vhost(store: Store, end: MessageEvent) -> None:
-    store.take([sent(1, vhost="w", inbox_vhost="v")])
-    assert (waiting(store), store.waiting("w", T0).messages) == (1, 0)
-    store.take([end])
-    assert waiting(store) == 0
-
-
-def test_a_flood_of_answers_is_bounded_and_takes_nobody_elses_answer_away(store: Store) -> None:
-    flood = [msgspec.structs.replace(about(1, 2.0 + number), sender=C, client=C) for number in range(3 * EVENTS_MAX)]
-    store.take([sent(1), about(1, 1.0), *flood])
-    assert waiting(store) == 0
-    assert store.database.execute("SELECT count(*) FROM recent").fetchone() == (2 + EVENTS_MAX,)
-    store.trim(T0 + WAITING_SECONDS)
-    assert store.database.execute("SELECT count(*) FROM recent").fetchone() == (0,)
+def test_only_its_owner_can_read_the_store(store: Store, file: Path) -> None:
+    take(store, event("1"))
+    assert {path.stat().st_mode & 0o777 for path in file.parent.iterdir()} == {0o600}

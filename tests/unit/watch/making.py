@@ -1,0 +1,46 @@
+"""Events and entries of the stream, as workers would write them."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import msgspec
+
+from router.core.clients import Client, Naming
+from router.core.version import Content
+from router.observe.events import MessageEvent, message_event
+from watch.listening import Entry
+from watch.store import Store, Taken
+
+NOW = 1_800_000_000.0
+SAMU = Client("fr.health.samu050", vhosts=("v",), phone="02 33 00 00 15")
+HUB = Client("fr.fire.nexsis", vhosts=("v",), naming=Naming.FLAT, speaks_for=("fr.fire",))
+SDIS = "fr.fire.nexsis.sdis-50"
+CONTENT = Content((SAMU, HUB))
+
+
+def event(identifier: str, at: float = NOW, action: str = "forwarded", **fields: Any) -> MessageEvent:
+    """Return a case that the partner hub sends for SDIS 50."""
+    way = {"sender": SDIS, "client": HUB.id, "recipient": SAMU.id, "queue": SAMU.inbox("message")}
+    about = {"vhost": "v", "distribution_id": identifier, "kind": "Report", "use_case": "RC-EDA"}
+    return message_event(action, at=datetime.fromtimestamp(at, UTC), **way | about | fields)
+
+
+def answer(identifier: str, at: float = NOW + 1, **fields: Any) -> MessageEvent:
+    """Return SAMU 50's acknowledgement."""
+    way = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("ack"), "kind": "Ack"}
+    return event(f"ack-{identifier}", at, references=identifier, **way | fields)
+
+
+def entry(offset: int, *events: MessageEvent, number: int | None = None) -> Entry:
+    """Return a batch of the only worker, which sends one each second."""
+    at_ms = 1000 * (offset + 1)
+    key = f"host/0.a:{offset + 1 if number is None else number}:{at_ms}:{at_ms}"
+    return Entry(offset, key, msgspec.json.Encoder().encode_lines(events))
+
+
+def take(store: Store, *events: MessageEvent) -> Taken:
+    return store.take([entry(store.position().offset + 1, *events)])
+
+
+def waiting_ids(store: Store) -> list[str]:
+    return sorted(message.id for message in store.waiting.all())

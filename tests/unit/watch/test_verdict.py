@@ -1,0 +1,178 @@
+"""The verdict on a client, and which messages are late, from what waits and what the broker says."""
+
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+from msgspec.structs import replace
+
+from router.broker.monitor import Channel, Connection, Consumer, Named
+from router.core.clients import Client
+from router.core.overdue import Deadline, Overdue, Reason
+from router.core.version import Content
+from router.core.vhosts import Vhost
+from tests.unit.watch.making import HUB, NOW, SAMU, SDIS
+from watch.api import Verdict
+from watch.notices import TURN_MAX_REQUESTS, in_turns
+from watch.readings import read_places
+from watch.verdict import RECOVERED_SECONDS, Judgement, Moment, Seen, judge
+from watch.waiting import Waiting
+
+HUB_NOW = 5000.0
+READS = Seen(is_connected=True, has_consumer=True, messages=0)
+ABSENT = Seen(False, False, 1, absent_seconds=40, unread_seconds=40, still_seconds=8)
+HUNG = Seen(True, True, 1, still_seconds=30)
+NEVER_ACKNOWLEDGES = replace(SAMU, acknowledges=False)
+
+
+def message(age_seconds: float, **fields: Any) -> Waiting:
+    way = SAMU.id, SDIS, HUB.id, "v", "v", SAMU.id
+    times = NOW - age_seconds, HUB_NOW - age_seconds, 0.0
+    made = Waiting(-int(age_seconds), f"id-{age_seconds}", *way, "RC-EDA", "", *times, False, False, False)
+    return replace(made, **fields)
+
+
+def judged(seen: Seen | None, *waiting: Waiting, client: Client = SAMU, sender: Client = HUB, **more: Any) -> Judgement:
+    places = {("v", HUB.id): READS} | ({("v", SAMU.id): seen} if seen else {}) | more.get("elsewhere", {})
+    content = Content((client, sender), deadlines=more.get("deadlines", ()))
+    return judge(content, waiting, places, more.get("acknowledged_at", {}), Moment(HUB_NOW, NOW))
+
+
+def of_samu(found: Judgement) -> Verdict:
+    (verdict,) = (each for each in found.verdicts if each.client == SAMU.id)
+    return verdict
+
+
+@pytest.mark.parametrize(
+    ("client", "seen", "fields", "late_at", "reason"),
+    (
+        (SAMU, READS, {}, 60, Reason.NOT_ACKNOWLEDGING),
+        (SAMU, READS, {"life_seconds": 19.5}, 20, Reason.NOT_ACKNOWLEDGING),
+        (SAMU, ABSENT, {}, 10, Reason.NOT_CONNECTED),
+        (SAMU, replace(ABSENT, unread_seconds=9), {}, 60, Reason.NOT_CONNECTED),
+        (SAMU, replace(ABSENT, messages=0), {}, 60, Reason.NOT_CONNECTED),
+        (SAMU, replace(ABSENT, is_connected=True), {}, 10, Reason.NOT_READING),
+        (SAMU, replace(ABSENT, is_connected=True, still_seconds=0), {}, 60, Reason.NOT_ACKNOWLEDGING),
+        (SAMU, HUNG, {}, 60, Reason.NOT_READING),
+        (SAMU, HUNG, {"is_doubtful": True}, 60, Reason.NOT_READING),
+        (SAMU, None, {}, 60, Reason.UNKNOWN),
+        (replace(SAMU, blocked=True), ABSENT, {}, 10, Reason.BLOCKED),
+        (replace(SAMU, speaks_for=("fr.x",)), ABSENT, {}, 10, Reason.LINK_DOWN),
+        (replace(SAMU, speaks_for=("fr.x",)), HUNG, {}, 60, Reason.LINK_DOWN),
+        (replace(SAMU, speaks_for=("fr.x",)), READS, {}, 65, Reason.NOT_ACKNOWLEDGING),
+        (NEVER_ACKNOWLEDGES, ABSENT, {}, 10, Reason.NOT_CONNECTED),
+        (NEVER_ACKNOWLEDGES, HUNG, {}, 60, Reason.NOT_READING),
+    ),
+)
+def test_a_message_is_late_at_its_time_and_its_notice_has_the_verdict(
+    client: Client, seen: Seen | None, fields: dict[str, Any], late_at: int, reason: Reason
+) -> None:
+    before = judged(seen, message(late_at - 0.1, **fields), client=client)
+    assert (before.requests, of_samu(before).overdue) == ([], 0)
+    found = judged(seen, message(late_at, **fields), client=client)
+    assert [overdue.reason for _, overdue in found.requests] == [reason]
+    assert (of_samu(found).reason, of_samu(found).overdue, of_samu(found).waiting) == (reason, 1, 1)
+
+
+@pytest.mark.parametrize(
+    ("client", "fields", "deadlines"),
+    (
+        (NEVER_ACKNOWLEDGES, {}, ()),
+        (SAMU, {"use_case": "GEO-POS"}, ()),
+        (SAMU, {"is_doubtful": True}, ()),
+        (SAMU, {}, (Deadline("*", 0),)),
+    ),
+)
+def test_a_message_that_left_its_inbox_and_expects_no_acknowledgement_is_never_late(
+    client: Client, fields: dict[str, Any], deadlines: tuple[Deadline, ...]
+) -> None:
+    fresh, old = message(3, **fields), message(360, **fields)
+    found = judged(READS, fresh, old, client=client, deadlines=deadlines)
+    assert (of_samu(found).reason, found.late, found.gone) == (Reason.SERVED, [], [old])
+
+
+def test_only_the_directory_says_when_a_message_is_late() -> None:
+    deadlines = (Deadline("RC-*", 900),)
+    assert of_samu(judged(READS, message(899), deadlines=deadlines)).reason is Reason.SERVED
+    assert of_samu(judged(READS, message(900), deadlines=deadlines)).reason is Reason.NOT_ACKNOWLEDGING
+
+
+def test_an_inbox_holds_the_messages_that_came_last() -> None:
+    fresh, held, read = message(2), message(20), message(30)
+    found = judged(ABSENT, fresh, held, read, client=NEVER_ACKNOWLEDGES)
+    assert (found.late, found.gone) == ([held], [read])
+
+
+def test_a_client_whose_inbox_stands_still_is_not_served_although_nothing_has_a_deadline() -> None:
+    assert of_samu(judged(HUNG)).reason is Reason.SERVED
+    found = of_samu(judged(replace(HUNG, still_seconds=60)))
+    assert (found.reason, found.since, found.waiting, found.phone) == (Reason.NOT_READING, NOW - 60, 1, SAMU.phone)
+
+
+def test_a_notice_says_since_when_and_whether_the_message_has_left_or_expired() -> None:
+    (_, held), (_, left) = (
+        judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
+        for count, life in ((1, 0), (0, 69))
+    )
+    assert held == Overdue(
+        "id-70", SDIS, SAMU.id, Reason.NOT_CONNECTED, int(NOW - 40), False, "RC-EDA", "", int(NOW - 70)
+    )
+    assert left == replace(held, has_expired=True, has_left=True)
+
+
+@pytest.mark.parametrize(("sender", "is_told"), ((replace(HUB, notices=False), False), (HUB, True)))
+def test_a_message_is_overdue_also_when_its_sender_needs_no_notice(sender: Client, is_told: bool) -> None:
+    found = judged(READS, message(70, is_told=is_told), sender=sender)
+    assert (found.requests, of_samu(found).overdue) == ([], 1)
+
+
+def test_a_client_is_served_again_when_it_acknowledges_long_after_its_last_overdue_message() -> None:
+    for seconds, reason in ((RECOVERED_SECONDS - 1, Reason.NOT_ACKNOWLEDGING), (RECOVERED_SECONDS, Reason.SERVED)):
+        found = of_samu(judged(READS, message(2000), acknowledged_at={("v", SAMU.id): HUB_NOW - 2000 + seconds}))
+        assert (found.reason, found.overdue) == (reason, 1)
+
+
+def test_the_verdict_names_the_vhost_where_messages_wait_and_its_own_cause() -> None:
+    client, idle = replace(SAMU, vhosts=("w", "v")), replace(ABSENT, messages=0)
+    found = of_samu(judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): idle}))
+    assert (found.reason, found.vhosts, found.cases, found.since) == (Reason.NOT_ACKNOWLEDGING, ("v",), 1, NOW - 70)
+    both = judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): ABSENT}).verdicts[:2]
+    assert [(each.reason, each.vhosts) for each in both] == [(found.reason, ("v",)), (Reason.NOT_CONNECTED, ("w",))]
+    absent = of_samu(judged(ABSENT, client=client, elsewhere={("w", SAMU.id): ABSENT}))
+    assert (absent.vhosts, absent.messages) == (("w", "v"), 2)
+
+
+def test_a_lost_message_is_reported_also_without_notices_once_its_sender_is_in_the_directory() -> None:
+    lost = message(5, is_lost=True, reader="", inbox_vhost="")
+    found = judged(READS, replace(lost, stamp=HUB_NOW - 4), lost, sender=replace(HUB, notices=False))
+    assert [(each, overdue.reason) for each, overdue in found.requests] == [(lost, Reason.LOST)]
+    assert judged(READS, replace(lost, client="fr.fire.unknown")).requests == []
+
+
+@pytest.mark.parametrize(
+    ("change", "seconds"),
+    (({}, 32), ({"messages": 2}, 32), ({"messages": 0}, 0), ({"settled": 1}, 0), ({"messages": None}, 0)),
+)
+def test_an_inbox_stands_still_until_something_leaves_it(change: dict[str, Any], seconds: float) -> None:
+    assert replace(HUNG, still_seconds=0, **change).after(HUNG, 2).still_seconds == seconds
+
+
+def test_a_client_is_connected_while_one_of_its_logins_is_and_a_dead_consumer_reads_nothing() -> None:
+    clients = tuple(
+        Client(name, vhosts=("v", "w"), logins=logins, blocked=name == "blocked")
+        for name, logins in {"a": ("x", "p"), "b": ("p",), "blocked": ("p",), "p": ("x",)}.items()
+    )
+    consumers = [Consumer(Named("a.in.message"), "", True, Channel("p")), Consumer(Named("p.in.message"), "", True)]
+    monitor = Mock(connections=lambda: [Connection("p", "v")], inboxes=lambda _: [], consumers=lambda _: consumers)
+    found = read_places(monitor, Content(clients, vhosts=(Vhost("v", "v3"),)))
+    assert {place: each.has_consumer for place, each in found.items() if each.is_connected} == {
+        ("v", "a"): True,
+        ("v", "b"): False,
+    }
+
+
+def test_each_client_has_its_first_notices_in_the_first_turn() -> None:
+    flood = [message(70 + number) for number in range(3 * TURN_MAX_REQUESTS)]
+    own = message(61, client=SAMU.id)
+    first, *others = in_turns(judged(READS, own, *flood).requests)
+    assert first[-1][0] == own and len(others) == 2
