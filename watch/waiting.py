@@ -119,7 +119,7 @@ class WaitingTable:
             case Action.FORWARDED:
                 self._execute(f"DELETE FROM waiting WHERE {_KEY}", (key[0], "", event.client))  # noqa: S608
                 return self._arrive(event, key, now)
-            case Action.RETRIED | Action.PARKED:
+            case Action.RETRIED | Action.PARKED if not _may_be_report(event):
                 self._arrive(event, key, now)
             case Action.NOTICED | Action.UNREPORTED:
                 self._execute(f"UPDATE waiting SET is_told = 1 WHERE {_KEY} AND NOT is_lost", key)  # noqa: S608
@@ -232,6 +232,13 @@ class WaitingTable:
 def _row(message: Waiting) -> tuple[int, str]:
     """Return what finds a message's row. SQLite uses the number of a deleted row again."""
     return message.rowid, message.id
+
+
+def _may_be_report(event: MessageEvent) -> bool:
+    """Return whether a message was parked undecoded and without a word to its sender, as an error report is. No report
+    may follow about it (docs/protocol.md#error-report)."""
+    is_untold = event.reason == names.REASON_REPORT_REFUSED or not event.status_code
+    return event.action == Action.PARKED and not event.kind and is_untold
 
 
 def _is_accepted_answer(event: MessageEvent) -> bool:

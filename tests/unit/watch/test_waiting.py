@@ -113,6 +113,16 @@ def test_a_parked_message_waits_in_no_inbox_until_its_next_outcome(
     assert [message.reader for message in store.waiting.all()] == readers
 
 
+@pytest.mark.parametrize(
+    ("reason", "status_code", "ids"), (("report_refused", 300, []), ("poison", 0, []), ("poison", 500, ["1"]))
+)
+def test_an_error_report_that_is_parked_undecoded_waits_for_nothing(
+    store: Store, reason: str, status_code: int, ids: list[str]
+) -> None:
+    take(store, event("1", action="parked", kind="", recipient="", sender="", reason=reason, status_code=status_code))
+    assert waiting_ids(store) == ids
+
+
 STEPS = st.sampled_from(
     (
         lambda at: event("1", at),
