@@ -84,7 +84,7 @@ class Clients:
                 self._unsubscribe(link)
                 for inbox in sorted(wanted):
                     link.inboxes[link.amqp.consume(self.queue(inbox), prefetch=100)] = inbox
-        self._note_presence()
+        self.note_presence()
 
     def hang_up_before(self, after: Directory) -> None:
         """Close the connections of each login that will lose a right: the hub closes those of its other clients too."""
@@ -97,15 +97,15 @@ class Clients:
             with link.amqp:
                 self._unsubscribe(link)
                 link.amqp.depth(self.queue(Inbox(client, vhost, "info")))  # the broker answers after the settlements
-        self._note_presence()
+        self.note_presence()
 
     def disconnect(self) -> None:
         for link in self._links.values():
             link.amqp.close()
         self._links.clear()
-        self._note_presence()
+        self.note_presence()
 
-    def _note_presence(self) -> None:
+    def note_presence(self) -> None:
         directory = self._directory
         logins = {(directory.login_of(client), vhost) for client, vhost in self._links if client in directory.members}
         logged_in = {way for way in _rights(directory) if (directory.login_of(way[0]), way[1]) in logins}

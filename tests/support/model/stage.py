@@ -147,6 +147,7 @@ class Stage:
     def _follow(self, directory: Directory) -> None:
         """Tell the ledger of a directory, wait until every worker has it, and connect its clients."""
         self.ledger.changed(directory)
+        self.clients.note_presence()
         if self.hub.process is not None:
             version = str(tomllib.loads(self._file.read_text())["version"])
             self._wait("workers follow the directory", lambda: len(self._log.workers_by_version[version]) == WORKERS)
