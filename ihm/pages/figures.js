@@ -57,7 +57,7 @@ export function clientDays(clients, search) {
   const verdict = ({ reason, vhosts }) => (reason === "served" ? html`<p class="good">${text("call served")}</p>`
     : html`<p>${reason === "unknown" ? "?" : text(`call ${reason}`)} <span class="quiet">${vhosts.join(", ")}</span></p>`);
   const row = ({ id, phone, verdicts, day }) => html`<tr>
-    <th scope="row"><button class="plain" title=${id} @click=${() => search({ id, since: 86400 })}>${short(id)}</button> <span class="quiet">${phone}</span></th>
+    <th scope="row"><button class="plain" title=${id} @click=${() => search({ id, since: 86400 })}>${short(id)}</button> <span class="quiet">${phone.replace(/(?<=\d) (?=\d)/g, "\u00a0")}</span></th>
     ${cell("now", verdicts.length ? verdicts.map(verdict) : "?")}
     ${cell("connectedTime", day?.observed_seconds ? `${span(day.connected_seconds)} / ${span(day.observed_seconds)} (${percent(day.connected_seconds / day.observed_seconds)})` : "?")}
     ${cell("sentOnes", day ? number(day.sent) : "?", "number")}${cell("received", day ? number(day.received) : "?", "number")}
