@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from router.settings.strict import SettingsError, SettingsFault
-from watch.database import BUSY_SECONDS, Transaction, connect
+from watch.database import BUSY_SECONDS, connect, transaction
 
 IHM_STEPS: Final = (
     """
@@ -111,7 +111,7 @@ def _connect_patiently(file: Path) -> sqlite3.Connection:
 
 
 def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> None:
-    with Transaction(database):
+    with transaction(database):
         for step in _missing_steps(database, file, steps):  # asked again under the lock: another process may be first
             for statement in _statements(step):
                 database.execute(statement)

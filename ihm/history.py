@@ -22,7 +22,7 @@ from ihm import recent
 from ihm.database import IHM_STEPS, open_database
 from router.core.message_ids import redact
 from router.observe.events import Action, MessageEvent
-from watch.database import Transaction
+from watch.database import transaction
 from watch.state import State, Status, is_answer, statuses
 
 KEPT_SECONDS: Final = 7 * 86_400
@@ -300,7 +300,7 @@ class History:
 
     @contextmanager
     def _transaction(self) -> Iterator[None]:
-        with Transaction(self._database):
+        with transaction(self._database):
             yield
         self.wake()
 

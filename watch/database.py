@@ -2,8 +2,10 @@
 
 import os
 import sqlite3
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 BUSY_SECONDS: Final = 5.0
 
@@ -27,18 +29,8 @@ def connect(file: Path) -> sqlite3.Connection:
     return database
 
 
-class Transaction:
-    """BEGIN IMMEDIATE … COMMIT, or ROLLBACK when anything is raised. One inside another is a part of it."""
-
-    def __init__(self, database: sqlite3.Connection) -> None:
-        self._database = database
-        self._is_part = database.in_transaction
-
-    def __enter__(self) -> sqlite3.Connection:
-        if not self._is_part:
-            self._database.execute("BEGIN IMMEDIATE")
-        return self._database
-
-    def __exit__(self, kind: Any, *_: Any) -> None:
-        if not self._is_part and self._database.in_transaction:  # SQLite itself rolls back after some errors
-            self._database.execute("COMMIT" if kind is None else "ROLLBACK")
+@contextmanager
+def transaction(database: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
+    """Commit the block's changes, or none if it raises. One inside another is a part of it."""
+    with nullcontext() if database.in_transaction else database.execute("BEGIN IMMEDIATE").connection:
+        yield database

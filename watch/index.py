@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from itertools import accumulate
-from typing import Any, Final
+from typing import Final
 from zlib import crc32
 
 from msgspec import msgpack
@@ -30,6 +30,12 @@ BYTES_MAX: Final = 6 * 1024**3
 OVER_BUDGET_MAX: Final = 10_000
 """Of each client and hour. Further refusals are only counted."""
 SLICE_BITS: Final = 14
+PARTIES: Final = {
+    "sender": ("sender", "client"),
+    "recipient": ("recipient",),
+    "client": ("sender", "recipient", "client"),
+}
+"""Each filter of a query, and the fields in which it looks for a party."""
 
 _IS_RARE: Final = "stage NOT IN ('received', 'forwarded')"
 SCHEMA: Final = f"""
@@ -47,7 +53,7 @@ in a thousand places for a thousand events. One for each slice of 2^14 events st
 (measured)."""
 _COUNTED: Final = "INSERT INTO total VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count"
 _WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
-_LAST, _SINCE, _EARLY, _LATENCY = "last", "since", "early", "latency"
+_LAST, _SINCE, _LATENCY = "last", "since", "latency"
 _OUTCOMES: Final = ("received", "forwarded", "refused", "retried", "parked", "discarded")
 
 
@@ -72,11 +78,6 @@ class Index:
         """The number of the oldest kept event, or the next number if none is kept."""
         (oldest,) = self._database.execute("SELECT min(number) FROM event").fetchone()
         return oldest or self.last + 1
-
-    @property
-    def early(self) -> int:
-        """The count of events that were dropped for room before their 24 hours."""
-        return int(self._total(_EARLY))
 
     def _total(self, name: str) -> float:
         found = self._database.execute("SELECT count FROM total WHERE name = ? AND label = ''", (name,)).fetchone()
@@ -112,8 +113,8 @@ class Index:
         self._database.executemany(_COUNTED, [(*key, count) for key, count in counts.items()])
         return kept
 
-    def trim(self, now: float) -> None:
-        """Drop the events that exceed the limits of age, number or bytes. Raises sqlite3.Error."""
+    def trim(self, now: float) -> int:
+        """Drop the events beyond the limits. Return how many went for room, before their time. Raises sqlite3.Error."""
         database, oldest, last = self._database, self.oldest, self.last
         in_time = self._first_since(now - KEPT_SECONDS)
         first = max(in_time, last + 1 - EVENTS_MAX)
@@ -125,7 +126,7 @@ class Index:
         if first > oldest:
             database.execute("DELETE FROM event WHERE number < ?", (first,))
             database.execute("DELETE FROM term WHERE slice < ?", (first >> SLICE_BITS,))
-            database.execute(_COUNTED, (_EARLY, "", first - in_time))
+        return first - in_time
 
     # ---- reading -----------------------------------------------------------------------------------
 
@@ -152,13 +153,13 @@ class Index:
         stage = f"stage = :outcome AND {_IS_RARE}" if is_rare else ":outcome IN ('', stage)"
         if query.outcome == Action.UNREPORTED:
             stage = "is_unreported"
+        self._database.create_function("is_named", 2, is_named, deterministic=True)
+        patterns = {f"{key}_like": f"%{'%'.join(_words(getattr(query, key)))}%" for key in PARTIES}
         rows = self._database.execute(
             f"""SELECT number, fields FROM event WHERE number >= :first AND number < :before AND {stage}
-            AND {named_as("sender", "sender", "client")} AND {named_as("recipient", "recipient")}
-            AND {named_as("client", "sender", "recipient", "client")}
-            AND :use_case IN ('', use_case)
+            AND {" AND ".join(map(_named_as, PARTIES))} AND :use_case IN ('', use_case)
             ORDER BY number DESC LIMIT :most""",  # noqa: S608
-            with_names(self._database, query) | bounds,
+            asdict(query) | patterns | bounds,
         )
         return Events(oldest, last, _decode_rows(rows))
 
@@ -192,18 +193,10 @@ class Index:
         return found[0] if found else 0.0
 
 
-def named_as(parameter: str, *columns: str) -> str:
-    """Return the SQL condition that a parameter is empty, or names the party in one of the columns (`with_names`)."""
-    # LIKE spares most rows the call of Python.
-    tests = (f"{column} LIKE :{parameter}_like AND is_named(:{parameter}, {column})" for column in columns)
-    return f"(:{parameter} = '' OR {' OR '.join(tests)})"
-
-
-def with_names(database: sqlite3.Connection, query: Query) -> dict[str, Any]:
-    """Prepare a connection for `named_as`, and return the query's parameters."""
-    database.create_function("is_named", 2, is_named, deterministic=True)
-    asked = asdict(query)
-    return asked | {f"{key}_like": f"%{'%'.join(_words(asked[key]))}%" for key in ("sender", "recipient", "client")}
+def _named_as(key: str) -> str:
+    """Return the SQL condition of one of `PARTIES`. LIKE spares most rows the call of Python."""
+    tests = (f"{column} LIKE :{key}_like AND is_named(:{key}, {column})" for column in PARTIES[key])
+    return f"(:{key} = '' OR {' OR '.join(tests)})"
 
 
 @lru_cache(maxsize=4096)

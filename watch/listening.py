@@ -6,7 +6,7 @@ A watch knows that it has read up to the present when a mark that it has written
 import asyncio
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from itertools import count
 from math import inf
 from typing import Final
@@ -37,6 +37,7 @@ SHOWN_STATES: Final = 4
 """The broker lists a new consumer up to 5 s late, so the consumers of the last states stay."""
 MARK: Final = "mark/"
 _OF_ACTIVE: Final = f"{MARK}active/"
+_OFFSET: Final = "x-stream-offset"
 _ENDED: Final = "the broker ended the subscription"
 
 
@@ -48,39 +49,34 @@ class Entry(Struct, frozen=True, gc=False):
     body: bytes
 
 
-class _Subscription:
-    """A consumer of the stream, on a channel of its own."""
+async def _subscribe(channel: AbstractChannel, offset: int | str) -> Callable[[], Awaitable[list[Entry]]]:
+    """Consume the stream. The result waits for an entry, and returns it with those behind it, up to a full batch."""
+    arrived = asyncio.Queue[DeliveredMessage | None]()
+    channel.closing.add_done_callback(lambda _: arrived.put_nowait(None))
+    channel.on_consumer_cancel_callbacks.add(lambda _: arrived.put_nowait(None))
+    await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
+    await channel.basic_consume(EVENTS, arrived.put, arguments={_OFFSET: offset}, timeout=RPC_TIMEOUT_SECONDS)
 
-    def __init__(self, channel: AbstractChannel) -> None:
-        self.channel, self._arrived = channel, asyncio.Queue[DeliveredMessage | None]()
-        channel.closing.add_done_callback(lambda _: self._arrived.put_nowait(None))
-        channel.on_consumer_cancel_callbacks.add(lambda _: self._arrived.put_nowait(None))
-
-    async def start(self, offset: int | str) -> "_Subscription":
-        await self.channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
-        await self.channel.basic_consume(
-            EVENTS, self._arrived.put, arguments={"x-stream-offset": offset}, timeout=RPC_TIMEOUT_SECONDS
-        )
-        return self
-
-    async def next(self) -> list[Entry]:
-        """Wait for an entry, and return it with those that have arrived behind it, up to a full batch."""
+    async def read() -> list[Entry]:
         entries, size_bytes, tag = list[Entry](), 0, 0
-        while not entries or (size_bytes < BATCH_MAX_BYTES and not self._arrived.empty()):
-            if (message := await self._arrived.get()) is None:
+        while not entries or (size_bytes < BATCH_MAX_BYTES and not arrived.empty()):
+            if (message := await arrived.get()) is None:
                 raise BrokerRefusal(_ENDED)
-            offset = parse(raw_properties(message)).number("x-stream-offset")
-            entries.append(Entry(offset, message.routing_key or "", message.body))
+            entries.append(
+                Entry(parse(raw_properties(message)).number(_OFFSET), message.routing_key or "", message.body)
+            )
             size_bytes, tag = size_bytes + len(message.body), message.delivery_tag or 0
-        await self.channel.basic_ack(tag, multiple=True)  # a stream keeps them: this only asks for more
+        await channel.basic_ack(tag, multiple=True)  # a stream keeps them: this only asks for more
         return entries
+
+    return read
 
 
 class Listener:
     """Lives as long as its connection. Methods raise what aiormq does, and BrokerRefusal."""
 
     def __init__(self, connection: AbstractConnection) -> None:
-        self._connection, self._was_refused = connection, False
+        self._connection = connection
         self._channel: AbstractChannel | None = None
         self.is_active = False
         """Whether it holds the lock."""
@@ -91,9 +87,6 @@ class Listener:
     def behind_seconds(self) -> float:
         """How long its last mark took to come back, or has been away."""
         return max(self._took_seconds, 0.0 if self._has_mark.is_set() else time.monotonic() - self._marked_at)
-
-    async def _subscribe(self, offset: int | str) -> _Subscription:
-        return await _Subscription(await self._new_channel()).start(offset)
 
     async def _new_channel(self) -> AbstractChannel:
         return await self._connection.channel(timeout=RPC_TIMEOUT_SECONDS, on_return_raises=True)
@@ -115,30 +108,30 @@ class Listener:
 
         Only a new mark shows where it ends: the replica of this node may be behind."""
         async with asyncio.timeout(SILENT_SECONDS):
-            end, entries = await self._subscribe("next"), list[Entry]()
+            read, entries = await _subscribe(channel := await self._new_channel(), "next"), list[Entry]()
             mark = await self._write_mark()
-            while not (found := [entry.offset for entry in entries if entry.key == mark]):
-                entries = await end.next()
-            await end.channel.close()
-            if found[0] <= offset:
+            while not (end := [entry for entry in entries if entry.key == mark]):
+                entries = await read()
+            await channel.close()
+            if end[0].offset <= offset:
                 return False
-            there = await self._subscribe(offset)
-            first = (await there.next())[0]
-            await there.channel.close()
+            read = await _subscribe(channel := await self._new_channel(), offset)
+            first = (await read())[0]
+            await channel.close()
         return first.offset > offset or first.key == key
 
     async def read(self, offset: int, take: Callable[[list[Entry]], None]) -> None:
         """Pass the entries after an offset to `take`, until cancelled."""
-        subscription = await self._subscribe("first" if offset < 0 else offset)
+        read = await _subscribe(await self._new_channel(), "first" if offset < 0 else offset)
         while True:
-            entries = await subscription.next()
+            entries = await read()
             self._heard_at = time.monotonic()
             take(entries)
             for entry in entries:
                 if entry.key == self._mark:
                     self._took_seconds = time.monotonic() - self._marked_at
                     self._has_mark.set()
-                elif entry.key.startswith(_OF_ACTIVE):
+                elif entry.key.startswith(_OF_ACTIVE) and self._other_at > -inf:
                     self._other_at = self._heard_at
             await asyncio.sleep(PAUSE_SHARE * (time.monotonic() - self._heard_at))
 
@@ -156,13 +149,13 @@ class Listener:
 
     async def try_lock(self) -> None:
         """Take the lock if it is free, or make sure that it still holds it. The broker frees it with the connection."""
-        if self._was_refused and time.monotonic() - self._other_at < TAKE_OVER_SECONDS:
+        if time.monotonic() - self._other_at < TAKE_OVER_SECONDS:
             return
         try:
             await (await self._own_channel()).queue_declare(EVENTS_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS)
-            self.is_active, self._was_refused = True, False
+            self.is_active, self._other_at = True, -inf
         except ChannelLockedResource:
-            self.is_active, self._was_refused, self._other_at = False, True, time.monotonic()
+            self.is_active, self._other_at = False, time.monotonic()
 
 
 async def announce(connection: AbstractConnection, read_state: Callable[[], WatchState]) -> None:

@@ -30,8 +30,6 @@ async def publish_requests(login: Login, requests: list[Request], table: Waiting
     A watch that ends before the confirm leaves the request to the next one. The notice then has the same id."""
 
     async def ask(channel: AbstractChannel, message: Waiting, overdue: Overdue) -> None:
-        if not table.is_untold(message):  # acknowledged since the verdict
-            return
         properties = Basic.Properties(
             "application/json", headers={names.HEADER_CLIENT: message.client}, delivery_mode=2
         )

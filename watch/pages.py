@@ -9,12 +9,13 @@ import sqlite3
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
+from itertools import islice
 from math import inf
+from operator import attrgetter
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 import msgspec
-from prometheus_client import CollectorRegistry
 from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
 from starlette.responses import Response
@@ -24,16 +25,16 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
 from watch.api import IDS_MAX, OVERDUE, WAIT_SECONDS_MAX, ClientDay, Events, EventsError, Query, Summary
-from watch.index import is_named
-from watch.metrics import DayMetrics, Findings, WatchMetrics
+from watch.index import PARTIES, is_named
+from watch.metrics import OF_A_DAY, Findings, Registry, day_samples
 from watch.store import Store, Unusable, is_damage
-from watch.waiting import Waiting
 
 MOST_CONNECTIONS: Final = 64
 REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
 POLL_SECONDS: Final = 0.02
 OPEN_PATHS: Final = ("/metrics", "/livez")
 
+_FIELDS: Final = ("id", "sender", "client", "recipient", "use_case", "at")
 _T = TypeVar("_T")
 
 
@@ -44,12 +45,10 @@ class WatchPages:
         self._findings, self._file = findings, file
 
     def routes(self) -> list[Route]:
-        registry, of_clients = CollectorRegistry(), CollectorRegistry()
-        of_clients.register(DayMetrics(lambda: self._read(self._days)))
-        registry.register(WatchMetrics(self._findings, lambda: self._read(_count_events)))
+        of_a_day = Registry(OF_A_DAY, lambda: day_samples(self._read(self._days)))
         return [
-            metrics_route(registry),
-            Route("/metrics/clients", metrics_route(of_clients).endpoint),
+            metrics_route(self._findings.registry),
+            Route("/metrics/clients", metrics_route(of_a_day).endpoint),
             Route("/events", self._events),
             Route("/totals", self._totals),
             Route("/summary", self._summary),
@@ -69,11 +68,11 @@ class WatchPages:
 
     def _search(self, store: Store, query: Query) -> Events:
         index, now = store.index, time.time()
-        if query.state == OVERDUE:
-            late = sorted(self._findings.judgement.late, key=lambda message: -message.stamp)
-            return index.find({*[message.id for message in late if _matches(message, query, now)][:IDS_MAX]})
         if query.state:
-            return index.find(store.waiting.find_failed(query, now))
+            late = sorted(self._findings.judgement.late, key=lambda message: -message.stamp)
+            rows = map(attrgetter(*_FIELDS), late) if query.state == OVERDUE else store.waiting.failed()
+            found = (row[0] for row in rows if _matches(dict(zip(_FIELDS, row, strict=True)), query, now))
+            return index.find(set(islice(found, IDS_MAX)))
         if query.after is not None:
             return index.following(query.after, query.most)
         return index.find(set(query.id)) if query.id else index.newest(query, now)
@@ -94,34 +93,20 @@ class WatchPages:
 
     def _read(self, read: Callable[[Store], _T]) -> _T:
         """Read the store. Raises EventsError; if the file is damaged, the watch builds a new one."""
-        inode = _inode(self._file)
         try:
             with closing(Store(self._file)) as store:
                 return read(store)
         except (OSError, sqlite3.Error, msgspec.MsgspecError) as error:
-            if is_damage(error) and not isinstance(error, Unusable) and inode == _inode(self._file):
+            if is_damage(error) and not isinstance(error, Unusable):  # the watch sees that by itself
                 self._findings.damage = str(error)
             raise EventsError(f"its file cannot be read: {error}") from None
 
 
-def _inode(file: Path) -> int:
-    return file.stat().st_ino if file.exists() else 0
-
-
-def _count_events(store: Store) -> tuple[int, int]:
-    return store.index.last + 1 - store.index.oldest, store.index.early
-
-
-def _matches(message: Waiting, query: Query, now: float) -> bool:
-    senders, age_seconds = (message.sender, message.client), now - message.at
-    asked = (
-        (query.sender, senders),
-        (query.recipient, (message.recipient,)),
-        (query.client, (*senders, message.recipient)),
-    )
-    has_parties = all(not name or any(is_named(name, party) for party in parties) for name, parties in asked)
-    is_in_time = (query.until or -inf) <= age_seconds <= (query.since or inf)
-    return has_parties and is_in_time and query.use_case in ("", message.use_case)
+def _matches(message: dict[str, Any], query: Query, now: float) -> bool:
+    asked = [(name, fields) for key, fields in PARTIES.items() if (name := getattr(query, key))]
+    has_parties = all(any(is_named(name, message[field]) for field in fields) for name, fields in asked)
+    is_in_time = (query.until or -inf) <= now - message["at"] <= (query.since or inf)
+    return has_parties and is_in_time and query.use_case in ("", message["use_case"])
 
 
 def require_token(routes: Sequence[Route], settings: WatchConfig) -> list[Route]:

@@ -14,7 +14,6 @@ import time
 from collections.abc import Coroutine
 from contextlib import ExitStack, closing, suppress
 from math import inf
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -25,21 +24,21 @@ from router.broker.connection import cancel_all
 from router.broker.directory_reader import DirectoryLink
 from router.broker.management import ManagementError
 from router.broker.monitor import monitor_of
-from router.core.version import Version
+from router.core.version import Content, Version
 from router.settings.config import Config
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
 from router.settings.tls import next_context
 from router.status.http import HttpServer
 from router.status.watches import WatchState
-from watch.database import Transaction
+from watch.database import transaction
 from watch.listening import Entry, Listener, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests
 from watch.pages import WatchPages, require_token
 from watch.readings import Readings
-from watch.store import Store, Unusable, is_damage, set_aside
-from watch.verdict import Moment, Place, Seen, judge
+from watch.store import Unusable, is_damage, open_store
+from watch.verdict import Place, Seen, judge
 
 if TYPE_CHECKING:
     from watch.spans import Spans
@@ -77,7 +76,7 @@ class Watch:
         self._settings, self._spans = config.watch, _spans(config.otlp)
         self._login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
-        self._store = _open_store(config.watch.file)
+        self._store = open_store(config.watch.file, _say)
         self._trouble: dict[str, str] = {}
         self._acknowledged_at: dict[Place, float] = {}
         self._hub_time, self._sends_from, self._trimmed_at = -inf, inf, -inf
@@ -129,22 +128,21 @@ class Watch:
     # ---- reading the stream ----------------------------------------------------------------------
 
     async def _connect_often(self) -> None:
-        backoff, is_damaged = Backoff(most_seconds=2.0), False
+        backoff, findings = Backoff(most_seconds=2.0), self.findings
         while True:
             try:
-                if is_damaged:
+                if findings.damage:
                     self._store.close()
-                    set_aside(self._settings.file)
-                    self._store, is_damaged = _open_store(self._settings.file), False
-                    self._hub_time, self._acknowledged_at, self.findings.damage = -inf, {}, ""
+                    self._store = open_store(self._settings.file, _say, findings.damage)
+                    self._hub_time, self._acknowledged_at, findings.damage = -inf, {}, ""
                 async with connected(self._login) as connection, refusals(self._login):
                     await self._work(Listener(connection))
             except BrokerRefusal as error:
                 self._tell("events", str(error))
             except (OSError, sqlite3.Error, msgspec.MsgspecError) as error:
-                is_damaged = is_damaged or is_damage(error)
-                self._tell("file", f"{'is set aside and built again' if is_damaged else 'cannot be used'} ({error})")
-            self.findings.listener = None
+                findings.damage = str(error) if is_damage(error) else findings.damage
+                self._tell("file", f"cannot be used ({error})")
+            findings.listener = None
             await asyncio.sleep(backoff.seconds())
 
     async def _work(self, listener: Listener) -> None:
@@ -164,16 +162,23 @@ class Watch:
         self._tell("file", "")
         if taken.has_gap:
             _say("events were lost: a message that waited until now is late only while it lies in its inbox")
-        self.findings.count(taken, self._store.index.last)
-        self._acknowledged_at |= {(wait.vhost, wait.reader): taken.hub_time for wait in taken.waits}
+        findings, counts, index = self.findings, self.findings.counts, self._store.index
+        findings.last_number = index.last
+        counts["hubex_watch_events_total"] += len(taken.events)
+        counts["hubex_watch_unreadable_total"] += taken.unreadable
+        for wait in taken.waits:
+            findings.waits.labels(wait.vhost).observe(wait.seconds)
+            self._acknowledged_at[wait.vhost, wait.reader] = taken.hub_time
         if self._spans is not None and self._sends_from < inf:  # no other watch exports them, and none is a replay
             self._spans.add(taken.events)
-            self.findings.lost_spans = self._spans.lost_spans
-        if self.findings.damage:
-            raise Unusable(self.findings.damage)
+            counts["hubex_watch_spans_lost_total"] = self._spans.lost_spans
+        if findings.damage:
+            raise Unusable(findings.damage)
         if time.monotonic() - self._trimmed_at > TRIM_SECONDS:
-            self.findings.forgotten += self._store.trim(time.time())
-            self._trimmed_at = time.monotonic()
+            forgotten, early = self._store.trim(time.time())
+            counts["hubex_watch_forgotten_total"] += forgotten
+            counts["hubex_watch_events_early_total"] += early
+            counts["hubex_watch_events_kept"], self._trimmed_at = index.last + 1 - index.oldest, time.monotonic()
 
     # ---- judging ---------------------------------------------------------------------------------
 
@@ -188,15 +193,14 @@ class Watch:
             began = time.monotonic()
             # What the watch stores while it asks the broker may be newer than the answer.
             known_until = self._store.position().time.known_until
-            if (seen := await self._read_broker()) is not None:
-                await self._judge(seen, known_until)
+            if (content := self.findings.content) and (seen := await self._read_broker(content)) is not None:
+                await self._judge(content, seen, known_until)
             await asyncio.sleep(min(max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS))
 
-    async def _read_broker(self) -> dict[Place, Seen] | None:
+    async def _read_broker(self, content: Content) -> dict[Place, Seen] | None:
         """Return what the broker says; nothing if it cannot be asked. None: wait for the next round."""
-        content, readings = self.findings.content, self._readings
-        if content is None or readings is None:
-            return None if content is None else {}
+        if (readings := self._readings) is None:
+            return {}
         try:
             seconds = await asyncio.to_thread(readings.renew, content)
         except ManagementError as error:
@@ -204,20 +208,18 @@ class Watch:
             return None if time.monotonic() - readings.read_at < READING_STALE_SECONDS else {}
         self._tell("management API", "")
         present = {client for (_, client), each in readings.seen.items() if each.is_connected}
-        with Transaction(self._store.database):
+        with transaction(self._store.database):
             is_connected = {client.id: client.id in present for client in content.clients}
             self._store.daily.count_presence(is_connected, time.time(), seconds)
         return readings.seen
 
-    async def _judge(self, seen: dict[Place, Seen], known_until: float) -> None:
+    async def _judge(self, content: Content, seen: dict[Place, Seen], known_until: float) -> None:
         findings, table = self.findings, self._store.waiting
-        assert findings.content is not None
-        found = judge(findings.content, table.all(), seen, self._acknowledged_at, Moment(known_until, time.time()))
-        findings.judgement = found
+        findings.judgement = found = judge(content, table.all(), seen, self._acknowledged_at, known_until, time.time())
         if known_until > self._hub_time:
             self._hub_time, findings.heard_at = known_until, time.monotonic()
         self._tell("workers", "" if findings.hears else "none that is ready is heard")
-        with Transaction(self._store.database):
+        with transaction(self._store.database):
             table.drop(found.gone)
         try:
             if known_until >= self._sends_from:
@@ -235,18 +237,6 @@ async def _until_one_ends(*work: Coroutine[Any, Any, object]) -> None:
     finally:
         await cancel_all(*tasks)
     done.pop().result()
-
-
-def _open_store(file: Path) -> Store:
-    """Open the file, or a new one in its place if it is unusable. Raises OSError, sqlite3.Error."""
-    try:
-        return Store(file, may_create=True)
-    except sqlite3.Error as error:
-        if not is_damage(error):
-            raise
-        _say(f"file: is set aside and built again ({error})")
-    set_aside(file)
-    return Store(file, may_create=True)
 
 
 def _spans(settings: OtlpConfig) -> "Spans | None":

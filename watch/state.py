@@ -1,7 +1,7 @@
 """The state of messages, from their events. Pure.
 
-`hubex trace` and the pages both call `statuses`. Its result does not depend on the order of the events, nor on how
-often each one is given. Their times are wall clocks, which may step: so a time decides only what no other fact does.
+`hubex trace` and the pages call `statuses`, whose result depends neither on the order of the events nor on how often
+each is given. It shares the rule `ending_after` with the table of waiting messages, which follows them as they arrive.
 """
 
 from collections.abc import Iterable, Sequence
@@ -99,73 +99,40 @@ def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], 
 
 
 def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
-    last = _last_step(own)
+    last = next((event for event in reversed(own) if event.action in STATE_AFTER), own[-1])
     subject = max(own, key=lambda each: tuple(map(bool, (each.recipient, each.inbox_vhost, each.kind, each.use_case))))
-    answers = [answer for answer in answers if _is_from_recipient(answer, subject)]
-    delivered_at = _delivered_at(own, answers)
-    if delivered_at is not None and any(event.action == Action.FORWARDED and event.at < delivered_at for event in own):
-        # It was sent again. Earlier answers are void if they end in a refusal.
-        if any(is_refusal(answer) and answer.at < delivered_at for answer in answers):
-            answers = [answer for answer in answers if answer.at >= delivered_at]
-    answer = next(filter(is_refusal, answers), answers[0] if answers else None)
-    if answer is not None and _decides(answer, last, has_arrived=delivered_at is not None):
-        state = State.FAILED if is_refusal(answer) else State.ACKNOWLEDGED
-        return Status(state, tuple(own), last, subject, answer, delivered_at)
+    steps = [event for event in own if event.action in (Action.FORWARDED, Action.LOST) or event.dead_in]
+    steps += [answer for answer in answers if _is_from_recipient(answer, subject)]
+    ending = answer = delivered_at = None
+    for event in sorted(steps, key=lambda each: each.at):
+        is_answering = event.distribution_id != subject.distribution_id or event.client != subject.client
+        if event.action == Action.FORWARDED and not is_answering and delivered_at is None:
+            delivered_at = event.at  # what is before the first delivery is so by a wrong clock
+        elif (after := ending_after(ending, event, is_answering=is_answering)) is not ending:
+            ending, answer = after, event if is_answering else None
+            delivered_at = delivered_at if ending else event.at
+    if ending and answer and _decides(answer, last, has_arrived=delivered_at is not None):
+        return Status(ending, tuple(own), last, subject, answer, delivered_at)
     return Status(STATE_AFTER.get(last.action, State.UNKNOWN), tuple(own), last, subject, None, delivered_at)
 
 
-def _last_step(own: list[MessageEvent]) -> MessageEvent:
-    """Return the latest step, except those that the message is known to have left behind."""
-    steps = [event for event in own if event.action in STATE_AFTER] or own
-    received = [event for event in steps if event.action == Action.RECEIVED]
-    first_time = [event for event in steps if not event.redelivered]
-    ended_at = {event.at for event in steps if event.action != Action.RECEIVED}
-    # Each kind of step, and what follows it. If each step of a kind has its sequel, none of them is the last.
-    sequels = (
-        (
-            [event for event in steps if event.action == Action.RETRIED],
-            [event for event in first_time if event.action == Action.RECEIVED and event.attempt],
-        ),
-        (
-            [event for event in steps if event.action == Action.PARKED],
-            [event for event in first_time if event.replayed and not event.attempt],
-        ),
-        (
-            [event for event in received if event.at not in ended_at],
-            [event for event in received if event.at in ended_at and event.redelivered],
-        ),
-    )
-    passed_at = {event.at for earlier, later in sequels if len(earlier) <= len(later) for event in earlier}
-    return next((event for event in reversed(steps) if event.at not in passed_at), steps[-1])
+def ending_after(before: State | None, event: MessageEvent, *, is_answering: bool = False) -> State | None:
+    """Return how a delivered message has ended after an answer, another copy or its death. None: it waits."""
+    if is_answering:
+        return State.FAILED if before is State.FAILED or _is_refusal(event) else State.ACKNOWLEDGED
+    if event.action != Action.FORWARDED:
+        return before or State.REFUSED
+    # A copy that the broker redelivered to the hub does not take a refusal back.
+    return before if before is State.ACKNOWLEDGED or (before is State.FAILED and event.redelivered) else None
 
 
 def _decides(answer: MessageEvent, last: MessageEvent, *, has_arrived: bool) -> bool:
     """Return whether an answer decides the state. An acknowledgement proves reception, whatever became of another copy.
     A refusal leaves room for the fate of the next one."""
-    if (
-        last.dead_in
-        or last.action in (Action.RECEIVED, Action.FORWARDED, Action.LOST)
-        or last.action not in STATE_AFTER
-    ):
+    if last.dead_in or STATE_AFTER.get(last.action) in (None, State.SENT, State.DELIVERED, State.LOST):
         return True
     # An inbox may have stored what the hub took for failed, but not what the hub has refused.
-    return not is_refusal(answer) and (has_arrived or last.action not in (Action.REFUSED, Action.DISCARDED))
-
-
-def _delivered_at(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> datetime | None:
-    """Return the time of the first delivery, or of the first one after a death, a loss or a refusal."""
-    deliveries = [event for event in own if event.action == Action.FORWARDED]
-    if not deliveries:
-        return None
-    since = deliveries[0].at
-    deaths = [event.at for event in own if event.dead_in or event.action == Action.LOST]
-    refusals = [answer.at for answer in answers if is_refusal(answer)]
-    for event in deliveries[1:]:
-        # A copy that the broker redelivered to the hub does not take a refusal back.
-        failures = deaths if event.redelivered else deaths + refusals
-        if any(since <= at < event.at for at in failures):
-            since = event.at
-    return since
+    return not _is_refusal(answer) and (has_arrived or last.action not in (Action.REFUSED, Action.DISCARDED))
 
 
 def _is_from_recipient(answer: MessageEvent, message: MessageEvent) -> bool:
@@ -173,6 +140,6 @@ def _is_from_recipient(answer: MessageEvent, message: MessageEvent) -> bool:
     return message.recipient in (answer.sender, answer.client) and answer.recipient in (message.sender, message.client)
 
 
-def is_refusal(answer: MessageEvent) -> bool:
+def _is_refusal(answer: MessageEvent) -> bool:
     """Return whether an answer says that its author could not use the message."""
     return answer.kind != "Ack" or answer.ack_refused or answer.ack_step == ERROR_STEP

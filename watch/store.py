@@ -1,9 +1,8 @@
 """The watch's SQLite file: a cache of the stream `hub.events`. It survives kill -9, and is built again if it cannot."""
 
-import os
 import sqlite3
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -14,7 +13,7 @@ from msgspec import Struct
 
 from router.observe.events import MessageEvent, decode_events
 from watch import daily, index, waiting
-from watch.database import Transaction, connect
+from watch.database import connect, transaction
 from watch.hub_time import HubTime, Stamp
 from watch.listening import MARK, Entry
 
@@ -91,7 +90,7 @@ class Store:
 
     def take(self, entries: Iterable[Entry]) -> Taken:
         """Store the entries that are new, all or none."""
-        with Transaction(self.database):
+        with transaction(self.database):
             position, taken = self.position(), Taken()
             for entry in entries:
                 if entry.offset > position.offset:
@@ -119,27 +118,36 @@ class Store:
 
     def leave_stream(self) -> int:
         """Note that the broker has another stream now, so it has lost its data. Return how many messages waited."""
-        with Transaction(self.database):
+        with transaction(self.database):
             hub_time = self.position().time
             self._set_position(Position(time=hub_time))
             return self.waiting.set_lost(hub_time.now)
 
-    def trim(self, now: float) -> int:
-        """Apply all limits at this epoch time. Return how many waiting messages were dropped for room."""
+    def trim(self, now: float) -> tuple[int, int]:
+        """Apply all limits at this epoch time. Return how many waiting messages, and events, were dropped for room."""
         if not self._file.exists():
             raise Unusable("it is missing")
         with suppress(OSError):
             if now - (aside := Path(f"{self._file}{ASIDE}")).stat().st_ctime > ASIDE_SECONDS:
                 aside.unlink()
-        with Transaction(self.database):
-            self.index.trim(now)
+        with transaction(self.database):
             self.daily.trim(now)
-            return self.waiting.trim(self.position().time.now)
+            return self.waiting.trim(self.position().time.now), self.index.trim(now)
 
 
-def set_aside(file: Path) -> None:
-    """Make room for a new file. The old one stays for an hour, in case it was not the watch's. Raises OSError."""
-    with suppress(FileNotFoundError):
-        os.replace(file, f"{file}{ASIDE}")
-    for suffix in ("-wal", "-shm"):
-        Path(f"{file}{suffix}").unlink(missing_ok=True)
+def open_store(file: Path, say: Callable[[str], None], damage: str = "") -> Store:
+    """Open the watch's file, or a new one in its place if it has `damage`. Raises OSError, sqlite3.Error.
+
+    The old one stays for an hour, in case it was not the watch's."""
+    if damage:
+        say(f"file: is set aside and built again ({damage})")
+        with suppress(FileNotFoundError):
+            file.replace(f"{file}{ASIDE}")
+        for suffix in ("-wal", "-shm"):
+            Path(f"{file}{suffix}").unlink(missing_ok=True)
+    try:
+        return Store(file, may_create=True)
+    except sqlite3.Error as error:
+        if damage or not is_damage(error):
+            raise
+        return open_store(file, say, str(error))

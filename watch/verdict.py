@@ -64,13 +64,6 @@ class Seen(Struct, frozen=True):
         )
 
 
-class Moment(Struct, frozen=True):
-    """When the watch judges: at `hub` time, up to which all events are stored. `wall` only dates what it says."""
-
-    hub: float
-    wall: float
-
-
 class Judgement(Struct):
     """`requests` are the reports that are due, oldest first. `gone` expect no acknowledgement and are in no inbox."""
 
@@ -85,22 +78,23 @@ def judge(
     waiting: Iterable[Waiting],
     seen: Mapping[Place, Seen],
     acknowledged_at: Mapping[Place, float],
-    now: Moment,
+    now: float,
+    wall: float,
 ) -> Judgement:
-    """Judge all clients. `waiting` has the newest first; `seen` lacks what the broker has not said; `acknowledged_at`
-    has the hub time of each client's last acknowledgement."""
+    """Judge all clients at the hub time `now`; `wall` only dates the findings. `waiting` has the newest first; `seen`
+    lacks what the broker has not said; `acknowledged_at` has the hub time of each client's last acknowledgement."""
     found, clients = Judgement(), {client.id: client for client in content.clients}
     by_place = defaultdict[Place, list[Waiting]](list, {place: [] for place in places_of(content)})
     for message in waiting:
         if message.reader:
             by_place[message.inbox_vhost, message.reader].append(message)
-        elif message.is_lost and now.hub >= message.stamp + LOST_SECONDS:
+        elif message.is_lost and now >= message.stamp + LOST_SECONDS:
             found.requests.append((message, _request(message, Reason.LOST)))
     linked = {(link.vhost, link.client) for link in content.links if link.sends}
     deadline_of, of_client = cache(partial(deadline_seconds, content.deadlines)), defaultdict(list)
     for place, messages in by_place.items():
         client = clients.get(place[1]) or Client(place[1])
-        inbox = _Inbox(client, seen.get(place), place in linked or bool(client.speaks_for), now)
+        inbox = _Inbox(client, seen.get(place), place in linked or bool(client.speaks_for), now, wall)
         for message in messages:
             inbox.add(message, deadline_of(message.use_case))
         found.late += inbox.late
@@ -130,8 +124,8 @@ def places_of(content: Content) -> dict[Place, Client]:
 class _Inbox:
     """Judges one client in one vhost. `is_linked`: the client is a partner hub."""
 
-    def __init__(self, client: Client, seen: Seen | None, is_linked: bool, now: Moment) -> None:
-        self._client, self._seen, self._is_linked, self._now = client, seen, is_linked, now
+    def __init__(self, client: Client, seen: Seen | None, is_linked: bool, now: float, wall: float) -> None:
+        self._client, self._seen, self._is_linked, self._now, self._wall = client, seen, is_linked, now, wall
         self._is_still = seen is not None and seen.still_seconds >= STILL_SECONDS
         self._is_stopped = seen is not None and (self._is_still or not seen.is_connected)
         self._is_unread = seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
@@ -142,7 +136,7 @@ class _Inbox:
 
     def add(self, message: Waiting, deadline_seconds: int) -> None:
         """Judge the next older message."""
-        age_seconds = self._now.hub - message.stamp
+        age_seconds = self._now - message.stamp
         # The broker tells how many messages an inbox holds, not which. A queue keeps their order: they are the newest.
         self._room -= age_seconds >= COUNTED_SECONDS
         may_be_there = self._room >= 0 and (self._seen is None or self._seen.messages != 0)
@@ -160,11 +154,11 @@ class _Inbox:
 
     def _cause(self) -> tuple[Reason, float]:
         """Return why the client is not served, and for how many seconds at least."""
-        seen, late_seconds = self._seen, self._now.hub - self.late[-1].stamp if self.late else 0.0
+        seen, late_seconds = self._seen, self._now - self.late[-1].stamp if self.late else 0.0
+        if self._client.blocked:
+            return Reason.BLOCKED, seen.absent_seconds if seen else 0.0
         if seen is None:
             return Reason.UNKNOWN, late_seconds
-        if self._client.blocked:
-            return Reason.BLOCKED, seen.absent_seconds
         if not seen.is_connected:
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_CONNECTED, seen.absent_seconds
         if seen.still_seconds >= HUNG_SECONDS or (self._is_still and (self.late or self._is_unread)):
@@ -175,15 +169,15 @@ class _Inbox:
         (reason, seconds), client = self._cause(), self._client
         if reason is Reason.NOT_ACKNOWLEDGING and acknowledged_at >= self.late[0].stamp + RECOVERED_SECONDS:
             reason = Reason.SERVED
-        since = None if reason is Reason.SERVED else self._now.wall - seconds
+        since = None if reason is Reason.SERVED else self._wall - seconds
         waits = self._seen.messages if self._seen else None, len(self._cases), len(self.late)
         return Verdict(client.id, reason, (vhost,), since, *waits, client.phone, client.test)
 
     def request(self, message: Waiting) -> Overdue:
-        (reason, seconds), age_seconds = self._cause(), self._now.hub - message.stamp
+        (reason, seconds), age_seconds = self._cause(), self._now - message.stamp
         return replace(
             _request(message, reason),
-            since=int(self._now.wall - seconds),
+            since=int(self._wall - seconds),
             has_expired=0 < message.life_seconds <= age_seconds,
             has_left=self._seen is not None and self._seen.messages == 0 and age_seconds >= COUNTED_SECONDS,
         )

@@ -6,7 +6,7 @@ the stream, in which an answer may be ahead of its message: `ended` remembers it
 
 import sqlite3
 from collections.abc import Iterable
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 
@@ -14,9 +14,7 @@ from router import names
 from router.conversions.context import own_id
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
-from watch.api import IDS_MAX, Query
-from watch.index import named_as, with_names
-from watch.state import State, is_answer, is_refusal
+from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
 """No inbox keeps a message for longer. Those that failed at their recipient can be searched for as long."""
@@ -32,30 +30,22 @@ CREATE TABLE waiting (
     is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, UNIQUE (key, recipient, sender)
 );
 CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
-CREATE TABLE ended (
-    key, recipient, sender, state, at, stamp, id, client, use_case, has_died, UNIQUE (key, recipient, sender)
-);
+CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
 """
 """`key` is the id by which answers refer to a message. In `ended`, `id` is NULL until the message itself is heard."""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
 _WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0)"
-_ENDS: Final = f"""
-INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?4 = '{State.REFUSED}') ON CONFLICT DO UPDATE
-SET at = excluded.at, stamp = excluded.stamp, has_died = has_died OR excluded.has_died,
-    state = iif(state = '{State.FAILED}' OR excluded.has_died, state, excluded.state)
-"""  # noqa: S608
+_ENDS: Final = """
+INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
+ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
+"""
 _ANSWERED: Final = """
 DELETE FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND ?4 IN (sender, client)
-RETURNING recipient, sender, id, client, use_case, inbox_vhost, reader, at
+RETURNING recipient, sender, inbox_vhost, reader, at, id, client, use_case
 """
-_FAILED: Final = f"""
-SELECT id FROM ended WHERE state = '{State.FAILED}' AND id IS NOT NULL AND at BETWEEN :first AND :last
-  AND {named_as("sender", "sender", "client")} AND {named_as("recipient", "recipient")}
-  AND {named_as("client", "sender", "recipient", "client")} AND :use_case IN ('', use_case)
-ORDER BY at DESC LIMIT {IDS_MAX}
-"""  # noqa: S608
+_HAS_FAILED: Final = f"state = '{State.FAILED}' AND id IS NOT NULL"
 _DROP_ENDED: Final = f"""
-DELETE FROM ended WHERE iif(state = '{State.FAILED}' AND id IS NOT NULL, stamp < :now - {WAITING_SECONDS},
+DELETE FROM ended WHERE iif({_HAS_FAILED}, stamp < :now - {WAITING_SECONDS},
     stamp < :now - {ENDED_SECONDS} OR rowid <= (SELECT max(rowid) FROM ended) - :most)
 """  # noqa: S608
 
@@ -105,12 +95,10 @@ class WaitingTable:
         """Follow events at this hub time. Return the waits that an acknowledgement has ended."""
         waits: list[Wait] = []
         for event in events:
-            if event.action == Action.RECEIVED:
-                continue
-            if event.kind not in ABOUT_ANOTHER and event.distribution_id:
+            if event.kind in ABOUT_ANOTHER:
+                waits += self._answer(event, now) if _is_accepted_answer(event) else ()
+            elif event.action != Action.RECEIVED and event.distribution_id:
                 waits += self._step(event, now)
-            elif _is_accepted_answer(event):
-                waits += self._answer(event, now)
         return waits
 
     def _step(self, event: MessageEvent, now: float) -> list[Wait]:
@@ -126,8 +114,8 @@ class WaitingTable:
             case Action.LOST:
                 self._execute(f"DELETE FROM waiting WHERE {_KEY} AND is_lost", key)  # noqa: S608
             case _ if event.dead_in and event.recipient:
-                found = self._execute(f"DELETE FROM waiting WHERE {_KEY} RETURNING id", key).fetchone()  # noqa: S608
-                self._execute(_ENDS, (*key, State.REFUSED, event.at.timestamp(), now, found and found[0], "", ""))
+                query = f"DELETE FROM waiting WHERE {_KEY} RETURNING id, client, use_case"  # noqa: S608
+                self._end(key, event, now, self._execute(query, key).fetchone())
             case _ if event.dead_in or event.action == Action.EXPIRED:  # it was not decoded
                 query = "DELETE FROM waiting WHERE key = ? AND client = ? AND (reader != '') = ?"
                 self._execute(query, (key[0], event.client, bool(event.dead_in)))
@@ -140,32 +128,34 @@ class WaitingTable:
         """Let a message wait, unless an earlier copy waits in an inbox or it has ended already."""
         is_delivered, at = event.action == Action.FORWARDED, event.at.timestamp()
         vhost, reader = (event.inbox_vhost or event.vhost, names.reader_of(event.queue)) if is_delivered else ("", "")
-        query = f"SELECT state, at, stamp, id IS NULL, has_died FROM ended WHERE {_KEY}"  # noqa: S608
-        if ended := self._execute(query, key).fetchone():
-            state, ended_at, stamp, is_early, has_died = ended
+        if ended := self._ended(key):
+            state, ended_at, stamp, is_early = ended
             if not is_delivered:
                 return []
             if is_early:
                 about = event.distribution_id, event.client, event.use_case
                 self._execute(f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}", (*about, *key))  # noqa: S608
                 return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))] * (state == State.ACKNOWLEDGED)
-            # A copy that the broker redelivered to the hub does not take a refusal back.
-            is_void = state == State.ACKNOWLEDGED or (event.redelivered and not has_died)
-            if is_void or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
-                self._execute(f"UPDATE ended SET has_died = 0 WHERE {_KEY}", key)  # noqa: S608
+            if ending_after(State(state), event) or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
                 return []
             self._execute(f"DELETE FROM ended WHERE {_KEY}", key)  # noqa: S608
         if self._execute(f"SELECT 1 FROM waiting WHERE {_KEY} AND inbox_vhost != ''", key).fetchone():  # noqa: S608
             return []
-        is_told = reader != event.recipient and self._has_partner_reported(key[0], reader, key[2], now)
+        is_told = reader != event.recipient and bool(self._ended((key[0], reader, key[2])))  # see `_answer`
         route = *key[1:], event.client, event.vhost, vhost, reader
         facts = event.use_case, event.case_id, at, now, event.life_ms / 1000, is_told
         self._execute(_WAITS, (key[0], event.distribution_id, *route, *facts))
         return []
 
-    def _has_partner_reported(self, key: str, partner: str, sender: str, now: float) -> bool:
-        query = f"SELECT 1 FROM ended WHERE {_KEY} AND stamp > ?"  # noqa: S608
-        return self._execute(query, (key, partner, sender, now - OVERTAKEN_SECONDS)).fetchone() is not None
+    def _ended(self, key: tuple[str, str, str]) -> Any:
+        return self._execute(f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}", key).fetchone()  # noqa: S608
+
+    def _end(self, key: tuple[str, str, str], event: MessageEvent, now: float, about: Iterable[str] | None) -> State:
+        """Note an answer or a death. `about` has the id, client and use case of the message, if it has been waiting."""
+        before = None if about else self._ended(key)
+        state = ending_after(before and State(before[0]), event, is_answering=event.kind in ABOUT_ANOTHER)
+        self._execute(_ENDS, (*key, state, event.at.timestamp(), now, *(about or (None, "", ""))))
+        return state or State.UNKNOWN
 
     def _answer(self, answer: MessageEvent, now: float) -> list[Wait]:
         """End the messages that an answer is about. A partner hub may stand for either party."""
@@ -176,13 +166,12 @@ class WaitingTable:
             rows = []
         else:
             rows = self._execute(_ANSWERED, (key, answer.sender, answer.client, answer.recipient)).fetchall()
-        state, waits = State.FAILED if is_refusal(answer) else State.ACKNOWLEDGED, []
-        for recipient, sender, identifier, client, use_case, vhost, reader, delivered_at in rows:
-            self._execute(_ENDS, (key, recipient, sender, state, at, now, identifier, client, use_case))
-            if state is State.ACKNOWLEDGED and vhost:
+        waits = []
+        for recipient, sender, vhost, reader, delivered_at, *about in rows:
+            if self._end((key, recipient, sender), answer, now, about) is State.ACKNOWLEDGED and vhost:
                 waits.append(Wait(vhost, reader, at, max(0.0, at - delivered_at)))
         if not rows:
-            self._execute(_ENDS, (key, answer.sender, answer.recipient, state, at, now, None, "", ""))
+            self._end((key, answer.sender, answer.recipient), answer, now, None)
         if not rows and answer.sender == answer.client and not answer.unreported:
             # A partner hub's own report about a party behind it takes the place of the notice.
             query = "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND reader != recipient"
@@ -194,15 +183,11 @@ class WaitingTable:
         query = f"SELECT {', '.join(Waiting.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
         return [Waiting(*row) for row in self._execute(query)]
 
-    def is_untold(self, message: Waiting) -> bool:
-        query = "SELECT 1 FROM waiting WHERE rowid = ? AND id = ? AND NOT is_told"
-        return self._execute(query, _row(message)).fetchone() is not None
-
     def set_told(self, message: Waiting) -> None:
-        self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ? AND id = ?", _row(message))
+        self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ? AND id = ?", (message.rowid, message.id))
 
     def drop(self, messages: Iterable[Waiting]) -> None:
-        self._database.executemany("DELETE FROM waiting WHERE rowid = ? AND id = ?", map(_row, messages))
+        self._database.executemany("DELETE FROM waiting WHERE rowid = ?", [(each.rowid,) for each in messages])
 
     def set_doubtful(self) -> None:
         self._execute("UPDATE waiting SET is_doubtful = 1 WHERE NOT is_doubtful")
@@ -223,15 +208,16 @@ class WaitingTable:
         oldest = f"SELECT rowid FROM waiting WHERE client = ({largest}) ORDER BY rowid LIMIT ?"  # noqa: S608
         return self._execute(f"DELETE FROM waiting WHERE rowid IN ({oldest})", (surplus,)).rowcount  # noqa: S608
 
-    def find_failed(self, query: Query, now: float) -> set[str]:
-        """Return the ids of the newest messages that failed at their recipient and match the query's filters."""
-        times = {"first": now - query.since if query.since else 0.0, "last": now - query.until}
-        return {identifier for (identifier,) in self._execute(_FAILED, with_names(self._database, query) | times)}
+    def failed(self) -> Iterable[tuple[str, str, str, str, str, float]]:
+        """Yield id, sender, client, recipient, use case and time of what failed at its recipient, the newest first."""
+        columns = "id, sender, client, recipient, use_case, at"
+        return self._execute(f"SELECT {columns} FROM ended WHERE {_HAS_FAILED} ORDER BY rowid DESC")  # noqa: S608
 
 
-def _row(message: Waiting) -> tuple[int, str]:
-    """Return what finds a message's row. SQLite uses the number of a deleted row again."""
-    return message.rowid, message.id
+def _is_accepted_answer(event: MessageEvent) -> bool:
+    """Return whether an event says that the hub has an answer, even if that has not reached its inbox yet."""
+    is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason != names.REASON_REPORT_REFUSED
+    return is_answer(event) or (bool(event.references) and is_on_its_way)
 
 
 def _may_be_report(event: MessageEvent) -> bool:
@@ -239,9 +225,3 @@ def _may_be_report(event: MessageEvent) -> bool:
     may follow about it (docs/protocol.md#error-report)."""
     is_untold = event.reason == names.REASON_REPORT_REFUSED or not event.status_code
     return event.action == Action.PARKED and not event.kind and is_untold
-
-
-def _is_accepted_answer(event: MessageEvent) -> bool:
-    """Return whether an event says that the hub has an answer, even if that has not reached its inbox yet."""
-    is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason != names.REASON_REPORT_REFUSED
-    return is_answer(event) or (bool(event.references) and is_on_its_way)

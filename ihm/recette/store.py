@@ -10,7 +10,7 @@ from msgspec import Struct
 from ihm.database import RECETTE_STEPS, open_database
 from ihm.recette.book import Book
 from ihm.recette.run import Run, Verdict, verdict_of
-from watch.database import Transaction
+from watch.database import transaction
 
 EVERYBODY: Final = ""
 CLIENT_MAX_BYTES: Final = 50_000_000
@@ -46,7 +46,7 @@ class Store:
 
     def add_book(self, book: Book, client: str = EVERYBODY) -> None:
         """Offer a book to one client or to all. It replaces an older one of the same name."""
-        with Transaction(self._database) as database:
+        with transaction(self._database) as database:
             old = [each.edition for each in self._books_of(client) if each.edition.key != book.edition.key]
             kept = [each for each in old if each.name != book.edition.name][: CLIENT_MAX_BOOKS - 1 if client else None]
             gone = [(client, each.key) for each in old if each not in kept]

@@ -9,7 +9,7 @@ from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take
 from watch.api import ClientDay
 from watch.daily import DAY_SECONDS, SLOT_SECONDS
 from watch.index import is_named
-from watch.metrics import DayMetrics
+from watch.metrics import OF_A_DAY, Registry, day_samples
 from watch.store import Store
 
 
@@ -27,7 +27,7 @@ def test_a_day_survives_a_restart(store: Store, file: Path) -> None:
 
     found = {
         (each.name.removeprefix("hubex_watch_day_"), *each.labels.values()): each.value
-        for family in DayMetrics(lambda: days(Store(file))).collect()
+        for family in Registry(OF_A_DAY, lambda: day_samples(days(Store(file)))).collect()
         for each in family.samples
     }
     assert found == {

@@ -104,14 +104,11 @@ def test_the_newest_first_by_who_what_and_when(index: Index) -> None:
 def test_what_is_old_goes_and_what_goes_early_is_counted(index: Index, monkeypatch: pytest.MonkeyPatch) -> None:
     for seconds in range(10):
         index.add(batch(event(seconds, at=datetime.fromtimestamp(T0 + seconds, UTC))), T0 + 99)
-    index.trim(T0 + KEPT_SECONDS + 2.5)
-    assert ids(index.following(0, 100))[0] == f"{A}_3" and index.early == 0
+    assert index.trim(T0 + KEPT_SECONDS + 2.5) == 0 and ids(index.following(0, 100))[0] == f"{A}_3"
     monkeypatch.setattr(index_module, "EVENTS_MAX", 4)
-    index.trim(T0 + KEPT_SECONDS + 2.5)
-    assert ids(index.following(0, 100))[0] == f"{A}_6" and index.early == 3
+    assert index.trim(T0 + KEPT_SECONDS + 2.5) == 3 and ids(index.following(0, 100))[0] == f"{A}_6"
     monkeypatch.setattr(index_module, "BYTES_MAX", 1)
-    index.trim(T0)
-    assert index.early == 7 and index.oldest == index.last + 1
+    assert index.trim(T0) == 4 and index.oldest == index.last + 1
     last = index.last
     index.add(batch(event(11)), T0)
     assert index.following(last, 9).events[0].number == last + 1, "numbers go on when nothing is kept"

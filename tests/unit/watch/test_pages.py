@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -10,24 +11,27 @@ import pytest
 
 from router.core.overdue import Reason
 from router.observe.catalogue import METRICS, Home
+from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
-from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, event, take
+from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, entry, event
 from watch.api import EventsError, Query, WatchClient
 from watch.listening import Listener
 from watch.metrics import BLIND_SECONDS, OF_A_DAY, Findings
 from watch.pages import OPEN_PATHS, WatchPages, require_token
+from watch.run import Watch
 from watch.store import Store
-from watch.verdict import Moment, Seen, judge
+from watch.verdict import Seen, judge
 
 
 @pytest.fixture
-def findings(store: Store) -> Findings:
-    made, at = Findings(), time.time() - 100
-    events = event("late", at), event("1"), answer("1", NOW + 2), event("2"), answer("2", NOW + 9999)
-    made.count(take(store, *events), store.index.last)
+def findings(store: Store, file: Path) -> Findings:
+    events = event("late", time.time() - 100), event("1"), answer("1", NOW + 2), event("2"), answer("2", NOW + 9999)
+    with closing(Watch(Config(watch=WatchConfig(file=file)))) as watch:
+        watch.take([entry(0, *events, event("failed"), answer("failed", kind="Error"))])
+    made = watch.findings
     seen = {("v", SAMU.id): Seen(False, False, 3), ("v", HUB.id): Seen(True, True, 0)}
-    made.judgement = judge(CONTENT, store.waiting.all(), seen, {}, Moment(100, NOW))
+    made.judgement = judge(CONTENT, store.waiting.all(), seen, {}, 100, NOW)
     made.content, made.listener, made.heard_at = CONTENT, Listener(Mock()), time.monotonic()
     return made
 
@@ -70,6 +74,10 @@ def test_the_summary_and_the_search_show_the_same_overdue_message(client: WatchC
 
     assert found() == found(**{"from": "SDIS 50"}, to="SAMU 50", since=200.0, use_case="RC-EDA") == ["late"]
     assert found(to="SDIS 50") == found(until=200.0) == found(since=50.0) == found(use_case="EMSI") == []
+    assert (found(state="failed", client="SAMU 50"), found(state="failed", to="SDIS 50")) == (
+        ["failed", "ack-failed"],
+        [],
+    )
 
 
 @pytest.mark.parametrize("deafness", ["long ago", "disconnected"])

@@ -47,16 +47,10 @@ STORIES = {
     "lost, and acknowledged all the same": (sent(0) + step("lost", 9) + answered(8), State.ACKNOWLEDGED),
     "lost, sent again": (sent(0) + step("lost", 9) + sent(10), State.DELIVERED),
     "lost twice": (sent(0) + step("lost", 9) + sent(10) + step("lost", 11), State.LOST),
-    "retried, clock set back": (failed_as("retried", HOUR) + sent(1, attempt=1), State.DELIVERED),
     "retried, sent again, retried": (
         failed_as("retried", 0) + sent(1, attempt=1) + failed_as("retried", 2),
         State.RETRIED,
     ),
-    "parked, clock set back, replayed": (
-        failed_as("parked", HOUR) + step("received", 1, replayed=True) + step("forwarded", 1),
-        State.DELIVERED,
-    ),
-    "its worker killed, clock set back": (step("received", HOUR) + sent(1, redelivered=True), State.DELIVERED),
     "refused, clock set back, corrected": (failed_as("refused", HOUR) + sent(1) + answered(2), State.ACKNOWLEDGED),
     "stored without a confirm, parked, acknowledged": (failed_as("parked", 9) + answered(2), State.ACKNOWLEDGED),
     "refused, and answered by a guess": (failed_as("refused", 0) + answered(1), State.REFUSED),

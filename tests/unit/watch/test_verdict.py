@@ -15,7 +15,7 @@ from tests.unit.watch.making import HUB, NOW, SAMU, SDIS
 from watch.api import Verdict
 from watch.notices import TURN_MAX_REQUESTS, in_turns
 from watch.readings import read_places
-from watch.verdict import RECOVERED_SECONDS, Judgement, Moment, Seen, judge
+from watch.verdict import RECOVERED_SECONDS, Judgement, Seen, judge
 from watch.waiting import Waiting
 
 HUB_NOW = 5000.0
@@ -35,7 +35,7 @@ def message(age_seconds: float, **fields: Any) -> Waiting:
 def judged(seen: Seen | None, *waiting: Waiting, client: Client = SAMU, sender: Client = HUB, **more: Any) -> Judgement:
     places = {("v", HUB.id): READS} | ({("v", SAMU.id): seen} if seen else {}) | more.get("elsewhere", {})
     content = Content((client, sender), deadlines=more.get("deadlines", ()))
-    return judge(content, waiting, places, more.get("acknowledged_at", {}), Moment(HUB_NOW, NOW))
+    return judge(content, waiting, places, more.get("acknowledged_at", {}), HUB_NOW, NOW)
 
 
 def of_samu(found: Judgement) -> Verdict:
@@ -56,6 +56,7 @@ def of_samu(found: Judgement) -> Verdict:
         (SAMU, HUNG, {}, 60, Reason.NOT_READING),
         (SAMU, HUNG, {"is_doubtful": True}, 60, Reason.NOT_READING),
         (SAMU, None, {}, 60, Reason.UNKNOWN),
+        (replace(SAMU, blocked=True), None, {}, 60, Reason.BLOCKED),
         (replace(SAMU, blocked=True), ABSENT, {}, 10, Reason.BLOCKED),
         (replace(SAMU, speaks_for=("fr.x",)), ABSENT, {}, 10, Reason.LINK_DOWN),
         (replace(SAMU, speaks_for=("fr.x",)), HUNG, {}, 60, Reason.LINK_DOWN),

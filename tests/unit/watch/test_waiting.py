@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from router.observe.events import MessageEvent
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch import waiting
-from watch.api import Query
 from watch.state import State, statuses
 from watch.store import Store
 from watch.waiting import WAITING_SECONDS, Wait
@@ -172,8 +171,7 @@ def test_the_client_with_the_most_messages_makes_room_and_old_ones_go(
     assert store.database.execute("SELECT * FROM ended").fetchall() == []
 
 
-def test_messages_that_failed_at_their_recipient_are_found_by_party(store: Store) -> None:
+def test_messages_that_failed_at_their_recipient_are_kept(store: Store) -> None:
     take(store, event("1"), answer("1", ack_refused=True), answer("2", kind="Error"), event("2"))
     take(store, event("3"), answer("3"), answer("made up", kind="Error"))
-    assert store.waiting.find_failed(Query(client="SAMU 50"), NOW + 9) == {"1", "2"}
-    assert store.waiting.find_failed(Query(sender="SAMU 50"), NOW + 9) == set()
+    assert [row[0] for row in store.waiting.failed()] == ["2", "1"]
