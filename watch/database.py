@@ -23,7 +23,7 @@ def connect(file: Path) -> sqlite3.Connection:
         database.execute("PRAGMA journal_mode = WAL")
         database.execute("PRAGMA synchronous = NORMAL")  # a power cut may cost the last rows, no more
         database.execute("PRAGMA cache_size = -32768")  # KiB at most; ids are random, so a flood needs all pages
-    except sqlite3.Error:
+    except Exception:
         database.close()
         raise
     return database

@@ -5,7 +5,6 @@ Every page needs `watch.token`, except the two for Prometheus and for probes. Th
 
 import asyncio
 import hmac
-import sqlite3
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
@@ -27,7 +26,7 @@ from router.status.http import json_response, metrics_route
 from watch.api import IDS_MAX, OVERDUE, WAIT_SECONDS_MAX, ClientDay, Events, EventsError, Query, Summary
 from watch.index import PARTIES, is_named
 from watch.metrics import OF_A_DAY, Findings, Registry, day_samples
-from watch.store import Store, Unusable, is_damage
+from watch.store import FILE_ERRORS, Store, Unusable, is_damage
 
 MOST_CONNECTIONS: Final = 64
 REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
@@ -96,7 +95,7 @@ class WatchPages:
         try:
             with closing(Store(self._file)) as store:
                 return read(store)
-        except (OSError, sqlite3.Error, msgspec.MsgspecError) as error:
+        except FILE_ERRORS as error:
             if is_damage(error) and not isinstance(error, Unusable):  # the watch sees that by itself
                 self._findings.damage = str(error)
             raise EventsError(f"its file cannot be read: {error}") from None

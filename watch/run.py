@@ -16,8 +16,6 @@ from contextlib import ExitStack, closing, suppress
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
 from client.connect import BrokerRefusal, connected, refusals, watch_login
 from router.broker.backoff import Backoff
 from router.broker.connection import cancel_all
@@ -37,7 +35,7 @@ from watch.metrics import Findings
 from watch.notices import publish_requests
 from watch.pages import WatchPages, require_token
 from watch.readings import Readings
-from watch.store import Unusable, is_damage, open_store
+from watch.store import FILE_ERRORS, Unusable, is_damage, open_store
 from watch.verdict import Place, Seen, judge
 
 if TYPE_CHECKING:
@@ -51,6 +49,8 @@ READING_STALE_SECONDS: Final = 10.0
 """An older reading tells nothing: a client may have come back since."""
 HAND_OVER_SECONDS: Final = 2.0
 """Hub time after taking the lock, in which the events of the last watch's notices arrive."""
+STAND_IN_SECONDS: Final = 30.0
+"""Then a stand-by reports the losses that are left: the active watch may have lost its file with the broker's data."""
 TRIM_SECONDS: Final = 10.0
 
 
@@ -78,7 +78,6 @@ class Watch:
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
         self._store = open_store(config.watch.file, _say)
         self._trouble: dict[str, str] = {}
-        self._acknowledged_at: dict[Place, float] = {}
         self._hub_time, self._sends_from, self._trimmed_at = -inf, inf, -inf
         self.findings = Findings()
 
@@ -134,12 +133,12 @@ class Watch:
                 if findings.damage:
                     self._store.close()
                     self._store = open_store(self._settings.file, _say, findings.damage)
-                    self._hub_time, self._acknowledged_at, findings.damage = -inf, {}, ""
+                    self._hub_time, findings.damage = -inf, ""
                 async with connected(self._login) as connection, refusals(self._login):
                     await self._work(Listener(connection))
             except BrokerRefusal as error:
                 self._tell("events", str(error))
-            except (OSError, sqlite3.Error, msgspec.MsgspecError) as error:
+            except FILE_ERRORS as error:
                 findings.damage = str(error) if is_damage(error) else findings.damage
                 self._tell("file", f"cannot be used ({error})")
             findings.listener = None
@@ -151,10 +150,7 @@ class Watch:
             _say(f"the broker has lost its data: the senders of {self._store.leave_stream()} messages will be told")
         self.findings.listener, self._sends_from = listener, inf
         self._tell("events", "")
-        await _until_one_ends(
-            listener.read(self._store.position().offset, self.take),
-            self._judge_often(listener),
-        )
+        await _until_one_ends(listener.read(self._store.position().offset, self.take), self._judge_often(listener))
 
     def take(self, entries: list[Entry]) -> None:
         """Store entries of the stream. Raises what `Store` does."""
@@ -168,7 +164,6 @@ class Watch:
         counts["hubex_watch_unreadable_total"] += taken.unreadable
         for wait in taken.waits:
             findings.waits.labels(wait.vhost).observe(wait.seconds)
-            self._acknowledged_at[wait.vhost, wait.reader] = taken.hub_time
         if self._spans is not None and self._sends_from < inf:  # no other watch exports them, and none is a replay
             self._spans.add(taken.events)
             counts["hubex_watch_spans_lost_total"] = self._spans.lost_spans
@@ -213,17 +208,18 @@ class Watch:
             self._store.daily.count_presence(is_connected, time.time(), seconds)
         return readings.seen
 
-    async def _judge(self, content: Content, seen: dict[Place, Seen], known_until: float) -> None:
+    async def _judge(self, content: Content, seen: dict[Place, Seen], now: float) -> None:
         findings, table = self.findings, self._store.waiting
-        findings.judgement = found = judge(content, table.all(), seen, self._acknowledged_at, known_until, time.time())
-        if known_until > self._hub_time:
-            self._hub_time, findings.heard_at = known_until, time.monotonic()
+        findings.judgement = found = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
+        if now > self._hub_time:
+            self._hub_time, findings.heard_at = now, time.monotonic()
         self._tell("workers", "" if findings.hears else "none that is ready is heard")
         with transaction(self._store.database):
-            table.drop(found.gone)
+            table.drop(found.gone, now)
+        left_over = [each for each in found.requests if each[0].is_lost and now >= each[0].stamp + STAND_IN_SECONDS]
+        requests = found.requests if now >= self._sends_from else left_over
         try:
-            if known_until >= self._sends_from:
-                await publish_requests(self._login, found.requests, table, findings.notices)
+            await publish_requests(self._login, requests, table, findings.notices)
             self._tell("notices", "")
         except BrokerRefusal as error:
             self._tell("notices", str(error))

@@ -119,11 +119,11 @@ def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
 def ending_after(before: State | None, event: MessageEvent, *, is_answering: bool = False) -> State | None:
     """Return how a delivered message has ended after an answer, another copy or its death. None: it waits."""
     if is_answering:
-        return State.FAILED if before is State.FAILED or _is_refusal(event) else State.ACKNOWLEDGED
+        return State.FAILED if before == State.FAILED or _is_refusal(event) else State.ACKNOWLEDGED
     if event.action != Action.FORWARDED:
         return before or State.REFUSED
     # A copy that the broker redelivered to the hub does not take a refusal back.
-    return before if before is State.ACKNOWLEDGED or (before is State.FAILED and event.redelivered) else None
+    return before if before == State.ACKNOWLEDGED or (before == State.FAILED and event.redelivered) else None
 
 
 def _decides(answer: MessageEvent, last: MessageEvent, *, has_arrived: bool) -> bool:

@@ -23,6 +23,7 @@ VERSION: Final = crc32(f"1{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >
 ASIDE: Final = ".old"
 ASIDE_SECONDS: Final = 3600.0
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_IOERR_READ", "SQLITE_IOERR_SHORT_READ")
+FILE_ERRORS: Final = (OSError, sqlite3.Error, msgspec.MsgspecError, UnicodeDecodeError)
 
 
 class Unusable(sqlite3.DatabaseError):
@@ -31,8 +32,10 @@ class Unusable(sqlite3.DatabaseError):
 
 def is_damage(error: Exception) -> bool:
     """Return whether only a new file helps against an error."""
-    is_cause = isinstance(error, Unusable | msgspec.MsgspecError)
-    return is_cause or str(getattr(error, "sqlite_errorname", "")).startswith(_DAMAGE)
+    if name := getattr(error, "sqlite_errorname", ""):
+        return name.startswith(_DAMAGE)
+    # The last two are Python's own, for a value or a schema that is no UTF-8.
+    return isinstance(error, Unusable | msgspec.MsgspecError | sqlite3.OperationalError | UnicodeDecodeError)
 
 
 class Position(Struct):
@@ -44,20 +47,18 @@ class Position(Struct):
 
 
 class Taken(Struct):
-    """What some entries brought. `has_gap`: events before them are missing. `hub_time`: that of the last one."""
+    """What some entries brought. `has_gap`: events before them are missing."""
 
     events: list[MessageEvent] = []
     waits: list[waiting.Wait] = []
     unreadable: int = 0
     has_gap: bool = False
-    hub_time: float = 0.0
 
 
 class Store:
-    """One connection, for one thread. Methods raise sqlite3.Error, and msgspec's errors for a damaged file."""
+    """One connection, for one thread. Methods raise `FILE_ERRORS`."""
 
     def __init__(self, file: Path, *, may_create: bool = False) -> None:
-        """Open the file. Raises OSError too, if it cannot be created."""
         if not (may_create or file.exists()):
             raise Unusable("it is missing")
         self._file, self.database = file, connect(file)
@@ -68,7 +69,7 @@ class Store:
                 self._create()
             if self.database.execute("PRAGMA user_version").fetchone() != (VERSION,):
                 raise Unusable("it is of another version")
-        except sqlite3.Error:
+        except FILE_ERRORS:
             self.close()
             raise
 
@@ -99,7 +100,6 @@ class Store:
             self.daily.count_events(taken.events)
             self.daily.count_acknowledgements(taken.waits)
             self._set_position(position)
-        taken.hub_time = position.time.now
         return taken
 
     def _take(self, entry: Entry, position: Position, taken: Taken) -> None:
@@ -147,7 +147,7 @@ def open_store(file: Path, say: Callable[[str], None], damage: str = "") -> Stor
             Path(f"{file}{suffix}").unlink(missing_ok=True)
     try:
         return Store(file, may_create=True)
-    except sqlite3.Error as error:
+    except FILE_ERRORS as error:
         if damage or not is_damage(error):
             raise
         return open_store(file, say, str(error))

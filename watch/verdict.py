@@ -105,14 +105,15 @@ def judge(
         if place[0] in client.vhosts and (client.receives_on(place[0]) or verdict.waiting):
             of_client[client.id].append(verdict)
     found.verdicts = sorted((each for own in of_client.values() for each in _merge(own)), key=_urgency)
-    wanted = (each for each in found.requests if _is_wanted(each[0], clients.get(each[0].client)))
+    vhosts = {vhost.name for vhost in content.vhosts}
+    wanted = (each for each in found.requests if each[0].vhost in vhosts and _is_wanted(each[0], clients))
     found.requests = sorted(wanted, key=lambda each: each[0].rowid)
     return found
 
 
-def _is_wanted(message: Waiting, sender: Client | None) -> bool:
+def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:
     """Return whether to tell a sender. After a restore it may not be in the directory yet: then its report waits."""
-    if sender is None or message.is_told or message.vhost not in sender.vhosts:
+    if message.is_told or (sender := clients.get(message.client)) is None:
         return False
     return message.is_lost or (sender.notices and sender.reports)
 

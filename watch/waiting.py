@@ -31,6 +31,7 @@ CREATE TABLE waiting (
 );
 CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
 CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
+CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WITHOUT ROWID;
 """
 """`key` is the id by which answers refer to a message. In `ended`, `id` is NULL until the message itself is heard."""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
@@ -42,6 +43,9 @@ ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excl
 _ANSWERED: Final = """
 DELETE FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND ?4 IN (sender, client)
 RETURNING recipient, sender, inbox_vhost, reader, at, id, client, use_case
+"""
+_LEAVES: Final = """
+INSERT OR IGNORE INTO ended SELECT key, recipient, sender, ?, at, ?, id, client, use_case FROM waiting WHERE rowid = ?
 """
 _HAS_FAILED: Final = f"state = '{State.FAILED}' AND id IS NOT NULL"
 _DROP_ENDED: Final = f"""
@@ -99,6 +103,8 @@ class WaitingTable:
                 waits += self._answer(event, now) if _is_accepted_answer(event) else ()
             elif event.action != Action.RECEIVED and event.distribution_id:
                 waits += self._step(event, now)
+        places = {(wait.vhost, wait.reader, now) for wait in waits}
+        self._database.executemany("INSERT OR REPLACE INTO acknowledged VALUES (?, ?, ?)", places)
         return waits
 
     def _step(self, event: MessageEvent, now: float) -> list[Wait]:
@@ -130,13 +136,12 @@ class WaitingTable:
         vhost, reader = (event.inbox_vhost or event.vhost, names.reader_of(event.queue)) if is_delivered else ("", "")
         if ended := self._ended(key):
             state, ended_at, stamp, is_early = ended
-            if not is_delivered:
-                return []
-            if is_early:
+            if is_early and is_delivered:
                 about = event.distribution_id, event.client, event.use_case
                 self._execute(f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}", (*about, *key))  # noqa: S608
                 return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))] * (state == State.ACKNOWLEDGED)
-            if ending_after(State(state), event) or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
+            has_ended = ending_after(state, event) if is_delivered else is_early or state == State.ACKNOWLEDGED
+            if has_ended or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
                 return []
             self._execute(f"DELETE FROM ended WHERE {_KEY}", key)  # noqa: S608
         if self._execute(f"SELECT 1 FROM waiting WHERE {_KEY} AND inbox_vhost != ''", key).fetchone():  # noqa: S608
@@ -153,7 +158,7 @@ class WaitingTable:
     def _end(self, key: tuple[str, str, str], event: MessageEvent, now: float, about: Iterable[str] | None) -> State:
         """Note an answer or a death. `about` has the id, client and use case of the message, if it has been waiting."""
         before = None if about else self._ended(key)
-        state = ending_after(before and State(before[0]), event, is_answering=event.kind in ABOUT_ANOTHER)
+        state = ending_after(before and before[0], event, is_answering=event.kind in ABOUT_ANOTHER)
         self._execute(_ENDS, (*key, state, event.at.timestamp(), now, *(about or (None, "", ""))))
         return state or State.UNKNOWN
 
@@ -183,10 +188,16 @@ class WaitingTable:
         query = f"SELECT {', '.join(Waiting.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
         return [Waiting(*row) for row in self._execute(query)]
 
+    def acknowledged_at(self) -> dict[tuple[str, str], float]:
+        """Return the hub time of each client's last acknowledgement, by the vhost of its inbox and its id."""
+        return {(vhost, reader): stamp for vhost, reader, stamp in self._execute("SELECT * FROM acknowledged")}
+
     def set_told(self, message: Waiting) -> None:
         self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ? AND id = ?", (message.rowid, message.id))
 
-    def drop(self, messages: Iterable[Waiting]) -> None:
+    def drop(self, messages: list[Waiting], now: float) -> None:
+        """End messages that expect no acknowledgement and have left their inbox. A refusal may still follow."""
+        self._database.executemany(_LEAVES, [(State.DELIVERED, now, each.rowid) for each in messages])
         self._database.executemany("DELETE FROM waiting WHERE rowid = ?", [(each.rowid,) for each in messages])
 
     def set_doubtful(self) -> None:

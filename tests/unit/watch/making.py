@@ -7,6 +7,7 @@ import msgspec
 
 from router.core.clients import Client, Naming
 from router.core.version import Content
+from router.core.vhosts import Vhost
 from router.observe.events import MessageEvent, message_event
 from watch.listening import Entry
 from watch.store import Store, Taken
@@ -15,7 +16,7 @@ NOW = 1_800_000_000.0
 SAMU = Client("fr.health.samu050", vhosts=("v",), phone="02 33 00 00 15")
 HUB = Client("fr.fire.nexsis", vhosts=("v",), naming=Naming.FLAT, speaks_for=("fr.fire",))
 SDIS = "fr.fire.nexsis.sdis-50"
-CONTENT = Content((SAMU, HUB))
+CONTENT = Content((SAMU, HUB), vhosts=(Vhost("v", "v3"),))
 
 
 def event(identifier: str, at: float = NOW, action: str = "forwarded", **fields: Any) -> MessageEvent:

@@ -8,10 +8,10 @@ import pytest
 
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
-from tests.unit.watch.making import answer, entry, event, take, waiting_ids
+from tests.unit.watch.making import NOW, answer, entry, event, take, waiting_ids
 from watch.listening import MARK, Entry
 from watch.run import Watch
-from watch.store import ASIDE, ASIDE_SECONDS, Store, is_damage
+from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
 
 
 def test_the_store_takes_an_entry_once_and_a_repeated_batch_once(store: Store) -> None:
@@ -76,6 +76,23 @@ def test_damage_that_shows_later_is_told_from_other_errors(file: Path, damage: s
         take(store, event("2"))
         store.trim(0.0)
     assert is_damage(raised.value)
+
+
+@pytest.mark.parametrize("text", (b"RC-EDA", b"CREATE TABLE waiting"))
+def test_bytes_that_are_no_text_are_damage(file: Path, text: bytes) -> None:
+    with closing(Store(file, may_create=True)) as store:
+        take(store, event("1"))
+    file.write_bytes(file.read_bytes().replace(text, text[:-9] + b"\xff" * len(text[-9:])))
+    with pytest.raises(FILE_ERRORS) as raised, closing(Store(file)) as store:
+        store.waiting.all()
+    assert is_damage(raised.value)
+
+
+def test_a_damaged_state_does_not_end_the_watch(store: Store) -> None:
+    take(store, event("1"), answer("1"))
+    store.database.execute("UPDATE ended SET state = '-cknowledged'")
+    take(store, event("1", NOW + 9), answer("1", NOW + 10), answer("1", NOW + 11))
+    assert waiting_ids(store) == []
 
 
 def test_only_its_owner_can_read_the_store(store: Store, file: Path) -> None:

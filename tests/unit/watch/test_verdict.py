@@ -11,7 +11,7 @@ from router.core.clients import Client
 from router.core.overdue import Deadline, Overdue, Reason
 from router.core.version import Content
 from router.core.vhosts import Vhost
-from tests.unit.watch.making import HUB, NOW, SAMU, SDIS
+from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
 from watch.api import Verdict
 from watch.notices import TURN_MAX_REQUESTS, in_turns
 from watch.readings import read_places
@@ -34,7 +34,7 @@ def message(age_seconds: float, **fields: Any) -> Waiting:
 
 def judged(seen: Seen | None, *waiting: Waiting, client: Client = SAMU, sender: Client = HUB, **more: Any) -> Judgement:
     places = {("v", HUB.id): READS} | ({("v", SAMU.id): seen} if seen else {}) | more.get("elsewhere", {})
-    content = Content((client, sender), deadlines=more.get("deadlines", ()))
+    content = replace(CONTENT, clients=(client, sender), deadlines=more.get("deadlines", ()))
     return judge(content, waiting, places, more.get("acknowledged_at", {}), HUB_NOW, NOW)
 
 
@@ -125,6 +125,12 @@ def test_a_notice_says_since_when_and_whether_the_message_has_left_or_expired() 
 def test_a_message_is_overdue_also_when_its_sender_needs_no_notice(sender: Client, is_told: bool) -> None:
     found = judged(READS, message(70, is_told=is_told), sender=sender)
     assert (found.requests, of_samu(found).overdue) == ([], 1)
+
+
+def test_a_sender_that_has_moved_is_told_while_the_vhost_of_its_message_exists() -> None:
+    moved = replace(HUB, vhosts=("w",))
+    assert len(judged(READS, message(70), sender=moved).requests) == 1
+    assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []
 
 
 def test_a_client_is_served_again_when_it_acknowledges_long_after_its_last_overdue_message() -> None:

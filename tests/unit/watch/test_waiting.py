@@ -46,6 +46,28 @@ def test_a_refusal_or_a_death_ends_the_wait_until_the_message_is_sent_again(
     assert waiting_ids(store) == ["1"]
 
 
+@pytest.mark.parametrize("action", ("retried", "parked"))
+@pytest.mark.parametrize(
+    ("end", "ids"), ((answer("1", kind="Error"), ["1"]), (event("1", NOW + 1, **DEATH), ["1"]), (answer("1"), []))
+)
+def test_a_message_that_is_sent_again_waits_also_if_it_finds_its_inbox_full(
+    store: Store, end: MessageEvent, ids: list[str], action: str
+) -> None:
+    take(store, event("1"), end, event("1", NOW - 1, action))
+    assert waiting_ids(store) == [], "an attempt before the delivery, from a slow worker"
+    take(store, event("1", NOW + 9, action))
+    assert waiting_ids(store) == ids
+
+
+def test_a_message_that_fails_after_it_left_its_inbox_is_found_and_waits_when_sent_again(store: Store) -> None:
+    take(store, event("1", use_case="RS-RI"))
+    store.waiting.drop(store.waiting.all(), 0.0)
+    take(store, answer("1", NOW + 30, kind="Error"))
+    assert [row[0] for row in store.waiting.failed()] == ["1"]
+    take(store, event("1", NOW + 40, use_case="RS-RI"))
+    assert waiting_ids(store) == ["1"]
+
+
 def test_the_acknowledgement_of_a_message_that_was_sent_again_may_be_ahead_of_it(store: Store) -> None:
     take(store, event("1"), answer("1", kind="Error"), answer("1", NOW + 10), event("1", NOW + 9))
     assert waiting_ids(store) == []

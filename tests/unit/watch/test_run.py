@@ -1,0 +1,51 @@
+"""What a watch concludes from its file, also when it stands by or has just started."""
+
+import asyncio
+from contextlib import closing
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import pytest
+
+from router.core.overdue import Reason
+from router.settings.config import Config
+from router.settings.sections import WatchConfig
+from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, entry, event, take
+from watch import run
+from watch.run import Watch
+from watch.store import Store
+from watch.verdict import RECOVERED_SECONDS, Seen
+
+SEEN = {("v", client.id): Seen(is_connected=True, has_consumer=True, messages=0) for client in (SAMU, HUB)}
+
+
+def started(file: Path) -> closing[Watch]:
+    return closing(Watch(Config(watch=WatchConfig(file=file))))
+
+
+def test_a_stand_by_reports_the_losses_that_the_active_watch_does_not_know(
+    store: Store, file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(run, "publish_requests", publish := AsyncMock())
+    take(store, event("unknown to the other"), event("reported by the other"))
+    store.leave_stream()
+    store.take([entry(0, event("reported by the other", action="lost"), event("overdue"), number=2)])
+
+    def asked_at(hub_time: float) -> list[str]:
+        publish.reset_mock()
+        with started(file) as watch:
+            asyncio.run(watch._judge(CONTENT, SEEN, hub_time))
+        return [message.id for call in publish.call_args_list for message, _ in call.args[1]]
+
+    assert (asked_at(10.0), asked_at(90.0)) == ([], ["unknown to the other"])
+
+
+def test_a_client_that_is_served_again_stays_so_when_the_watch_restarts(file: Path) -> None:
+    later = int(RECOVERED_SECONDS) + 9
+    with started(file) as watch:
+        watch.take([entry(0, event("never acknowledged")), *map(entry, range(1, later))])
+        watch.take([entry(later, event("next"), answer("next"))])
+    with started(file) as watch:
+        asyncio.run(watch._judge(CONTENT, SEEN, later))
+        (verdict,) = (each for each in watch.findings.judgement.verdicts if each.client == SAMU.id)
+    assert (verdict.reason, verdict.overdue) == (Reason.SERVED, 1)
