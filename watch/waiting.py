@@ -29,6 +29,7 @@ CREATE TABLE waiting (
     key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, at, stamp, life_seconds,
     is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, UNIQUE (key, recipient, sender)
 );
+CREATE INDEX waiting_client ON waiting (key, client, recipient, reader);
 CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
 CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
 CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WITHOUT ROWID;
@@ -41,7 +42,8 @@ INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
 """
 _ANSWERED: Final = """
-DELETE FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND ?4 IN (sender, client)
+DELETE FROM waiting WHERE rowid IN (SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND sender = ?4
+    UNION ALL SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND client = ?4)
 RETURNING recipient, sender, inbox_vhost, reader, at, id, client, use_case
 """
 _LEAVES: Final = """

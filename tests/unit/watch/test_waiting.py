@@ -181,6 +181,22 @@ def test_an_event_costs_the_same_whatever_its_id(store: Store) -> None:
     assert cost("same") <= 1.2 * cost("fresh")
 
 
+def test_an_event_costs_the_same_however_many_senders_behind_a_partner_have_used_its_id(store: Store) -> None:
+    def cost(identifier: str) -> int:
+        steps = []
+        store.database.set_progress_handler(lambda: steps.append(1), 1)
+        store.waiting.take([event(identifier), event(identifier, action="refused"), answer(identifier)], 0.0)
+        return len(steps)
+
+    take(store, *(event("same", sender=f"fr.fire.s{number}") for number in range(2000)))
+    assert cost("same") <= 1.2 * cost("fresh")
+
+
+def test_an_answer_to_a_partner_hub_ends_the_wait_of_the_sender_behind_it(store: Store) -> None:
+    take(store, event("1"), answer("1", recipient=HUB.id))
+    assert waiting_ids(store) == []
+
+
 def test_the_client_with_the_most_messages_makes_room_and_old_ones_go(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
