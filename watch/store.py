@@ -109,7 +109,8 @@ class Store:
                 events, step = decode_events(entry.body), position.time.hear(Stamp.of(entry.key))
         except ValueError:  # msgspec's errors too
             taken.unreadable += 1
-        if step > 1 or entry.offset - 1 > position.offset >= 0:
+        # The broker uses one offset for itself whenever it begins a segment of the stream.
+        if step > 1 or entry.offset - 2 > position.offset >= 0:
             taken.has_gap = True
             self.waiting.set_doubtful()
         if step and events:

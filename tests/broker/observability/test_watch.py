@@ -2,12 +2,13 @@
 
 import json
 import signal
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import pytest
 
 from deploy.local import LocalCluster
+from router.broker.objects import SEGMENT_BYTES
 from router.core.clients import Client, Format
 from router.core.overdue import Deadline, Reason
 from router.names import EVENTS
@@ -18,6 +19,7 @@ from tests.support.hub import FENCE, A, Hub, S, started, wait_until
 from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
+from watch.listening import MARK
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
@@ -141,16 +143,27 @@ def test_a_trace_context_is_passed_on_and_its_message_is_a_span(hub: Hub, watch:
     assert "\nhubex_watch_spans_lost_total 0.0\n" in watch.get("/metrics")
 
 
-def test_after_a_gap_nothing_that_has_left_its_inbox_is_waited_for(hub: Hub, watch: Watch) -> None:
-    """It may have been acknowledged in the gap."""
-    watch.wait_stored(deliver(hub))
-    wait_until("a case waits", lambda: watch.wait_verdict(S).cases)
+def write_entries(hub: Hub, keys: Iterable[str], body: bytes = b"") -> None:
+    """Write to the stream of events."""
     cluster = hub.cluster
     login = hub.bench.config.hub.vhost, cluster.admin_user, cluster.admin_password
     with Amqp(cluster.address, cluster.amqp_port, *login) as amqp:
-        for number in (1, 3):  # a worker whose second batch is missing
-            amqp.publish(EVENTS, f"elsewhere/0.a:{number}:0:0", b"", Properties())
-        assert amqp.confirm()
+        for key in keys:
+            amqp.publish(EVENTS, key, body, Properties())
+            assert amqp.confirm()
+
+
+def test_a_new_segment_of_the_stream_is_no_gap(hub: Hub, watch: Watch) -> None:
+    write_entries(hub, [f"{MARK}ballast"] * 20, bytes(SEGMENT_BYTES // 8))
+    watch.wait_stored(deliver(hub))
+    assert "events were lost" not in hub.output.read_text()
+
+
+def test_after_a_gap_nothing_that_has_left_its_inbox_is_waited_for(hub: Hub, watch: Watch) -> None:
+    """It may have been acknowledged in the gap."""
+    deliver(hub)
+    wait_until("a case waits", lambda: watch.wait_verdict(S).cases)
+    write_entries(hub, ("elsewhere/0.a:1:0:0", "elsewhere/0.a:3:0:0"))  # a worker whose second batch is missing
     watch.wait_verdict(S, cases=0)
     assert "events were lost" in hub.output.read_text()
 

@@ -28,6 +28,11 @@ def test_a_gap_puts_in_doubt_what_waited_before_it(store: Store, after: Entry) -
     assert [(message.id, message.is_doubtful) for message in store.waiting.all()] == [("2", False), ("1", True)]
 
 
+def test_the_offset_that_the_broker_keeps_for_itself_is_no_gap(store: Store) -> None:
+    take(store, event("1"))
+    assert not store.take([entry(2, event("2"), number=2)]).has_gap
+
+
 def test_entries_that_cannot_be_stored_leave_nothing(store: Store) -> None:
     store.database.execute("CREATE TEMP TRIGGER full BEFORE UPDATE ON position BEGIN SELECT raise(FAIL, 'full'); END")
     with pytest.raises(sqlite3.Error) as raised:
