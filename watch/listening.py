@@ -126,7 +126,8 @@ class Listener:
         while True:
             entries = await read()
             self._heard_at = time.monotonic()
-            take(entries)
+            if entries[-1].offset > offset:  # an entry that is stored already does not show that the file works
+                take(entries)
             for entry in entries:
                 if entry.key == self._mark:
                     self._took_seconds = time.monotonic() - self._marked_at

@@ -178,12 +178,12 @@ class Watch:
     # ---- judging ---------------------------------------------------------------------------------
 
     async def _judge_often(self, listener: Listener) -> None:
+        was_active = None
         while True:
             await listener.catch_up()
-            was_active = listener.is_active
             await listener.try_lock()
             if listener.is_active != was_active:
-                _say("sends the notices" if listener.is_active else "stands by")
+                _say("sends the notices" if (was_active := listener.is_active) else "stands by")
                 self._sends_from = self._store.position().time.now + HAND_OVER_SECONDS if listener.is_active else inf
             began = time.monotonic()
             # What the watch stores while it asks the broker may be newer than the answer.

@@ -16,8 +16,8 @@ from watch.state import STATE_AFTER, State, statuses
 
 MOST_EVENTS: Final = 5000
 """The most events that a search by parties returns. Most messages have two."""
-NOT_IN_WATCH: Final = "`hubex watch` has no event of it in the last 24 hours"
-NOT_HEARING: Final = "`hubex watch` runs, and hears no router"
+NOT_IN_WATCH: Final = "`hubex watch` has no event of it, and keeps none for more than 24 hours"
+NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
 _BY_STATE: Final[dict[str, dict[str, Any]]] = {
     **{state: {"outcome": action} for action, state in STATE_AFTER.items()},
     State.ACKNOWLEDGED: {"outcome": Action.FORWARDED},
@@ -63,9 +63,11 @@ def find_events(
     `tell` gets a line for whatever limits the answer. Raises EventsError if no source can be read."""
     if log is not None:
         return find_related_events(LocalLogs(log.absolute(), tell).find, identifier)
-    target = settings.log.target
+    target, watch = settings.log.target, WatchClient(settings.watch)
     try:
-        events = find_related_events(WatchClient(settings.watch).find, identifier)
+        if not watch.summary().hears:
+            tell(f"{NOT_HEARING}: the last events may be missing")
+        events = find_related_events(watch.find, identifier)
     except EventsError as error:
         if target == STDOUT_TARGET:
             raise EventsError(f"{error}, and the log goes to standard output: use --log FILE") from None

@@ -75,7 +75,8 @@ const FRENCH = [
   [/^(\d+) (\S+) in (\S+)$/, "$1 $2 dans $3"],
   // What limits a search.
   [/^this machine only: (.*)$/, "cette machine seulement : $1"],
-  [/^`hubex watch` has no event of it in the last 24 hours$/, "`hubex watch` n'en a aucun événement depuis 24 heures"],
+  [/^`hubex watch` has no event of it, .*$/, "`hubex watch` n'en a aucun événement, et n'en garde aucun plus de 24 heures"],
+  [/^`hubex watch` runs, but is not up to date: .*$/, "`hubex watch` n'est pas à jour : les derniers événements peuvent manquer"],
   [/^`hubex watch` does not answer at (\S+).*$/, "`hubex watch` ne répond pas à $1"],
   [/^these are the last (\d+) events only: ask for a shorter time$/, "seulement les $1 derniers événements : demandez une durée plus courte"],
   [/^(.*) is damaged: not all of it can be read$/, "$1 est abîmé : tout n'a pas pu être lu"],

@@ -72,7 +72,7 @@ const TEXTS = {
   toCall: ["Qui appeler", "Whom to call"], nobodyToCall: ["Aucune salle n'est coupée.", "No control room is cut off."],
   allCutOff: ["Toutes les salles sont coupées. Leurs numéros sont en bas de cette page.", "All control rooms are cut off. Their numbers are at the end of this page."],
   callsUnknown: ["Inconnu : le broker ne peut être interrogé.", "Not known: the broker cannot be asked."],
-  callsUnwatched: ["Inconnu : hubex watch ne répond pas, ou n'entend aucun routeur.", "Not known: hubex watch does not answer, or hears no router."],
+  callsUnwatched: ["Inconnu : hubex watch ne répond pas, ou n'est pas à jour.", "Not known: hubex watch does not answer, or is not up to date."],
   "call served": ["est connecté", "is connected"], "call unknown": ["cause inconnue", "cause unknown"],
   "call not_connected": ["n'est pas connecté", "is not connected"], "call not_reading": ["est connecté mais ne lit pas", "is connected and does not read"],
   "call link_down": ["a sa liaison coupée", "has its link down"], "call blocked": ["est bloqué par un exploitant", "is blocked by an operator"],

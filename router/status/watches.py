@@ -89,5 +89,6 @@ def _watch_part(states: Sequence[WatchState]) -> Part:
 
 
 def _described(state: WatchState) -> str:
-    said = f"{state.name} {'is active' if state.is_active else 'stands by'}, {state.behind_seconds} s behind"
-    return f"{said}: {state.trouble}" if state.trouble else said
+    """Say a watch's role, and its trouble or else how far it is behind: one that cannot read does not know that."""
+    said = f"{state.name} {'is active' if state.is_active else 'stands by'}"
+    return f"{said}: {state.trouble}" if state.trouble else f"{said}, {state.behind_seconds} s behind"

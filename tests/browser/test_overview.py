@@ -46,7 +46,7 @@ REASONS = {
     ),
     "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
     "no TLS: the certificate has expired": "pas de TLS : …",
-    "none is active, so no sender is told; a/1 stands by, 90 s behind; b/2 stands by, 0 s behind: disk, full": (
+    "none is active, so no sender is told; a/1 stands by, 90 s behind; b/2 stands by: disk, full": (
         "aucune n'est active ; a/1 est en réserve, avec 90 s de retard ; "
         "b/2 ne peut pas travailler : voyez `hubex health`"
     ),

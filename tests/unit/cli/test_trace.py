@@ -36,7 +36,7 @@ def test_late_lists_only_the_clients_for_which_something_waits_or_is_overdue(lat
 
 def test_late_fails_while_the_watch_does_not_hear(late: Late) -> None:
     code, out, error = late([], hears=False)
-    assert (code, out) == (2, []) and "hears no router" in error
+    assert (code, out) == (2, []) and "is not up to date" in error
 
 
 def test_late_does_not_say_that_nothing_waits_while_the_broker_cannot_be_asked(late: Late) -> None:

@@ -11,7 +11,8 @@ from router.core.overdue import Reason
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, entry, event, take
-from watch import run
+from watch import listening, run
+from watch.listening import Entry, Listener
 from watch.run import Watch
 from watch.store import Store
 from watch.verdict import RECOVERED_SECONDS, Seen
@@ -49,3 +50,23 @@ def test_a_client_that_is_served_again_stays_so_when_the_watch_restarts(file: Pa
         asyncio.run(watch._judge(CONTENT, SEEN, later))
         (verdict,) = (each for each in watch.findings.judgement.verdicts if each.client == SAMU.id)
     assert (verdict.reason, verdict.overdue) == (Reason.SERVED, 1)
+
+
+def test_a_watch_says_that_it_stands_by_whenever_it_has_connected(
+    file: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(run, "ROUND_SECONDS", 0.0)
+    listener = AsyncMock(is_active=False, catch_up=AsyncMock(side_effect=[None, None, EOFError]))
+    with started(file) as watch, pytest.raises(EOFError):
+        asyncio.run(watch._judge_often(listener))
+    assert capsys.readouterr().err == "hubex watch: stands by\n"
+
+
+def test_a_listener_does_not_pass_on_only_the_entry_that_is_stored_already(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Storing it writes nothing, so a watch with a full disk would say that its file works again."""
+    read = AsyncMock(side_effect=[[entry(7)], [entry(8)], EOFError])
+    monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
+    taken: list[Entry] = []
+    with pytest.raises(EOFError):
+        asyncio.run(Listener(AsyncMock()).read(7, taken.extend))
+    assert taken == [entry(8)]

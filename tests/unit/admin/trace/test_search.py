@@ -7,9 +7,15 @@ from msgspec.structs import replace
 
 from admin.trace import search
 from admin.trace.story import describe_messages
-from router.observe.events import message_event
+from router.observe.events import MessageEvent, message_event
 from router.settings.config import Config
 from tests.unit.admin.trace.making import BEGAN, Remembered, common, passed, write
+from watch.api import Summary, WatchClient
+
+
+def use_watch(monkeypatch: pytest.MonkeyPatch, *events: MessageEvent, hears: bool = True) -> None:
+    monkeypatch.setattr(WatchClient, "find", Remembered(*events).find)
+    monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], []))
 
 
 def test_the_log_gives_the_end_of_a_message_of_which_the_watch_has_only_the_beginning(
@@ -17,7 +23,14 @@ def test_the_log_gives_the_end_of_a_message_of_which_the_watch_has_only_the_begi
 ) -> None:
     received = passed("a_1")[0]
     write(tmp_path / "log", [received, message_event("refused", at=BEGAN, unreported="inbox_full", **common("a_1"))])
-    monkeypatch.setattr(search, "WatchClient", lambda _: Remembered(received))
+    use_watch(monkeypatch, received)
     settings = replace(Config(), log=replace(Config().log, target=str(tmp_path / "log")))
     (message,) = describe_messages(search.find_events(settings, "a_1", pytest.fail))
     assert message.outcome == "refused" and message.unreported
+
+
+def test_a_search_warns_that_a_watch_which_is_behind_may_lack_the_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+    use_watch(monkeypatch, *passed("a_1"), hears=False)
+    notes: list[str] = []
+    assert search.find_events(Config(), "a_1", notes.append)
+    assert notes == ["`hubex watch` runs, but is not up to date: the last events may be missing"]

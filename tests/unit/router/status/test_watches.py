@@ -45,11 +45,11 @@ def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str
             "b/1 is active, 60 s behind; a/2 stands by, 0 s behind",
         ),
         ([WatchState("a/2", False, 3)], DEGRADED, f"{NONE_IS_ACTIVE}; a/2 stands by, 3 s behind"),
-        ([WatchState("b/1", True, trouble="disk full")], DEGRADED, "b/1 is active, 0 s behind: disk full"),
+        ([WatchState("b/1", True, trouble="disk full")], DEGRADED, "b/1 is active: disk full"),
         (
             [ACTIVE, WatchState("a/2", trouble="disk full")],
             DEGRADED,
-            "b/1 is active, 0 s behind; a/2 stands by, 0 s behind: disk full",
+            "b/1 is active, 0 s behind; a/2 stands by: disk full",
         ),
     ],
 )
@@ -77,7 +77,7 @@ def test_a_hub_without_deadlines_has_a_part_only_while_a_watch_runs() -> None:
 
 def test_a_long_trouble_is_cut_and_still_read() -> None:
     state = WatchState("b/1", True, trouble='é"' * 300)
-    assert len(state.tag().encode()) <= 255 and 'behind: é"é"' in parts(state)[0].why
+    assert len(state.tag().encode()) <= 255 and 'is active: é"é"' in parts(state)[0].why
 
 
 def test_each_wrong_clock_of_a_watch_is_named_by_its_host() -> None:
