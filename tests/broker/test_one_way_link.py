@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 import pytest
 from pamqp import commands
-from watch.presence import find_connected
 
 from deploy.local import LocalCluster
 from ihm.public.health import Reading, national_health

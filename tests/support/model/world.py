@@ -278,7 +278,7 @@ class World(Stage):
                 }
             waiting = (each.inboxes for each in sent if each.needs_notice and not (each.parts or each.is_resent))
             if client in self.clients.paused and any({inbox.client for inbox in each} == {client} for each in waiting):
-                return bool(reasons & {"not_reading", "not_connected", "link_down"})
+                return client in self.clients.absent or ("link_down" if member.speaks_for else "not_reading") in reasons
             due = self.words.list_overdue(client, sent)
             return bool(verdicts) and overdue >= len(due) and not (due and reasons == {"served"})
 
