@@ -79,9 +79,9 @@ class Listener:
         self._connection = connection
         self._channel: AbstractChannel | None = None
         self.is_active = False
-        """Whether it holds the lock."""
+        """Whether it holds the lock, or stands in for a holder that writes no marks."""
         self._mark, self._has_mark, self._marked_at = "", asyncio.Event(), time.monotonic()
-        self._took_seconds, self._heard_at, self._other_at = 0.0, -inf, -inf
+        self._took_seconds, self._heard_at, self._other_at, self._refusals = 0.0, -inf, -inf, 0
 
     @property
     def behind_seconds(self) -> float:
@@ -133,7 +133,7 @@ class Listener:
                     self._took_seconds = time.monotonic() - self._marked_at
                     self._has_mark.set()
                 elif entry.key.startswith(_OF_ACTIVE) and self._other_at > -inf:
-                    self._other_at = self._heard_at
+                    self.is_active, self._other_at, self._refusals = False, self._heard_at, 0
             await asyncio.sleep(PAUSE_SHARE * (time.monotonic() - self._heard_at))
 
     async def catch_up(self) -> None:
@@ -156,7 +156,8 @@ class Listener:
             await (await self._own_channel()).queue_declare(EVENTS_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS)
             self.is_active, self._other_at = True, -inf
         except ChannelLockedResource:
-            self.is_active, self._other_at = False, time.monotonic()
+            self._refusals += 1  # a node that is down keeps its queues: see docs/delivery.md#several-watches
+            self.is_active, self._other_at = self._refusals >= 3, time.monotonic()
 
 
 async def announce(connection: AbstractConnection, read_state: Callable[[], WatchState]) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 from unittest.mock import AsyncMock
 
 import pytest
+from aiormq.exceptions import ChannelLockedResource
 
 from router.core.overdue import Reason
 from router.settings.config import Config
@@ -70,3 +71,23 @@ def test_a_listener_does_not_pass_on_only_the_entry_that_is_stored_already(monke
     with pytest.raises(EOFError):
         asyncio.run(Listener(AsyncMock()).read(7, taken.extend))
     assert taken == [entry(8)]
+
+
+def test_a_stand_by_stands_in_for_a_silent_holder_of_the_lock_until_it_hears_an_active_watch(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The broker does not free the lock while the node of its holder is down."""
+    monkeypatch.setattr(listening, "TAKE_OVER_SECONDS", 0.0)
+    read = AsyncMock(side_effect=[[Entry(0, "mark/active/other", b"")], EOFError])
+    monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
+    channel = AsyncMock(queue_declare=AsyncMock(side_effect=ChannelLockedResource))
+    listener = Listener(AsyncMock(channel=AsyncMock(return_value=channel)))
+
+    def is_active_after_trying() -> bool:
+        asyncio.run(listener.try_lock())
+        return listener.is_active
+
+    assert [is_active_after_trying() for _ in range(4)] == [False, False, True, True]
+    with pytest.raises(EOFError):
+        asyncio.run(listener.read(-1, lambda _: None))
+    assert (listener.is_active, is_active_after_trying()) == (False, False)
