@@ -161,7 +161,7 @@ def test_a_new_segment_of_the_stream_is_no_gap(hub: Hub, watch: Watch) -> None:
 
 def test_after_a_gap_nothing_that_has_left_its_inbox_is_waited_for(hub: Hub, watch: Watch) -> None:
     """It may have been acknowledged in the gap."""
-    deliver(hub)
+    watch.wait_stored(deliver(hub))
     wait_until("a case waits", lambda: watch.wait_verdict(S).cases)
     write_entries(hub, ("elsewhere/0.a:1:0:0", "elsewhere/0.a:3:0:0"))  # a worker whose second batch is missing
     watch.wait_verdict(S, cases=0)
