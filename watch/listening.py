@@ -115,10 +115,12 @@ class Listener:
             await channel.close()
             if end[0].offset <= offset:
                 return False
-            read = await _subscribe(channel := await self._new_channel(), offset)
-            first = (await read())[0]
+            # From the entry before: in another stream, the broker may have taken this offset for a new segment.
+            read, entries = await _subscribe(channel := await self._new_channel(), max(offset - 1, 0)), []
+            while not entries or entries[-1].offset < offset:
+                entries += await read()
             await channel.close()
-        return first.offset > offset or first.key == key
+        return entries[0].offset > offset or any((entry.offset, entry.key) == (offset, key) for entry in entries)
 
     async def read(self, offset: int, take: Callable[[list[Entry]], None]) -> None:
         """Pass the entries after an offset to `take`, until cancelled."""
