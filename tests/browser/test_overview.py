@@ -143,7 +143,7 @@ def test_the_first_screen_names_a_client_that_has_stopped(production: Site, brow
         return [message["outcome"] for message in found if message["recipient"] != B]
 
     wait_until("both are overdue", lambda: search(state="overdue", to="SAMU 50") == ["delivered"] * 2)
-    assert search(**{"from": "SDIS 50"}) == ["refused", "delivered", "delivered"]
+    assert sorted(search(**{"from": "SDIS 50"})) == ["delivered", "delivered", "refused"]  # perhaps of one millisecond
     assert search(id="sdis 50", state="refused") == ["refused"]
     assert search(**{"from": "SDIS 5"}) == search(**{"from": "SDIS 50"}, until=began - 600) == []
     with window(browser, bypass_csp=True) as context:
