@@ -13,7 +13,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
-from router.names import EVENTS
+from router.names import EVENTS, EVENTS_LOCK
 from tests.support.amqp import Closed, Lost
 from tests.support.clock import Clock
 from tests.support.conversions import SAMPLES, holding
@@ -181,6 +181,22 @@ def test_only_unacknowledged_cases_get_a_notice_whatever_dies(three: LocalCluste
         }
         traffic = Traffic(hub)
         traffic.play(ANSWERED + UNANSWERED, faults)
+        assert all(len(ids) == 1 for ids in traffic.expect_notices())
+        three.up()
+        hub.remove()
+
+
+def test_notices_go_on_while_the_node_that_has_the_lock_is_down(three: LocalCluster, tmp_path: Path) -> None:
+    three.up()
+    with Hub(three, tmp_path, CLIENTS, **OPTIONS) as hub, Watch(hub) as watch:
+        hub.apply()
+        hub.start()
+        watch.start()
+        wait_until("the watch has the lock", lambda: watch.is_active)
+        holder = hub.management.get("queues", hub.bench.config.hub.vhost, EVENTS_LOCK)["node"]
+        next(node for node in three.nodes if node.name == holder).kill9()
+        traffic = Traffic(hub)
+        traffic.play(UNANSWERED, {})
         assert all(len(ids) == 1 for ids in traffic.expect_notices())
         three.up()
         hub.remove()
