@@ -20,7 +20,8 @@ groups:
           summary: >-
             {{ $its := printf "hubex_client_waiting{client=%q,reason!='blocked'}" $labels.client }}
             {{- $each := "max by (reason, vhost, phone)" }}{{ $phone := "" }}
-            {{- range printf "%s (%s > 0) or on () %[1]s (last_over_time(%[2]s[2m]) > 0)" $each $its | query }}
+            {{- $found := printf "%s (%s > 0) or on () %[1]s (last_over_time(%[2]s[2m]) > 0)" $each $its | query }}
+            {{- range sortByLabel "vhost" $found }}
             {{- $labels.client }}
             {{ if eq .Labels.reason "not_connected" }}is not connected
             {{- else if eq .Labels.reason "link_down" }}is behind a link that is down or blocked
