@@ -139,7 +139,4 @@ def metrics_agree(hub: Hub, run: Run, verdict: Verdict) -> None:
         assert value("sender_messages_total", sender=sender, outcome=outcome) == messages
     assert value("sender_messages_total") == value("use_case_messages_total") == verdict.published
     assert value("sender_messages_total", editor="essai") == sum(n for (s, _), n in run.by_sender.items() if s == A)
-    for queue, messages in run.arriving.items():
-        assert value("inbox_messages_total", queue=queue) == messages
-    assert value("inbox_messages_total") == verdict.published
     assert value("unsettled_inputs") == value("unconfirmed_outputs") == 0

@@ -18,7 +18,6 @@ import pytest
 from router.core.budget import LEAST_BYTES
 from router.core.clients import Client
 from router.core.delivery import Untold
-from router.core.overdue import UNREAD_SECONDS
 from router.names import ACK, INFO, MESSAGE
 from router.observe.events import Action, read_line
 from router.settings.sections import TopologyConfig
@@ -45,6 +44,7 @@ from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
 from tests.unit.router.core.making import pack
 from validators.reading import MAX_VALUES
+from watch.verdict import UNREAD_SECONDS
 
 MISTYPED = "fr.health.nobody"
 SERVED_SECONDS = 15.0

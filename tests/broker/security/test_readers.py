@@ -202,7 +202,7 @@ def roll_over(hub: Hub) -> None:
 
 def disk_bytes(hub: Hub, inbox: str) -> int:
     configs = hub.cluster.folder.glob("node-*/data/**/quorum/*/*/config")
-    (folder,) = (config.parent for config in configs if f'"{inbox}"' in config.read_text())
+    (folder,) = (config.parent for config in configs if f'"{inbox}"'.encode() in config.read_bytes())
     with suppress(FileNotFoundError):
         return sum(segment.stat().st_size for segment in folder.glob("*.segment"))
     return disk_bytes(hub, inbox)  # the broker has just deleted a file
