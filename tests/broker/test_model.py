@@ -23,6 +23,7 @@ from tests.support.model.words import IN_TIME, NOTICE, TRACE, VERDICT
 from tests.support.model.world import LOSS_TOLD, NOTHING_WAITS, SERVED, World
 from tests.support.sabotage.watch import FAULTS
 from tests.support.shell import Shell
+from tests.support.waiting import wait_until
 
 FIXED_SEED = 4
 BY_A_WRONG_ROUTE = {
@@ -178,8 +179,10 @@ def play_silences(world: World) -> None:
 @pytest.mark.covers("watch", "admin/trace", "router/core/overdue.py", "tests/support/model")
 def test_the_hub_says_only_what_is_true_of_silent_clients(make_world: MakeWorld) -> None:
     play_silences(world := make_world())
-    said = "judged not_acknowledging", "judged not_reading", "judged not_connected", "loss reported", "traced as lost"
-    assert all(world.outcomes[each] for each in said), world.outcomes
+    said = "judged not_acknowledging", "judged not_reading", "judged not_connected", "loss reported"
+    assert [each for each in said if not world.outcomes[each]] == []
+    # A sender may have its report before the watch has the event.
+    wait_until("a trace shows the loss", lambda: world.ask_hub() or world.outcomes["traced as lost"])
 
 
 @pytest.mark.covers("tests/support/model")
