@@ -20,7 +20,7 @@ from router.core.overdue import Reason
 from router.core.version import Content
 from router.names import CASES, DIRECTORY, PARKED, PROBE
 from router.settings.config import Config
-from watch.api import ClientDay, EventsError, Minute, Totals, Verdict, WatchClient
+from watch.api import ClientDay, EventsError, Minute, Verdict, WatchClient
 
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0
@@ -62,7 +62,7 @@ class Figures(Struct, frozen=True):
     last_forwarded_at: float | None
     minutes: list[Minute] | None
     clients: list[ClientRow]
-    totals: Totals | None
+    latency: list[tuple[str, int]] | None
     queues: tuple[WaitingQueue, ...] | None
 
 
@@ -90,10 +90,10 @@ class Overview:
             self._broker = self._ask_broker(content)
             self._broker_due_at = began + (0 if self._broker.error else REST_FACTOR * (time.monotonic() - began))
         try:
-            totals, summary = self._watch.totals(), self._watch.summary()
+            summary = self._watch.summary()
             watch_error = "" if summary.hears else NOT_HEARING
         except EventsError as error:
-            totals, summary, watch_error = None, None, str(error)
+            summary, watch_error = None, str(error)
         broker = self._broker
         verdicts = summary.verdicts if summary and summary.hears else None
         down = {(v, each.client) for each in verdicts or () if each.reason is Reason.LINK_DOWN for v in each.vhosts}
@@ -119,7 +119,7 @@ class Overview:
             summary.last_forwarded_at if summary else None,
             summary.minutes if summary else None,
             [ClientRow(each.id, each.phone, of_client[each.id], days.get(each.id)) for each in content.clients],
-            totals,
+            summary.latency if summary else None,
             waiting(broker.queues) if is_known else None,
         )
 

@@ -1,4 +1,4 @@
-"""The HTTP API of `hubex watch` (`/events`, `/totals`, `/summary`), and its client.
+"""The HTTP API of `hubex watch` (`/events`, `/summary`), and its client.
 
 Other programs read these pages: add fields, never rename them. They send `Authorization: Bearer <watch.token>`.
 """
@@ -78,16 +78,6 @@ class Events(Struct, frozen=True):
     events: list[IndexedEvent]
 
 
-class Totals(Struct, frozen=True):
-    """The answer of `/totals`: counts of the whole hub from `since` (epoch seconds) on.
-
-    `counters` are by action and label ("" if it has none). `latency` counts deliveries up to each bound in seconds."""
-
-    since: float
-    counters: dict[str, dict[str, float]]
-    latency: dict[str, float]
-
-
 class ClientDay(Struct, frozen=True):
     """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in which the watch knew.
 
@@ -143,13 +133,15 @@ class Verdict(Struct, frozen=True):
 class Summary(Struct, frozen=True):
     """The answer of `/summary`: the last day, and what waits now. Unless the watch `hears`, it has no verdicts.
 
-    Each client has one verdict, or one for each reason if messages wait for several. The most urgent comes first."""
+    Each client has one verdict, or one for each reason if messages wait for several. The most urgent comes first.
+    `latency` counts the messages by the next bound, in seconds, of their time in the hub; the fastest first."""
 
     hears: bool
     last_forwarded_at: float | None
     minutes: list[Minute]
     clients: list[ClientDay]
     verdicts: list[Verdict]
+    latency: list[tuple[str, int]] = []
 
 
 class WatchClient:
@@ -173,9 +165,6 @@ class WatchClient:
 
     def events(self, query: Query) -> Events:
         return self._get(f"events?{urlencode(msgspec.to_builtins(query), doseq=True)}", Events, query.wait)
-
-    def totals(self) -> Totals:
-        return self._get("totals", Totals)
 
     def summary(self) -> Summary:
         return self._get("summary", Summary)

@@ -6,6 +6,7 @@ slots of 15 minutes: "the last day" is up to that much longer than 24 hours. Tim
 
 import math
 import sqlite3
+from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from itertools import accumulate
@@ -14,6 +15,7 @@ from typing import Final
 from router import names
 from router.core.delivery import Untold
 from router.core.message_ids import ABOUT_ANOTHER
+from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute
 from watch.waiting import Wait
@@ -41,9 +43,10 @@ INSERT INTO minute VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET forwarded = for
 """
 _SET_LATEST: Final = "INSERT INTO latest VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET at = max(at, excluded.at)"
 _SUBTRACT: Final = f"INSERT INTO day SELECT client, name, label, -count FROM slot WHERE at < ? {_ADD}"  # noqa: S608
-_SENT, _RECEIVED, _REFUSED, _UNREPORTED, _WAITED, _CONNECTED, _OBSERVED = (
-    "sent", "received", "refused", "unreported", "waited", "connected_ms", "observed_ms",
+_SENT, _RECEIVED, _REFUSED, _UNREPORTED, _WAITED, _CONNECTED, _OBSERVED, _PASSED = (
+    "sent", "received", "refused", "unreported", "waited", "connected_ms", "observed_ms", "passed",
 )  # fmt: skip
+_BOUNDS: Final = (*map(str, LATENCY_BOUNDS_SECONDS), "+Inf")
 
 _Key = tuple[int, str, str, str]
 
@@ -65,6 +68,7 @@ class Daily:
             if event.action not in (Action.FORWARDED, Action.REFUSED):
                 continue
             at = event.at.timestamp()
+            counts[_slot(at), "", _PASSED, _BOUNDS[bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)]] += 1
             minute = minutes[int(at // 60) * 60]
             if event.action == Action.REFUSED:
                 minute[1] += 1
@@ -135,6 +139,10 @@ class Daily:
     def minutes(self) -> list[Minute]:
         """Return the minutes in which something was delivered or refused, oldest first."""
         return [Minute(*row) for row in self._database.execute("SELECT at, forwarded, refused FROM minute ORDER BY at")]
+
+    def latency(self) -> list[tuple[str, int]]:
+        rows = self._database.execute("SELECT label, count FROM day WHERE client = '' AND name = ?", (_PASSED,))
+        return sorted(rows, key=lambda row: float(row[0]))
 
     def last_forwarded_at(self) -> float | None:
         (at,) = self._database.execute("SELECT max(last_forwarded_at) FROM minute").fetchone()

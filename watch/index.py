@@ -11,16 +11,14 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
-from itertools import accumulate
 from typing import Final
 from zlib import crc32
 
 from msgspec import msgpack
 from msgspec.structs import asdict, astuple
 
-from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
-from watch.api import MOST_EVENTS, Events, IndexedEvent, Query, Totals
+from watch.api import MOST_EVENTS, Events, IndexedEvent, Query
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000
@@ -28,7 +26,7 @@ EVENTS_MAX: Final = 10_000_000
 BYTES_MAX: Final = 6 * 1024**3
 """An event takes about 0.6 KB."""
 OVER_BUDGET_MAX: Final = 10_000
-"""Of each client and hour. Further refusals are only counted."""
+"""Of each client and hour. Further refusals are only counted, in the day's figures."""
 SLICE_BITS: Final = 14
 PARTIES: Final = {
     "sender": ("sender", "client"),
@@ -45,16 +43,13 @@ CREATE TABLE event (
 CREATE INDEX event_rare ON event (stage, number) WHERE {_IS_RARE};
 CREATE INDEX event_unreported ON event (number) WHERE is_unreported;
 CREATE TABLE term (slice, hash, number, PRIMARY KEY (slice, hash, number)) WITHOUT ROWID;
-CREATE TABLE total (name, label, count, PRIMARY KEY (name, label)) WITHOUT ROWID;
+CREATE TABLE newest (number);
 """
 """`fields` are those of the event in their order, as MessagePack. The two indexes find a day's few refusals without
 reading all its events. `term` finds events by the CRC-32 of their ids. An index over a whole day's ids would be written
 in a thousand places for a thousand events. One for each slice of 2^14 events stays small, and costs a third of the time
 (measured)."""
-_COUNTED: Final = "INSERT INTO total VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count"
 _WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
-_LAST, _SINCE, _LATENCY = "last", "since", "latency"
-_OUTCOMES: Final = ("received", "forwarded", "refused", "retried", "parked", "discarded")
 
 
 class Index:
@@ -66,12 +61,12 @@ class Index:
 
     def begin(self, now: float) -> None:
         """Begin a new file. Numbers start at the time in microseconds, so they exceed any that a reader still holds."""
-        self._database.executemany(_COUNTED, ((_SINCE, "", now), (_LAST, "", int(now * 1e6))))
+        self._database.execute("INSERT INTO newest VALUES (?)", (int(now * 1e6),))
 
     @property
     def last(self) -> int:
         """The number of the newest event, kept or not."""
-        return int(self._total(_LAST))
+        return self._database.execute("SELECT max(number) FROM newest").fetchone()[0] or 0
 
     @property
     def oldest(self) -> int:
@@ -79,26 +74,18 @@ class Index:
         (oldest,) = self._database.execute("SELECT min(number) FROM event").fetchone()
         return oldest or self.last + 1
 
-    def _total(self, name: str) -> float:
-        found = self._database.execute("SELECT count FROM total WHERE name = ? AND label = ''", (name,)).fetchone()
-        return found[0] if found else 0
-
     # ---- writing -----------------------------------------------------------------------------------
 
     def add(self, events: Sequence[MessageEvent], now: float) -> list[MessageEvent]:
-        """Count events and store them. Return those that are kept. Raises sqlite3.Error."""
+        """Store events, and return those that are kept. Raises sqlite3.Error."""
         # A new file reads yesterday's events today.
         number = self.last
         heard_at = max(min(now, events[-1].at.timestamp()), self._heard_at(number))
         if (hour := int(heard_at // 3600)) != self._hour:
             self._hour, self._over_budget = hour, Counter()
-        kept, rows, terms, counts = [], [], [], Counter[tuple[str, str]]()
+        kept, rows, terms = [], [], []
         for event in events:
-            counts[_counted_as(event)] += 1
-            if event.duration_ns:
-                counts[_LATENCY, str(bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9))] += 1
             if event.over_budget:
-                counts[Action.RECEIVED, ""] += 1  # it has no such event
                 self._over_budget[event.client] += 1
                 if self._over_budget[event.client] > OVER_BUDGET_MAX:
                     continue
@@ -107,10 +94,9 @@ class Index:
             filters = event.action, event.sender, event.recipient, event.client, event.use_case, bool(event.unreported)
             rows.append((number, heard_at, *filters, msgpack.encode(astuple(event))))
             terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
-        counts[_LAST, ""] = len(kept)
         self._database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
         self._database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
-        self._database.executemany(_COUNTED, [(*key, count) for key, count in counts.items()])
+        self._database.execute("UPDATE newest SET number = ?", (number,))
         return kept
 
     def trim(self, now: float) -> int:
@@ -170,18 +156,6 @@ class Index:
         found = _decode_rows(self._database.execute(query, (after, most)))
         return Events(oldest, found[-1].number if found else after, found)
 
-    def totals(self) -> Totals:
-        """Return the counts since the file was created."""
-        counters: dict[str, dict[str, float]] = {name: {} for name in _OUTCOMES}
-        buckets = [0] * (len(LATENCY_BOUNDS_SECONDS) + 1)
-        for name, label, count in self._database.execute("SELECT name, label, count FROM total"):
-            if name in counters:
-                counters[name][label] = count
-            elif name == _LATENCY:
-                buckets[int(label)] = count
-        bounds = [*map(str, LATENCY_BOUNDS_SECONDS), "+Inf"]
-        return Totals(self._total(_SINCE), counters, dict(zip(bounds, accumulate(buckets), strict=True)))
-
     def _first_since(self, when: float) -> int:
         """Return the number of the first event that arrived at or after `when`."""
         numbers = range(self.oldest, self.last + 1)
@@ -219,17 +193,3 @@ def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:
 
 def _hashes(ids: Iterable[str]) -> set[int]:
     return {crc32(identifier.encode()) for identifier in ids}
-
-
-def _counted_as(event: MessageEvent) -> tuple[str, str]:
-    """Return the name and label that the hub's own counters use (`router.observe.catalogue`)."""
-    match event.action:
-        case "refused":
-            return "refused", str(event.status_code)
-        case "retried":
-            return "retried", event.queue
-        case "parked":
-            return "parked", event.reason
-        case "discarded" | "expired":
-            return "discarded", event.reason
-    return event.action, ""

@@ -49,8 +49,7 @@ class WatchPages:
             metrics_route(self._findings.registry),
             Route("/metrics/clients", metrics_route(of_a_day).endpoint),
             Route("/events", self._events),
-            Route("/totals", self._totals),
-            Route("/summary", self._summary),
+            Route("/summary", lambda _: json_response(self._read(self._summarise))),
             Route("/livez", self._livez),
         ]
 
@@ -76,12 +75,9 @@ class WatchPages:
             return index.following(query.after, query.most)
         return index.find(set(query.id)) if query.id else index.newest(query, now)
 
-    def _totals(self, request: Request) -> Response:
-        return json_response(self._read(lambda store: store.index.totals()))
-
-    def _summary(self, request: Request) -> Response:
-        day = self._read(lambda store: (store.daily.last_forwarded_at(), store.daily.minutes(), self._days(store)))
-        return json_response(Summary(self._findings.hears, *day, self._findings.verdicts))
+    def _summarise(self, store: Store) -> Summary:
+        day, hears, verdicts = store.daily, self._findings.hears, self._findings.verdicts
+        return Summary(hears, day.last_forwarded_at(), day.minutes(), self._days(store), verdicts, day.latency())
 
     def _days(self, store: Store) -> list[ClientDay]:
         content = self._findings.content

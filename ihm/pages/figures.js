@@ -69,14 +69,10 @@ export function clientDays(clients, search) {
     ${table("clientDays", heads, sorted.map(row), "noClient")}</section>`;
 }
 
-export function internals({ queues, totals }) {
+export function internals({ queues, latency }) {
   const count = (value) => html`<td class="number">${number(value)}</td>`;
   const waiting = queues?.map((queue) => html`<tr><td>${queue.name} <span class="quiet">${queue.vhost}</span></td>${count(queue.messages)}${count(queue.consumers)}</tr>`);
-  const bounds = Object.entries(totals?.latency ?? {});
-  const times = bounds.flatMap(([bound, upTo], at) => {
-    const messages = upTo - (bounds[at - 1]?.[1] ?? 0);
-    return messages ? [html`<tr><td>${bound === "+Inf" ? text("beyond") : `${text("within")} ${number(1000 * bound, 1)} ms`}</td>${count(messages)}</tr>`] : [];
-  });
+  const times = (latency ?? []).map(([bound, messages]) => html`<tr><td>${bound === "+Inf" ? text("beyond") : `${text("within")} ${number(1000 * bound, 1)} ms`}</td>${count(messages)}</tr>`);
   return html`${queues ? html`<details id="queues"><summary>${text("waiting")}</summary>${table("waiting", ["queue", "#messages", "#readers"], waiting, "nothingWaits")}</details>` : ""}
     ${times.length ? html`<details><summary>${text("latency")}</summary>${table("latency", ["latency", "#messages"], times)}</details>` : ""}`;
 }

@@ -105,7 +105,7 @@ const TEXTS = {
   "refusal policy": ["politique de partage", "sharing policy"], "refusal budget": ["budget dépassé", "beyond its budget"],
   "refusal unreported": ["rapport non remis", "report not delivered"],
   waiting: ["Les files les plus longues", "The longest queues"], nothingWaits: ["Rien n'attend.", "Nothing waits."], queue: ["File", "Queue"], readers: ["lecteurs", "readers"],
-  latency: ["Temps de passage dans le hub", "Time to pass the hub"], within: ["jusqu'à", "up to"], beyond: ["au-delà", "beyond"],
+  latency: ["Temps de passage dans le hub, sur 24 h", "Time to pass the hub, over 24 h"], within: ["jusqu'à", "up to"], beyond: ["au-delà", "beyond"],
 };
 
 let english = localStorage.getItem("language") === "en";

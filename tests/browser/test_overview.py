@@ -82,7 +82,7 @@ def test_only_an_operator_gets_the_figures(production: Site) -> None:
         Guest(production.invite(A)).ask("/api/overview")
     with refused.value:
         assert refused.value.code == 404
-    assert json.loads(Guest(production.invite(operator=True)).ask("/api/overview"))["totals"]
+    assert json.loads(Guest(production.invite(operator=True)).ask("/api/overview"))["minutes"] is not None
     assert [production.hub.get(path)[0] for path in ("/", "/overview.json")] == [404, 404]
 
 

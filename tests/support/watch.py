@@ -10,7 +10,7 @@ from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, HUBEX, Hub, wait_until
 from tests.support.listening import free_port
 from tests.support.pages import page
-from watch.api import EventsError, Verdict, WatchClient
+from watch.api import EventsError, IndexedEvent, Verdict, WatchClient
 
 
 class Watch:
@@ -107,3 +107,13 @@ def health_of(hub: Hub, kind: str) -> str:
     parts = [part for part in json.loads(hub.get("/health")[1])["parts"] if part["kind"] == kind]
     wrong = "; ".join(f"{part['health']} {part['why']}" for part in parts if part["health"] != "UP")
     return wrong or "UP" * bool(parts)
+
+
+def everything(index: WatchClient) -> list[IndexedEvent]:
+    """As a program does that follows the hub from the beginning."""
+    found: list[IndexedEvent] = []
+    after = 0
+    while (answer := index.following(after, 0)).events:
+        found += answer.events
+        after = answer.last
+    return found

@@ -22,7 +22,7 @@ from tests.support.log_lines import read
 from tests.support.messages import encoded, inner
 from tests.support.pages import Guest
 from tests.support.policies import Policies
-from tests.support.watch import Watch
+from tests.support.watch import Watch, everything
 from watch.api import IndexedEvent, WatchClient
 
 MESSAGES = 1000
@@ -87,16 +87,6 @@ def logged(hub: Hub, second: Replica) -> list[dict[str, Any]]:
 
 def marks(events: list[IndexedEvent]) -> Counter[tuple[str, str]]:
     return Counter((heard.event.action, heard.event.distribution_id) for heard in events)
-
-
-def everything(index: WatchClient) -> list[IndexedEvent]:
-    """As a program does that follows the hub from the beginning."""
-    found: list[IndexedEvent] = []
-    after = 0
-    while (answer := index.following(after, 0)).events:
-        found += answer.events
-        after = answer.last
-    return found
 
 
 def same_as_the_logs(hub: Hub, second: Replica) -> Counter[tuple[str, str]]:
@@ -208,9 +198,10 @@ def test_the_command_for_what_is_parked_shows_it(hub: Hub, operator: Guest, sent
 
 def test_the_overview_counts_both_machines(hub: Hub, second: Replica, operator: Guest, sent: list[str]) -> None:
     same_as_the_logs(hub, second)
-    first = json.loads(operator.ask("/api/overview"))["totals"]
-    assert first["counters"]["refused"] == {"300": REFUSED}
-    assert first["counters"]["forwarded"] == {"": MESSAGES - REFUSED + 1}
+    figures = json.loads(operator.ask("/api/overview"))
+    _, forwarded, refused = map(sum, zip(*figures["minutes"], strict=True))
+    assert (forwarded, refused) == (MESSAGES - REFUSED + 1, REFUSED)
+    assert sum(count for _, count in figures["latency"]) == MESSAGES + 1
 
 
 def test_a_watch_that_is_killed_misses_nothing_and_keeps_nothing_twice(
@@ -244,4 +235,4 @@ def test_without_a_watch_each_machine_tells_what_it_knows_and_says_so(
     assert listing.value.code == 502 and "This machine only" in listing.value.read().decode()
     listed = hub.hubex("trace", "--from", A, "--config", str(hub.config))
     assert listed.returncode == 2 and "`hubex watch` does not answer" in listed.stderr
-    wait_until("the page says so", lambda: json.loads(operator.ask("/api/overview"))["totals"] is None)
+    wait_until("the page says so", lambda: json.loads(operator.ask("/api/overview"))["minutes"] is None)

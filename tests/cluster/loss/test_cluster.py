@@ -1,6 +1,5 @@
 """Three nodes behind their balancer: each broken by each kind of fault, restarted in turn, and without a majority."""
 
-import json
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -23,10 +22,9 @@ from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness
 from tests.support.needs import HAPROXY, RABBITMQ, RABBITMQ_4, need, need_namespaces
-from tests.support.pages import page
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
-from tests.support.watch import Watch
+from tests.support.watch import Watch, everything
 
 long = pytest.mark.covers("bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session")
 
@@ -187,10 +185,9 @@ def test_the_watch_misses_nothing_while_it_restarts_and_each_node_dies(hub: Hub,
             assert router.stop() == 0
             logged = Counter(line["event"] for line in map(plain, hub.log_lines()))
 
-            def counted() -> list[float]:
-                status, text = page(watch.port, "/totals", watch.token)
-                counters = json.loads(text)["counters"] if status == 200 else {}
-                return [counters.get(action, {}).get("") for action in ("received", "forwarded")]
+            def counted() -> list[int]:
+                stored = Counter(each.event.action for each in (everything(watch.api) if watch.is_active else ()))
+                return [stored["received"], stored["forwarded"]]
 
             wait_until("it has each event once", lambda: counted() == [logged["received"], logged["forwarded"]])
             assert "events were lost" not in hub.output.read_text()

@@ -13,7 +13,7 @@ from router.core.version import Content
 from router.core.vhosts import HEALTH, Vhost
 from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
-from watch.api import Summary, Totals, Verdict, WatchClient
+from watch.api import Summary, Verdict, WatchClient
 
 VHOST = "v"
 CONTENT = Content((Client("fr.health.a", vhosts=(VHOST,)),), vhosts=(Vhost(VHOST, "v3", HEALTH),))
@@ -41,7 +41,6 @@ def gathering(api: Management | None) -> Overview:
 
 
 def watched(monkeypatch: pytest.MonkeyPatch, *verdicts: Verdict, hears: bool = True) -> Figures:
-    monkeypatch.setattr(WatchClient, "totals", lambda _: Totals(0.0, {}, {}))
     monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], list(verdicts)))
     return gathering(Api([])).figures(CONTENT)
 
@@ -81,4 +80,4 @@ def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
 def test_without_a_router_and_a_watch_nothing_is_claimed() -> None:
     found = gathering(Api([])).figures(CONTENT)
     assert found.passing == "none" and found.causes[0].details[0].startswith("no answer at http://")
-    assert (found.totals, found.overdue, found.minutes) == (None, None, None)
+    assert (found.latency, found.overdue, found.minutes) == (None, None, None)

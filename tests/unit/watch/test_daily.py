@@ -56,6 +56,18 @@ def test_what_is_older_than_a_day_leaves_no_row(store: Store) -> None:
         assert store.database.execute(f"SELECT * FROM {table}").fetchall() == []
 
 
+def test_the_day_counts_messages_by_their_time_in_the_hub_the_fastest_first(store: Store) -> None:
+    take(store, event("r", NOW, "received"), event("r", NOW, "refused", duration_ns=400_000))
+    take(store, *(event(str(ms), NOW, duration_ns=ms * 1_000_000) for ms in (900_000, 3, 5)))
+    assert store.daily.latency() == [("0.0005", 1), ("0.005", 2), ("+Inf", 1)]
+
+
+def test_the_day_counts_the_refusals_that_the_index_drops(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("watch.index.OVER_BUDGET_MAX", 2)
+    take(store, *(event(str(number), NOW, "refused", over_budget=True) for number in range(5)))
+    assert (len(store.index.following(0, 10).events), days(store)[1].refused) == (2, {"budget": 5})
+
+
 def test_a_party_is_found_by_the_name_that_the_pages_show() -> None:
     assert all(is_named(name, SDIS) for name in ("SDIS 50", "SDIS\N{NO-BREAK SPACE}50", "sdis50", "SDIS", SDIS))
     assert is_named("SAMU 50", SAMU.id)

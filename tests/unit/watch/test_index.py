@@ -1,6 +1,5 @@
 """The events of all messages: each once, in their order, found by id, by parties and by number."""
 
-import time
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -57,7 +56,7 @@ def test_events_come_back_as_they_were_with_numbers_without_holes(index: Index) 
     assert index.following(found.last, 10) == Events(found.oldest, found.last, [])
 
 
-def test_the_index_counts_all_refusals_beyond_a_budget_and_keeps_the_first_of_each_client_and_hour(
+def test_the_index_keeps_the_first_refusals_beyond_a_budget_of_each_client_and_hour(
     index: Index, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(index_module, "OVER_BUDGET_MAX", 2)
@@ -67,10 +66,9 @@ def test_the_index_counts_all_refusals_beyond_a_budget_and_keeps_the_first_of_ea
     assert index.add(batch(flood[4]), T0 + 3599) == []
     flood[4].at += timedelta(hours=1)
     assert index.add(batch(flood[4]), T0 + 3600) == [flood[4]]
-    found, counters = index.following(0, 10), index.totals().counters
+    found = index.following(0, 10)
     assert [heard.event for heard in found.events] == [*flood[:2], *others, flood[4]]
     assert numbered(found.events) == [*range(found.oldest, index.last + 1)]
-    assert (counters["refused"], counters["received"]) == ({"501": 7}, {"": 7})
 
 
 def test_any_id_finds_its_message_and_what_refers_to_it(index: Index, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -122,24 +120,6 @@ def test_a_reader_of_an_older_file_sees_the_gap(index: Index, tmp_path: Path) ->
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
 
 
-def test_totals_are_by_the_labels_of_the_hubs_own_counters(index: Index) -> None:
-    stages = [
-        event(1, "received"), event(1, duration_ns=3_000_000),
-        event(2, "refused", status_code=300, duration_ns=400_000),
-        event(3, "retried", queue="hub.retry.1s", reason="nacked"), event(3, "parked", reason="poison"),
-        event(4, "expired", reason="parked_expired"),
-    ]  # fmt: skip
-    index.add(batch(*stages), T0)
-    totals = index.totals()
-    assert 0 <= time.time() - totals.since < 60
-    assert totals.counters == {
-        "received": {"": 1}, "forwarded": {"": 1}, "refused": {"300": 1}, "retried": {"hub.retry.1s": 1},
-        "parked": {"poison": 1}, "discarded": {"parked_expired": 1},
-    }  # fmt: skip
-    assert (totals.latency["0.0005"], totals.latency["0.002"], totals.latency["0.005"]) == (1, 1, 2)
-    assert totals.latency["+Inf"] == 2
-
-
 def test_who_waits_is_woken_by_the_next_event(file: Path, index: Index) -> None:
     findings = Findings()
     with served(WatchPages(findings, file).routes()) as port, ThreadPoolExecutor() as threads:
@@ -149,7 +129,6 @@ def test_who_waits_is_woken_by_the_next_event(file: Path, index: Index) -> None:
         index.add(batch(event(1)), T0)
         findings.last_number = index.last
         assert ids(waiting.result()) == [f"{A}_1"]
-        assert watch.totals().counters["forwarded"] == {"": 1}
         assert watch.find([f"{A}_1", *("/" * 255 + str(number) for number in range(200))]) == [event(1)]
 
 

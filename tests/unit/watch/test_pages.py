@@ -109,7 +109,7 @@ def test_other_paths_are_named(port: int) -> None:
 
 def test_every_page_but_metrics_and_the_probe_needs_the_token(port: int) -> None:
     closed = set(msgspec.json.decode(page(port, "/")[1])["paths"]) - set(OPEN_PATHS)
-    assert closed >= {"/summary", "/events", "/totals"}
+    assert closed >= {"/summary", "/events", "/metrics/clients"}
     for path in closed:
         assert page(port, path, WATCH_TOKEN)[0] == 200
         for wrong in ("", WATCH_TOKEN[:-1], WATCH_TOKEN + "x", "é"):
@@ -123,9 +123,9 @@ def test_the_probe_tells_nothing_of_the_broker(port: int) -> None:
 def test_a_new_token_needs_no_restart_and_without_one_nobody_enters(port: int, tmp_path: Path) -> None:
     (tmp_path / "token").write_text(WATCH_TOKEN.upper())
     with pytest.raises(EventsError, match="it has another watch.token"):
-        WatchClient(WatchConfig(port=port, token=WATCH_TOKEN)).totals()
+        WatchClient(WatchConfig(port=port, token=WATCH_TOKEN)).summary()
     assert WatchClient(WatchConfig(port=port, token_file=str(tmp_path / "token"))).summary()
     (tmp_path / "token").write_text("short")
     assert [page(port, "/summary", token)[0] for token in ("", " ", "short")] == [401, 401, 401]
     with pytest.raises(EventsError, match="watch.token_file: is not set"):
-        WatchClient(WatchConfig(port=port)).totals()
+        WatchClient(WatchConfig(port=port)).summary()
