@@ -67,8 +67,9 @@ class WatchPages:
     def _search(self, store: Store, query: Query) -> Events:
         index, now = store.index, time.time()
         if query.state:
-            late = sorted(self._findings.judgement.late, key=lambda message: -message.stamp)
-            rows = map(attrgetter(*_FIELDS), late) if query.state == OVERDUE else store.waiting.failed()
+            late = set(self._findings.judgement.late)
+            overdue = (attrgetter(*_FIELDS)(each) for each in store.waiting.all() if each.rowid in late)
+            rows = overdue if query.state == OVERDUE else store.waiting.failed()
             found = (row[0] for row in rows if _matches(dict(zip(_FIELDS, row, strict=True)), query, now))
             return index.find(set(islice(found, IDS_MAX)))
         if query.after is not None:

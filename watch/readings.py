@@ -7,7 +7,7 @@ from router import names
 from router.broker.monitor import Monitor, QueueFlow
 from router.core.version import Content
 from router.status.links import link_states
-from watch.verdict import Place, Seen, places_of
+from watch.verdict import Place, Seen
 
 GAP_SECONDS: Final = 30.0
 """Two readings that are further apart tell nothing of the time between them."""
@@ -25,7 +25,7 @@ def read_places(monitor: Monitor, content: Content) -> dict[Place, Seen]:
     links = [each for each in link_states(content.shovels, monitor) if each.link.sends]
     is_sending = {(each.link.vhost, each.link.client): each.is_sending for each in links}
     found = {}
-    for place, client in places_of(content).items():
+    for place, client in (((vhost, each.id), each) for each in content.clients for vhost in each.vhosts):
         inbox = place[0], client.inbox(names.MESSAGE)
         flow, has_consumer = inboxes.get(inbox) or QueueFlow(""), is_sending.get(place, inbox in read)
         has_login = any((place[0], login) in logged_in for login in client.users)

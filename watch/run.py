@@ -36,7 +36,7 @@ from watch.notices import publish_requests
 from watch.pages import WatchPages, require_token
 from watch.readings import Readings
 from watch.store import FILE_ERRORS, Unusable, is_damage, open_store
-from watch.verdict import Place, Seen, judge
+from watch.verdict import Judgement, Place, Seen, judge
 
 if TYPE_CHECKING:
     from watch.spans import Spans
@@ -134,6 +134,7 @@ class Watch:
                     self._store.close()
                     self._store = open_store(self._settings.file, _say, findings.damage)
                     self._hub_time, findings.damage = -inf, ""
+                    findings.judgement, findings.heard_at = Judgement(), -inf
                 async with connected(self._login) as connection, refusals(self._login):
                     await self._work(Listener(connection))
             except BrokerRefusal as error:
@@ -210,7 +211,8 @@ class Watch:
 
     async def _judge(self, content: Content, seen: dict[Place, Seen], now: float) -> None:
         findings, table = self.findings, self._store.waiting
-        findings.judgement = found = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
+        found = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
+        findings.judgement = Judgement(found.verdicts, found.late)  # all that the pages need
         if now > self._hub_time:
             self._hub_time, findings.heard_at = now, time.monotonic()
         self._tell("workers", "" if findings.hears else "none that is ready is heard")

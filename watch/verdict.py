@@ -3,9 +3,10 @@
 The notices, the operator's page, `hubex trace --late`, the metric and the pager all come from `judge`.
 """
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, partial
+from itertools import chain
 from math import inf
 from typing import Final
 
@@ -34,6 +35,8 @@ LOST_SECONDS: Final = 5.0
 """After the loss of the broker's data, for the acknowledgements whose events the workers still hold."""
 RECOVERED_SECONDS: Final = 900.0
 """A client that acknowledges a message so long after its newest overdue one is served again."""
+DUE_MAX: Final = 5000
+"""A round holds only the oldest due messages of each sender and vhost, so that no flood takes the watch's memory."""
 
 Place = tuple[str, str]
 """A vhost and a client."""
@@ -65,12 +68,13 @@ class Seen(Struct, frozen=True):
 
 
 class Judgement(Struct):
-    """`requests` are the reports that are due, oldest first. `gone` expect no acknowledgement and are in no inbox."""
+    """`requests` are the reports that are due, oldest first. `late` and `gone` are row numbers of waiting messages;
+    those that are gone expect no acknowledgement and are in no inbox."""
 
     verdicts: list[Verdict] = []
-    late: list[Waiting] = []
+    late: list[int] = []
     requests: list[tuple[Waiting, Overdue]] = []
-    gone: list[Waiting] = []
+    gone: list[int] = []
 
 
 def judge(
@@ -84,30 +88,30 @@ def judge(
     """Judge all clients at the hub time `now`; `wall` only dates the findings. `waiting` has the newest first; `seen`
     lacks what the broker has not said; `acknowledged_at` has the hub time of each client's last acknowledgement."""
     found, clients = Judgement(), {client.id: client for client in content.clients}
-    by_place = defaultdict[Place, list[Waiting]](list, {place: [] for place in places_of(content)})
+    linked = {(link.vhost, link.client) for link in content.links if link.sends}
+    deadline_of, vhosts = cache(partial(deadline_seconds, content.deadlines)), {vhost.name for vhost in content.vhosts}
+
+    @cache
+    def inbox_of(vhost: str, reader: str) -> _Inbox:
+        client, place = clients.get(reader) or Client(reader), (vhost, reader)
+        return _Inbox(client, seen.get(place), place in linked or bool(client.speaks_for), now, wall)
+
+    due = defaultdict[Place, deque[Waiting]](partial(deque, maxlen=DUE_MAX))
     for message in waiting:
         if message.reader:
-            by_place[message.inbox_vhost, message.reader].append(message)
-        elif message.is_lost and now >= message.stamp + LOST_SECONDS:
-            found.requests.append((message, _request(message, Reason.LOST)))
-    linked = {(link.vhost, link.client) for link in content.links if link.sends}
-    deadline_of, of_client = cache(partial(deadline_seconds, content.deadlines)), defaultdict(list)
-    for place, messages in by_place.items():
-        client = clients.get(place[1]) or Client(place[1])
-        inbox = _Inbox(client, seen.get(place), place in linked or bool(client.speaks_for), now, wall)
-        for message in messages:
-            inbox.add(message, deadline_of(message.use_case))
-        found.late += inbox.late
-        found.gone += inbox.gone
-        found.requests += [(message, inbox.request(message)) for message in inbox.late if not message.is_told]
+            is_due = inbox_of(message.inbox_vhost, message.reader).add(message, deadline_of(message.use_case), found)
+        else:
+            is_due = message.is_lost and now >= message.stamp + LOST_SECONDS
+        if is_due and message.vhost in vhosts and _is_wanted(message, clients):
+            due[message.vhost, message.client].append(message)
+    for message in sorted(chain(*due.values()), key=lambda each: each.rowid):
+        inbox = inbox_of(message.inbox_vhost, message.reader)
+        found.requests.append((message, _request(message, Reason.LOST) if message.is_lost else inbox.request(message)))
+    for client in content.clients:
+        own = (inbox_of(vhost, client.id).verdict(vhost, acknowledged_at) for vhost in client.vhosts)
         # After a move, messages may still wait where it no longer receives.
-        verdict = inbox.verdict(place[0], acknowledged_at.get(place, -inf))
-        if place[0] in client.vhosts and (client.receives_on(place[0]) or verdict.waiting):
-            of_client[client.id].append(verdict)
-    found.verdicts = sorted((each for own in of_client.values() for each in _merge(own)), key=_urgency)
-    vhosts = {vhost.name for vhost in content.vhosts}
-    wanted = (each for each in found.requests if each[0].vhost in vhosts and _is_wanted(each[0], clients))
-    found.requests = sorted(wanted, key=lambda each: each[0].rowid)
+        found.verdicts += _merge([each for each in own if client.receives_on(each.vhosts[0]) or each.waiting])
+    found.verdicts.sort(key=_urgency)
     return found
 
 
@@ -116,10 +120,6 @@ def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:
     if message.is_told or (sender := clients.get(message.client)) is None:
         return False
     return message.is_lost or (sender.notices and sender.reports)
-
-
-def places_of(content: Content) -> dict[Place, Client]:
-    return {(vhost, client.id): client for client in content.clients for vhost in client.vhosts}
 
 
 class _Inbox:
@@ -131,47 +131,50 @@ class _Inbox:
         self._is_stopped = seen is not None and (self._is_still or not seen.is_connected)
         self._is_unread = seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         self._room = inf if seen is None or seen.messages is None else seen.messages
-        self._cases: set[str] = set()
-        self.late: list[Waiting] = []
-        self.gone: list[Waiting] = []
+        self._case_hashes: set[int] = set()
+        self._late_stamps: list[float] = []
 
-    def add(self, message: Waiting, deadline_seconds: int) -> None:
-        """Judge the next older message."""
+    def add(self, message: Waiting, deadline_seconds: int, found: Judgement) -> bool:
+        """Judge the next older message, and note in `found` if it is late or gone. Return whether it is late."""
         age_seconds = self._now - message.stamp
         # The broker tells how many messages an inbox holds, not which. A queue keeps their order: they are the newest.
         self._room -= age_seconds >= COUNTED_SECONDS
         may_be_there = self._room >= 0 and (self._seen is None or self._seen.messages != 0)
         is_owed = bool(deadline_seconds) and self._client.acknowledges and not message.is_doubtful
         if self._room < 0 and not is_owed:
-            self.gone.append(message)
+            found.gone.append(message.rowid)
         elif deadline_seconds and (is_owed or may_be_there):
-            self._cases.add(message.case_id or message.id)
+            self._case_hashes.add(hash(message.case_id or message.id))
             if is_owed or self._is_stopped:
                 allowed_seconds = deadline_seconds + PARTNER_SECONDS * (self._is_linked and not self._is_stopped)
                 if self._is_unread and may_be_there:
                     allowed_seconds = min(allowed_seconds, UNREAD_SECONDS)
                 if age_seconds >= min(allowed_seconds, (message.life_seconds or inf) + EXPIRY_SECONDS):
-                    self.late.append(message)
+                    self._late_stamps.append(message.stamp)
+                    found.late.append(message.rowid)
+                    return True
+        return False
 
     def _cause(self) -> tuple[Reason, float]:
         """Return why the client is not served, and for how many seconds at least."""
-        seen, late_seconds = self._seen, self._now - self.late[-1].stamp if self.late else 0.0
+        seen, late_seconds = self._seen, self._now - self._late_stamps[-1] if self._late_stamps else 0.0
         if self._client.blocked:
             return Reason.BLOCKED, seen.absent_seconds if seen else 0.0
         if seen is None:
             return Reason.UNKNOWN, late_seconds
         if not seen.is_connected:
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_CONNECTED, seen.absent_seconds
-        if seen.still_seconds >= HUNG_SECONDS or (self._is_still and (self.late or self._is_unread)):
+        if seen.still_seconds >= HUNG_SECONDS or (self._is_still and (self._late_stamps or self._is_unread)):
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_READING, seen.still_seconds
-        return Reason.NOT_ACKNOWLEDGING if self.late else Reason.SERVED, late_seconds
+        return Reason.NOT_ACKNOWLEDGING if self._late_stamps else Reason.SERVED, late_seconds
 
-    def verdict(self, vhost: str, acknowledged_at: float) -> Verdict:
+    def verdict(self, vhost: str, acknowledged_at: Mapping[Place, float]) -> Verdict:
         (reason, seconds), client = self._cause(), self._client
-        if reason is Reason.NOT_ACKNOWLEDGING and acknowledged_at >= self.late[0].stamp + RECOVERED_SECONDS:
+        last_at = acknowledged_at.get((vhost, client.id), -inf)
+        if reason is Reason.NOT_ACKNOWLEDGING and last_at >= self._late_stamps[0] + RECOVERED_SECONDS:
             reason = Reason.SERVED
         since = None if reason is Reason.SERVED else self._wall - seconds
-        waits = self._seen.messages if self._seen else None, len(self._cases), len(self.late)
+        waits = self._seen.messages if self._seen else None, len(self._case_hashes), len(self._late_stamps)
         return Verdict(client.id, reason, (vhost,), since, *waits, client.phone, client.test)
 
     def request(self, message: Waiting) -> Overdue:
@@ -206,7 +209,7 @@ def _merge(own: Sequence[Verdict]) -> list[Verdict]:
         )
         for same in by_reason.values()
     ]
-    return merged if urgent else [min(merged, key=_urgency)]
+    return merged if urgent else sorted(merged, key=_urgency)[:1]
 
 
 def _urgency(verdict: Verdict) -> tuple[float, ...]:

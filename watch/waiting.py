@@ -5,7 +5,8 @@ the stream, in which an answer may be ahead of its message: `ended` remembers it
 """
 
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import starmap
 from typing import Any, Final
 
 from msgspec import Struct
@@ -27,7 +28,8 @@ ROWS_MAX: Final = 200_000
 SCHEMA: Final = """
 CREATE TABLE waiting (
     key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, at, stamp, life_seconds,
-    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, UNIQUE (key, recipient, sender)
+    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, rowid INTEGER PRIMARY KEY AUTOINCREMENT,
+    UNIQUE (key, recipient, sender)
 );
 CREATE INDEX waiting_client ON waiting (key, client, recipient, reader);
 CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
@@ -36,7 +38,7 @@ CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WI
 """
 """`key` is the id by which answers refer to a message. In `ended`, `id` is NULL until the message itself is heard."""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
-_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0)"
+_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, NULL)"
 _ENDS: Final = """
 INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
@@ -185,22 +187,22 @@ class WaitingTable:
             self._execute(query, (key, answer.client, answer.recipient))
         return waits
 
-    def all(self) -> list[Waiting]:
-        """Return the waiting messages, the newest first."""
+    def all(self) -> Iterator[Waiting]:
+        """Yield the waiting messages, the newest first. A list of `ROWS_MAX` would take 200 MB."""
         query = f"SELECT {', '.join(Waiting.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
-        return [Waiting(*row) for row in self._execute(query)]
+        return starmap(Waiting, self._execute(query))
 
     def acknowledged_at(self) -> dict[tuple[str, str], float]:
         """Return the hub time of each client's last acknowledgement, by the vhost of its inbox and its id."""
         return {(vhost, reader): stamp for vhost, reader, stamp in self._execute("SELECT * FROM acknowledged")}
 
     def set_told(self, message: Waiting) -> None:
-        self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ? AND id = ?", (message.rowid, message.id))
+        self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ?", (message.rowid,))
 
-    def drop(self, messages: list[Waiting], now: float) -> None:
+    def drop(self, rowids: list[int], now: float) -> None:
         """End messages that expect no acknowledgement and have left their inbox. A refusal may still follow."""
-        self._database.executemany(_LEAVES, [(State.DELIVERED, now, each.rowid) for each in messages])
-        self._database.executemany("DELETE FROM waiting WHERE rowid = ?", [(each.rowid,) for each in messages])
+        self._database.executemany(_LEAVES, ((State.DELIVERED, now, each) for each in rowids))
+        self._database.executemany("DELETE FROM waiting WHERE rowid = ?", ((each,) for each in rowids))
 
     def set_doubtful(self) -> None:
         self._execute("UPDATE waiting SET is_doubtful = 1 WHERE NOT is_doubtful")

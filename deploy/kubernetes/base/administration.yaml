@@ -47,7 +47,7 @@ spec:
             - {name: HUBEX_HTTP__HOST, value: router} # whom `hubex health` asks
             - {name: HUBEX_DIRECTORY__CLIENTS_CERTIFICATES, value: /run/secrets/test-clients}
             - {name: HUBEX_IHM__FILE, value: /var/lib/hubex/ihm.sqlite}
-          # The watch needs 50 MB, and each command that somebody starts beside it 60 MB.
+          # The watch needs 90 MB, or 150 MB in a flood. Each command that somebody starts beside it needs 60 MB.
           resources: &commands
             requests: {cpu: 10m, memory: 256Mi}
             limits: {memory: 512Mi}

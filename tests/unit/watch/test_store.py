@@ -89,7 +89,7 @@ def test_bytes_that_are_no_text_are_damage(file: Path, text: bytes) -> None:
         take(store, event("1"))
     file.write_bytes(file.read_bytes().replace(text, text[:-9] + b"\xff" * len(text[-9:])))
     with pytest.raises(FILE_ERRORS) as raised, closing(Store(file)) as store:
-        store.waiting.all()
+        list(store.waiting.all())
     assert is_damage(raised.value)
 
 

@@ -1,5 +1,6 @@
 """The verdict on a client, and which messages are late, from what waits and what the broker says."""
 
+import tracemalloc
 from typing import Any
 from unittest.mock import Mock
 
@@ -15,7 +16,7 @@ from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
 from watch.api import Verdict
 from watch.notices import TURN_MAX_REQUESTS, in_turns
 from watch.readings import read_places
-from watch.verdict import RECOVERED_SECONDS, Judgement, Seen, judge
+from watch.verdict import DUE_MAX, RECOVERED_SECONDS, Judgement, Seen, judge
 from watch.waiting import Waiting
 
 HUB_NOW = 5000.0
@@ -89,7 +90,7 @@ def test_a_message_that_left_its_inbox_and_expects_no_acknowledgement_is_never_l
 ) -> None:
     fresh, old = message(3, **fields), message(360, **fields)
     found = judged(READS, fresh, old, client=client, deadlines=deadlines)
-    assert (of_samu(found).reason, found.late, found.gone) == (Reason.SERVED, [], [old])
+    assert (of_samu(found).reason, found.late, found.gone) == (Reason.SERVED, [], [old.rowid])
 
 
 def test_only_the_directory_says_when_a_message_is_late() -> None:
@@ -101,7 +102,7 @@ def test_only_the_directory_says_when_a_message_is_late() -> None:
 def test_an_inbox_holds_the_messages_that_came_last() -> None:
     fresh, held, read = message(2), message(20), message(30)
     found = judged(ABSENT, fresh, held, read, client=NEVER_ACKNOWLEDGES)
-    assert (found.late, found.gone) == ([held], [read])
+    assert (found.late, found.gone) == ([held.rowid], [read.rowid])
 
 
 def test_a_client_whose_inbox_stands_still_is_not_served_although_nothing_has_a_deadline() -> None:
@@ -183,3 +184,19 @@ def test_each_client_has_its_first_notices_in_the_first_turn() -> None:
     own = message(61, client=SAMU.id)
     first, *others = in_turns(judged(READS, own, *flood).requests)
     assert first[-1][0] == own and len(others) == 2
+
+
+def test_a_flood_of_late_messages_is_counted_but_not_held_and_hides_no_other_notice() -> None:
+    count = 8 * DUE_MAX
+    waiting = (
+        message(61 + number, id=f"{number:0250}", client=HUB.id if number else SAMU.id) for number in range(count)
+    )
+    tracemalloc.start()
+    try:
+        found = judge(CONTENT, waiting, {}, {}, HUB_NOW, NOW)
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert (of_samu(found).overdue, of_samu(found).cases) == (count, count)
+    assert [int(each.id) for each, _ in found.requests] == [*range(count)[::-1][:DUE_MAX], 0]
+    assert peak_bytes < 300 * count, "a message alone takes 500 bytes"

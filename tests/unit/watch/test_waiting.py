@@ -61,7 +61,7 @@ def test_a_message_that_is_sent_again_waits_also_if_it_finds_its_inbox_full(
 
 def test_a_message_that_fails_after_it_left_its_inbox_is_found_and_waits_when_sent_again(store: Store) -> None:
     take(store, event("1", use_case="RS-RI"))
-    store.waiting.drop(store.waiting.all(), 0.0)
+    store.waiting.drop([message.rowid for message in store.waiting.all()], 0.0)
     take(store, answer("1", NOW + 30, kind="Error"))
     assert [row[0] for row in store.waiting.failed()] == ["1"]
     take(store, event("1", NOW + 40, use_case="RS-RI"))
@@ -213,3 +213,11 @@ def test_messages_that_failed_at_their_recipient_are_kept(store: Store) -> None:
     take(store, event("1"), answer("1", ack_refused=True), answer("2", kind="Error"), event("2"))
     take(store, event("3"), answer("3"), answer("made up", kind="Error"))
     assert [row[0] for row in store.waiting.failed()] == ["2", "1"]
+
+
+def test_a_new_message_never_gets_the_row_number_of_one_that_was_judged_late(store: Store) -> None:
+    take(store, event("late"))
+    (late,) = store.waiting.all()
+    take(store, answer("late"), event("new"))
+    store.waiting.set_told(late)
+    assert [(message.id, message.is_told) for message in store.waiting.all()] == [("new", False)]

@@ -41,7 +41,7 @@ spec:
             periodSeconds: 30 # no message waits for the watch
           resources:
             requests: {cpu: 10m, memory: 256Mi, ephemeral-storage: 10Gi} # a day's events are 6 GB at most (watch.file)
-            limits: {memory: 256Mi}
+            limits: {memory: 512Mi} # as the first watch
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
