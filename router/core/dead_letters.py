@@ -86,7 +86,9 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     client, client_id = reported_to(delivery, rules)
     reference, recipient, is_lost = overdue.distributionID, overdue.recipient, overdue.reason is Reason.LOST
     facts = Facts(reference, overdue.senderID, recipient, use_case=overdue.use_case, case_id=overdue.case_id)
-    text = overdue_cause(overdue, clients[recipient].phone if recipient in clients else "")
+    is_unseen = overdue.reason is Reason.NOT_ACKNOWLEDGING and recipient not in clients  # only its hub is connected
+    known = msgspec.structs.replace(overdue, reason=Reason.UNKNOWN) if is_unseen else overdue
+    text = overdue_cause(known, clients[recipient].phone if recipient in clients else "")
     # A message that was sent again may be lost again, and that report is no duplicate.
     identity = f"{reference} {recipient}" + f" lost {overdue.delivered_at}" * is_lost
     report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", is_lost, identity)

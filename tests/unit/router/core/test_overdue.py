@@ -145,3 +145,9 @@ def test_a_client_cannot_ask_for_a_notice() -> None:
     body = msgspec.json.encode(Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_ACKNOWLEDGING))
     given = delivery(body, headers={names.HEADER_CLIENT: SENDER})
     assert not isinstance(decide(given, rules(), NOW), Discard)
+
+
+def test_a_notice_does_not_say_that_a_party_behind_a_partner_hub_is_connected() -> None:
+    made = asked(msgspec.json.encode(Overdue("its-id", SENDER, "fr.fire.behind", Reason.NOT_ACKNOWLEDGING)))
+    text = error_of(orjson.loads(made.body))["errorCause"]
+    assert "no record of an acknowledgement by fr.fire.behind" in text and "connect" not in text
