@@ -71,7 +71,7 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
     """Return the publish of a message to its inbox."""
     properties = delivery.properties
     assert properties is not None  # a message whose properties cannot be read is refused
-    headers = _hub_headers(delivery, decision.client_id, now)
+    headers = _hub_headers(delivery, decision.client, now)
     if properties.headers.texts:
         headers += properties.client_headers(rules.forwarded_headers)
     if decision.converted_to is not None:
@@ -91,7 +91,7 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
     )
     headers = b"".join(
         (
-            _hub_headers(delivery, decision.client_id, now),
+            _hub_headers(delivery, decision.client, now),
             _usual_entry(names.HEADER_VHOST, rules.vhost),
             _conversion_header(decision.conversion, decision.lost, decision.filled),
             properties.client_headers(rules.forwarded_headers),
@@ -124,11 +124,13 @@ def _conversion_header(conversion: str, lost: tuple[str, ...], filled: tuple[str
     return entry(names.HEADER_CONVERSION, first.encode()[:room].decode(errors="ignore") + last)
 
 
-def _hub_headers(delivery: Delivery, client_id: str, now: float) -> bytes:
+def _hub_headers(delivery: Delivery, client: Client, now: float) -> bytes:
     """Encode the headers that every message in an inbox has."""
     first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
     mark = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
-    return b"".join((_usual_entry(names.HEADER_CLIENT, client_id), _FIRST_SEEN, first_seen, mark))
+    if client.speaks_for and (delivery.properties or _NO_PROPERTIES).value(names.HEADER_NOT_FINAL) is True:
+        mark += _NOT_FINAL
+    return b"".join((_usual_entry(names.HEADER_CLIENT, client.id), _FIRST_SEEN, first_seen, mark))
 
 
 def record(delivery: Delivery, body: bytes) -> Output:

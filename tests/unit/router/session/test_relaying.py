@@ -444,3 +444,10 @@ def test_a_case_does_not_wait_for_the_report_about_a_refused_status(stage: Stage
     sent(stage, changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1))
     stage.confirm(1, stored=False)
     assert stage.kinds == ["report", "retry"]
+
+
+@pytest.mark.parametrize("speaks_for", ((), ("fr.fire",)))
+def test_only_a_partner_hub_can_say_that_its_report_is_not_final(speaks_for: tuple[str, ...]) -> None:
+    stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))
+    stage.deliver(stage.pipeline(), a_case(), headers={names.HEADER_NOT_FINAL: True})
+    assert parse(stage.relayed[0].properties(1)).value(names.HEADER_NOT_FINAL) is (True if speaks_for else None)
