@@ -117,9 +117,8 @@ def judge(
 
 def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:
     """Return whether to tell a sender. After a restore it may not be in the directory yet: then its report waits."""
-    if message.is_told or (sender := clients.get(message.client)) is None:
-        return False
-    return message.is_lost or (sender.notices and sender.reports)
+    sender = clients.get(message.client)
+    return sender is not None and not message.is_told and (message.is_lost or (sender.notices and sender.reports))
 
 
 class _Inbox:
@@ -132,7 +131,7 @@ class _Inbox:
         self._is_unread = seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         self._room = inf if seen is None or seen.messages is None else seen.messages
         self._case_hashes: set[int] = set()
-        self._late_stamps: list[float] = []
+        self._late_stamps, self._served_from = list[float](), -inf
 
     def add(self, message: Waiting, deadline_seconds: int, found: Judgement) -> bool:
         """Judge the next older message, and note in `found` if it is late or gone. Return whether it is late."""
@@ -149,6 +148,8 @@ class _Inbox:
                 allowed_seconds = deadline_seconds + PARTNER_SECONDS * (self._is_linked and not self._is_stopped)
                 if self._is_unread and may_be_there:
                     allowed_seconds = min(allowed_seconds, UNREAD_SECONDS)
+                if age_seconds >= allowed_seconds:  # an earlier expiry is the sender's choice, and blames nobody
+                    self._served_from = max(self._served_from, message.stamp + RECOVERED_SECONDS)
                 if age_seconds >= min(allowed_seconds, (message.life_seconds or inf) + EXPIRY_SECONDS):
                     self._late_stamps.append(message.stamp)
                     found.late.append(message.rowid)
@@ -170,8 +171,7 @@ class _Inbox:
 
     def verdict(self, vhost: str, acknowledged_at: Mapping[Place, float]) -> Verdict:
         (reason, seconds), client = self._cause(), self._client
-        last_at = acknowledged_at.get((vhost, client.id), -inf)
-        if reason is Reason.NOT_ACKNOWLEDGING and last_at >= self._late_stamps[0] + RECOVERED_SECONDS:
+        if reason is Reason.NOT_ACKNOWLEDGING and acknowledged_at.get((vhost, client.id), -inf) >= self._served_from:
             reason = Reason.SERVED
         since = None if reason is Reason.SERVED else self._wall - seconds
         waits = self._seen.messages if self._seen else None, len(self._case_hashes), len(self._late_stamps)

@@ -48,7 +48,6 @@ def of_samu(found: Judgement) -> Verdict:
     ("client", "seen", "fields", "late_at", "reason"),
     (
         (SAMU, READS, {}, 60, Reason.NOT_ACKNOWLEDGING),
-        (SAMU, READS, {"life_seconds": 19.5}, 20, Reason.NOT_ACKNOWLEDGING),
         (SAMU, ABSENT, {}, 10, Reason.NOT_CONNECTED),
         (SAMU, replace(ABSENT, unread_seconds=9), {}, 60, Reason.NOT_CONNECTED),
         (SAMU, replace(ABSENT, messages=0), {}, 60, Reason.NOT_CONNECTED),
@@ -200,3 +199,11 @@ def test_a_flood_of_late_messages_is_counted_but_not_held_and_hides_no_other_not
     assert (of_samu(found).overdue, of_samu(found).cases) == (count, count)
     assert [int(each.id) for each, _ in found.requests] == [*range(count)[::-1][:DUE_MAX], 0]
     assert peak_bytes < 300 * count, "a message alone takes 500 bytes"
+
+
+def test_an_early_expiry_brings_the_notice_and_blames_no_recipient_before_the_deadline() -> None:
+    assert judged(READS, message(19.9, life_seconds=19.5)).requests == []
+    for age_seconds, reason in ((20, Reason.SERVED), (60, Reason.NOT_ACKNOWLEDGING)):
+        found = judged(READS, message(age_seconds, life_seconds=19.5))
+        assert [overdue.reason for _, overdue in found.requests] == [Reason.NOT_ACKNOWLEDGING]
+        assert of_samu(found).reason is reason
