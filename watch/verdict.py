@@ -99,7 +99,8 @@ def judge(
     due = defaultdict[Place, deque[Waiting]](partial(deque, maxlen=DUE_MAX))
     for message in waiting:
         if message.reader:
-            is_due = inbox_of(message.inbox_vhost, message.reader).add(message, deadline_of(message.use_case), found)
+            seconds = deadline_of(message.use_case) if message.client in clients else 0  # removed: no answer can pass
+            is_due = inbox_of(message.inbox_vhost, message.reader).add(message, seconds, found)
         else:
             is_due = message.is_lost and now >= message.stamp + LOST_SECONDS
         if is_due and message.vhost in vhosts and _is_wanted(message, clients):
@@ -111,8 +112,7 @@ def judge(
         own = (inbox_of(vhost, client.id).verdict(vhost, acknowledged_at) for vhost in client.vhosts)
         # After a move, messages may still wait where it no longer receives.
         found.verdicts += _merge([each for each in own if client.receives_on(each.vhosts[0]) or each.waiting])
-    found.verdicts.sort(key=_urgency)
-    return found
+    return replace(found, verdicts=sorted(found.verdicts, key=_urgency))
 
 
 def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:

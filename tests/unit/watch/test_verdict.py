@@ -207,3 +207,9 @@ def test_an_early_expiry_brings_the_notice_and_blames_no_recipient_before_the_de
         found = judged(READS, message(age_seconds, life_seconds=19.5))
         assert [overdue.reason for _, overdue in found.requests] == [Reason.NOT_ACKNOWLEDGING]
         assert of_samu(found).reason is reason
+
+
+def test_nobody_owes_an_acknowledgement_to_a_sender_that_was_removed() -> None:
+    orphan = message(70, client="fr.health.removed")
+    assert of_samu(judged(READS, orphan)).reason is Reason.SERVED
+    assert of_samu(judged(ABSENT, orphan)).waiting == 1
