@@ -14,7 +14,16 @@ from router.core.clients import Client, Format
 from router.core.directory import Directory
 from router.core.envelope import Envelope, Reading
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, conversion_code
-from router.core.message_ids import ABOUT_NONE, CASE_ID, MESSAGE_ID, Reference, first_id, look_like_ids, redact
+from router.core.message_ids import (
+    ABOUT_NONE,
+    CASE_ID,
+    MESSAGE_ID,
+    Reference,
+    first_id,
+    look_like_ids,
+    redact,
+    redact_own,
+)
 from router.core.sharing import Sharing
 from router.names import TRACE_HEADERS
 from validators import Fault, Pack
@@ -98,7 +107,7 @@ def read_facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answ
     if message_id == identifier:
         message_id = ""
     if not look_like_ids(identifier + about):
-        identifier, about = redact(identifier), redact(about)
+        identifier, about = redact(identifier), redact_own(about)
     known = rules.directory.routes.clients  # ids in the directory may have unusual characters and are never redacted
     return Facts(
         identifier,

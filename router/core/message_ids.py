@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 from msgspec import Raw, Struct
 
-from router.conversions.context import own_id
+from router.conversions.context import MARK, own_id
 from router.core.error_codes import MAX_ID_CHARACTERS, cut
 from router.names import ACK, INFO, KIND_OF_DISTRIBUTION
 
@@ -25,9 +25,17 @@ DIGEST: Final = "sha256:"
 
 
 def redact(identifier: str) -> str:
-    """Return an id as logs may show it: truncated, or as `sha256:` and 16 digits if it does not look like an id."""
+    """Return an id as logs may show it. The hub's mark stays behind it, because answers refer to the rest."""
+    if look_like_ids(identifier):
+        return identifier
+    own = own_id(identifier)
+    return redact_own(own) + identifier[len(own) :][: len(MARK) + 3]
+
+
+def redact_own(identifier: str) -> str:
+    """Return an id whose mark is off: truncated, or as `sha256:` and 16 digits if it does not look like an id."""
     short = cut(identifier)
-    if look_like_ids(short):
+    if look_like_ids(short) and short in (identifier, own_id(short)):  # the cut must not make a mark
         return short
     return f"{DIGEST}{sha256(short.encode('utf-8', 'replace')).hexdigest()[:16]}"
 

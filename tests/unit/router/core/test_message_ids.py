@@ -6,6 +6,7 @@ import orjson
 import pytest
 from msgspec import Raw
 
+from router.conversions.context import own_id
 from router.core.decide import decide
 from router.core.decisions import Forward
 from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, read_reference, redact
@@ -66,3 +67,11 @@ def test_an_id_is_told_and_a_sentence_has_a_stand_in() -> None:
     assert redact(sentence) == "sha256:" + sha256(sentence.encode()).hexdigest()[:16] == redact(redact(sentence))
     assert redact("fr.health.samu050_Dupont\n") != redact("fr.health.samu050_Dupont")
     assert redact("\ud800").startswith("sha256:"), "from a command line that is no UTF-8"
+
+
+@pytest.mark.parametrize("end", (":hub-2", ":hub-2x", ":hub-2:hub-3", ":hub-" + "2" * 300, ":hub-\u0662"))
+@pytest.mark.parametrize("start", ("a", "a b", "a" * 250, "a" * 253, "a" * 300), ids=len)
+def test_an_acknowledgement_finds_its_message_whatever_the_id(start: str, end: str) -> None:
+    ack = body(distributionKind="Ack", content=[reference(distributionID=start + end)])
+    facts = decide(delivery(ack, SAMU.publish_keys[1]), rules(EasyPack()), NOW).facts
+    assert facts.references == own_id(redact(start + end))
