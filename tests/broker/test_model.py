@@ -94,7 +94,8 @@ def test_the_model_finds_a_fault_that_the_hub_once_had(
 ) -> None:
     world = make_world(sabotage)
     with pytest.raises(Violation) as found:
-        for seed in range(3, 20):
+        # With seed 3, a wrong force shows first in the code of a report, before any data leave.
+        for seed in range(5 if sabotage == "force_by_id" else 3, 20):
             explore(world, seed, tour=True)
     with capsys.disabled():
         print(f"\n{found.value}")

@@ -1,4 +1,4 @@
-"""Notices stay true when a clock steps, the watch's file is damaged, the broker loses its data or a client reuses ids
+"""Notices stay true when a clock steps, the watch's file is damaged or the broker loses its data
 (docs/delivery.md#overdue)."""
 
 import json
@@ -9,13 +9,11 @@ from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
-import psutil
 import pytest
 from pamqp import commands
 
-from bench.hub import ENDLESS_BUDGET_BYTES
 from deploy.local import LocalCluster, state_root, temporary_cluster
-from router.core.clients import Client, Format
+from router.core.clients import Client
 from router.core.overdue import Deadline, Reason
 from tests.support.clock import Clock
 from tests.support.conversions import SAMPLES, holding
@@ -23,7 +21,7 @@ from tests.support.hub import Hub
 from tests.support.messages import in_seconds
 from tests.support.needs import RABBITMQ
 from tests.support.party import error_of
-from tests.support.waiting import PATIENCE_SECONDS, wait_until
+from tests.support.waiting import wait_until
 from tests.support.watch import Watch, health_of
 
 SENDER, DECLINES, ABSENT, READS = (f"fr.health.{name}" for name in ("sends", "declines", "absent", "reads"))
@@ -191,6 +189,7 @@ def lose_and_check(site: Site, lose: Callable[[], None]) -> None:
     reads.send(answer := reads.message(SENDER, "Ack", about=acknowledged))
     for each in (declined, read, answer["distributionID"]):
         site.watch.wait_stored(each)
+        hub.wait_event("forwarded", distribution_id=each)  # the log may be behind the watch
     forwarded = hub.events("forwarded", kind="Report")
     lost = {each["distribution_id"]: each["client"] for each in forwarded if each["distribution_id"] != acknowledged}
     assert lost.keys() >= {noticed, declined, read}
@@ -231,46 +230,3 @@ def test_after_the_loss_of_the_brokers_disk_each_unacknowledged_case_is_reported
         own_site.hub.cluster.up()
 
     lose_and_check(own_site, replace_disk)
-
-
-# ---- reused ids ----------------------------------------------------------------------------------
-
-TESTER, PARTNER = "fr.health.editor-test", "fr.fire.testhub"
-IDS, PARTIES = 60, 64
-
-
-@long
-def test_a_client_that_reuses_ids_costs_the_watch_no_more_and_delays_no_notice(make_hub: Callable[..., Hub]) -> None:
-    """It sends each of some ids to each party behind a partner hub, again and again."""
-    tester = Client(TESTER, test=True, budget_bytes=ENDLESS_BUDGET_BYTES)
-    partner = Client(PARTNER, format=Format.JSON, test=True, speaks_for=("fr.fire.test",))
-    hub = make_hub((*CLIENTS, tester, partner), deadlines=(), shards=2, workers={"count": 1})
-    hub.start()
-    sender, floods = hub.party(SENDER), hub.party(TESTER)
-    with Watch(hub) as watch:
-        watch.start()
-        assert watch.process is not None
-        process = psutil.Process(watch.process.pid)
-
-        def flood(*, is_reused: bool) -> float:
-            """Write to each party so often, and return the watch's processor seconds."""
-            before = sum(process.cpu_times()[:2])
-            for party in range(PARTIES):
-                for number in range(IDS):
-                    identifier = f"{TESTER}_{number}" if is_reused else None
-                    floods.publish(floods.message(f"fr.fire.test.r{party}", identifier=identifier))
-                assert floods.amqp.confirm()
-            floods.send(last := floods.message(READS))
-            watch.wait_stored(last["distributionID"])
-            return sum(process.cpu_times()[:2]) - before
-
-        distinct_seconds, _ = flood(is_reused=False), flood(is_reused=True)
-        sender.send(case := sender.message(ABSENT))
-        began, reused_seconds = time.monotonic(), []
-        while not (reused_seconds and sender.amqp.depth(sender.inbox("info"))):
-            assert time.monotonic() - began < PATIENCE_SECONDS, "no notice"
-            hub.admin.call(commands.Queue.Purge(queue=partner.inbox("message")))
-            reused_seconds.append(flood(is_reused=True))
-        sender.reported(500, case["distributionID"], NOT_CONNECTED)
-    print(f"{IDS * PARTIES} messages: {distinct_seconds:.2f} s, with reused ids {max(reused_seconds):.2f} s at most")
-    assert min(reused_seconds) < 3 * distinct_seconds

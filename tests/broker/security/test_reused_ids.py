@@ -1,0 +1,55 @@
+"""A client that reuses ids delays nobody's notices (docs/delivery.md#overdue)."""
+
+import time
+from collections.abc import Callable
+
+import psutil
+import pytest
+from pamqp import commands
+
+from bench.hub import ENDLESS_BUDGET_BYTES
+from router.core.clients import Client, Format
+from tests.support.hub import Hub
+from tests.support.waiting import PATIENCE_SECONDS
+from tests.support.watch import Watch
+
+SENDER, ABSENT = "fr.health.sends", "fr.health.absent"
+TESTER, PARTNER = "fr.health.editor-test", "fr.fire.testhub"
+IDS, PARTIES = 60, 64
+
+
+@pytest.mark.covers("watch", "router/observe")
+def test_a_client_that_reuses_ids_costs_the_watch_no_more_and_delays_no_notice(make_hub: Callable[..., Hub]) -> None:
+    """It sends each of some ids to each party behind a partner hub, again and again."""
+    tester = Client(TESTER, test=True, budget_bytes=ENDLESS_BUDGET_BYTES)
+    partner = Client(PARTNER, format=Format.JSON, test=True, speaks_for=("fr.fire.test",))
+    hub = make_hub((Client(SENDER), Client(ABSENT), tester, partner), deadlines=(), shards=2, workers={"count": 1})
+    hub.start()
+    sender, floods = hub.party(SENDER), hub.party(TESTER)
+    with Watch(hub) as watch:
+        watch.start()
+        assert watch.process is not None
+        process = psutil.Process(watch.process.pid)
+
+        def flood(*, is_reused: bool) -> float:
+            """Write to each party so often, and return the watch's processor seconds."""
+            before = sum(process.cpu_times()[:2])
+            for party in range(PARTIES):
+                for number in range(IDS):
+                    identifier = f"{TESTER}_{number}" if is_reused else None
+                    floods.publish(floods.message(f"fr.fire.test.r{party}", identifier=identifier))
+                assert floods.amqp.confirm()
+            floods.send(last := floods.message("fr.fire.test.last"))
+            watch.wait_stored(last["distributionID"])
+            return sum(process.cpu_times()[:2]) - before
+
+        distinct_seconds, _ = flood(is_reused=False), flood(is_reused=True)
+        sender.send(case := sender.message(ABSENT))
+        began, reused_seconds = time.monotonic(), []
+        while not (reused_seconds and sender.amqp.depth(sender.inbox("info"))):
+            assert time.monotonic() - began < PATIENCE_SECONDS, "no notice"
+            hub.admin.call(commands.Queue.Purge(queue=partner.inbox("message")))
+            reused_seconds.append(flood(is_reused=True))
+        sender.reported(500, case["distributionID"], f"{ABSENT} is not connected")
+    print(f"{IDS * PARTIES} messages: {distinct_seconds:.2f} s, with reused ids {max(reused_seconds):.2f} s at most")
+    assert min(reused_seconds) < 3 * distinct_seconds
