@@ -112,7 +112,8 @@ class Verdict(Struct, frozen=True):
     """Whether a client is served on `vhosts`, or why not, and what waits for it there (docs/delivery.md#the-verdict).
 
     `messages` lie in its inboxes for messages (None: not known). It has not acknowledged `cases` cases, and `overdue`
-    messages are late. The reason has held at least `since` then, in epoch seconds; None while it is served."""
+    messages are late. The reason has held at least `since` then, in epoch seconds; None while it is served.
+    `earlier` of the late messages are from before it was served again, and no longer count against it."""
 
     client: str
     reason: Reason
@@ -123,11 +124,12 @@ class Verdict(Struct, frozen=True):
     overdue: int = 0
     phone: str = ""
     is_test: bool = False
+    earlier: int = 0
 
     @property
     def waiting(self) -> int:
         """How many messages wait because the client is not served."""
-        return 0 if self.reason is Reason.SERVED else max(self.messages or 0, self.overdue)
+        return 0 if self.reason is Reason.SERVED else max(self.messages or 0, self.overdue - self.earlier)
 
 
 class Summary(Struct, frozen=True):

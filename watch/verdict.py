@@ -34,7 +34,7 @@ EXPIRY_SECONDS: Final = 0.5
 LOST_SECONDS: Final = 5.0
 """After the loss of the broker's data, for the acknowledgements whose events the workers still hold."""
 RECOVERED_SECONDS: Final = 900.0
-"""A client that acknowledges a message so long after its newest overdue one is served again."""
+"""A late message no longer counts against a client that acknowledges another one so long after it."""
 DUE_MAX: Final = 5000
 """A round holds only the oldest due messages of each sender and vhost, so that no flood takes the watch's memory."""
 
@@ -94,7 +94,8 @@ def judge(
     @cache
     def inbox_of(vhost: str, reader: str) -> _Inbox:
         client, place = clients.get(reader) or Client(reader), (vhost, reader)
-        return _Inbox(client, seen.get(place), place in linked or bool(client.speaks_for), now, wall)
+        is_linked = place in linked or bool(client.speaks_for)
+        return _Inbox(client, seen.get(place), is_linked, acknowledged_at.get(place, -inf), now, wall)
 
     due = defaultdict[Place, deque[Waiting]](partial(deque, maxlen=DUE_MAX))
     for message in waiting:
@@ -109,7 +110,7 @@ def judge(
         inbox = inbox_of(message.inbox_vhost, message.reader)
         found.requests.append((message, _request(message, Reason.LOST) if message.is_lost else inbox.request(message)))
     for client in content.clients:
-        own = (inbox_of(vhost, client.id).verdict(vhost, acknowledged_at) for vhost in client.vhosts)
+        own = (inbox_of(vhost, client.id).verdict(vhost) for vhost in client.vhosts)
         # After a move, messages may still wait where it no longer receives.
         found.verdicts += _merge([each for each in own if client.receives_on(each.vhosts[0]) or each.waiting])
     return replace(found, verdicts=sorted(found.verdicts, key=_urgency))
@@ -124,14 +125,17 @@ def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:
 class _Inbox:
     """Judges one client in one vhost. `is_linked`: the client is a partner hub."""
 
-    def __init__(self, client: Client, seen: Seen | None, is_linked: bool, now: float, wall: float) -> None:
+    def __init__(
+        self, client: Client, seen: Seen | None, is_linked: bool, acknowledged_at: float, now: float, wall: float
+    ) -> None:
         self._client, self._seen, self._is_linked, self._now, self._wall = client, seen, is_linked, now, wall
         self._is_still = seen is not None and seen.still_seconds >= STILL_SECONDS
         self._is_stopped = seen is not None and (self._is_still or not seen.is_connected)
         self._is_unread = seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         self._room = inf if seen is None or seen.messages is None else seen.messages
         self._case_hashes: set[int] = set()
-        self._late_stamps, self._served_from = list[float](), -inf
+        self._earlier_until = acknowledged_at - RECOVERED_SECONDS
+        self._overdue, self._earlier, self._late_seconds = 0, 0, 0.0
 
     def add(self, message: Waiting, deadline_seconds: int, found: Judgement) -> bool:
         """Judge the next older message, and note in `found` if it is late or gone. Return whether it is late."""
@@ -148,39 +152,41 @@ class _Inbox:
                 allowed_seconds = deadline_seconds + PARTNER_SECONDS * (self._is_linked and not self._is_stopped)
                 if self._is_unread and may_be_there:
                     allowed_seconds = min(allowed_seconds, UNREAD_SECONDS)
-                if age_seconds >= allowed_seconds:  # an earlier expiry is the sender's choice, and blames nobody
-                    self._served_from = max(self._served_from, message.stamp + RECOVERED_SECONDS)
                 if age_seconds >= min(allowed_seconds, (message.life_seconds or inf) + EXPIRY_SECONDS):
-                    self._late_stamps.append(message.stamp)
+                    self._overdue += 1
+                    if message.stamp <= self._earlier_until:
+                        self._earlier += 1
+                    elif age_seconds >= allowed_seconds:  # a shorter life is the sender's choice, and blames nobody
+                        self._late_seconds = age_seconds
                     found.late.append(message.rowid)
                     return True
         return False
 
     def _cause(self) -> tuple[Reason, float]:
         """Return why the client is not served, and for how many seconds at least."""
-        seen, late_seconds = self._seen, self._now - self._late_stamps[-1] if self._late_stamps else 0.0
+        seen, late_seconds = self._seen, self._late_seconds
         if self._client.blocked:
             return Reason.BLOCKED, seen.absent_seconds if seen else 0.0
         if seen is None:
             return Reason.UNKNOWN, late_seconds
         if not seen.is_connected:
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_CONNECTED, seen.absent_seconds
-        if seen.still_seconds >= HUNG_SECONDS or (self._is_still and (self._late_stamps or self._is_unread)):
+        if seen.still_seconds >= HUNG_SECONDS or (
+            self._is_still and (self._overdue > self._earlier or self._is_unread)
+        ):
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_READING, seen.still_seconds
-        return Reason.NOT_ACKNOWLEDGING if self._late_stamps else Reason.SERVED, late_seconds
+        return Reason.NOT_ACKNOWLEDGING if late_seconds else Reason.SERVED, late_seconds
 
-    def verdict(self, vhost: str, acknowledged_at: Mapping[Place, float]) -> Verdict:
+    def verdict(self, vhost: str) -> Verdict:
         (reason, seconds), client = self._cause(), self._client
-        if reason is Reason.NOT_ACKNOWLEDGING and acknowledged_at.get((vhost, client.id), -inf) >= self._served_from:
-            reason = Reason.SERVED
         since = None if reason is Reason.SERVED else self._wall - seconds
-        waits = self._seen.messages if self._seen else None, len(self._case_hashes), len(self._late_stamps)
-        return Verdict(client.id, reason, (vhost,), since, *waits, client.phone, client.test)
+        waits = self._seen.messages if self._seen else None, len(self._case_hashes), self._overdue
+        return Verdict(client.id, reason, (vhost,), since, *waits, client.phone, client.test, self._earlier)
 
     def request(self, message: Waiting) -> Overdue:
         (reason, seconds), age_seconds = self._cause(), self._now - message.stamp
         return replace(
-            _request(message, reason),
+            _request(message, Reason.NOT_ACKNOWLEDGING if reason is Reason.SERVED else reason),
             since=int(self._wall - seconds),
             has_expired=0 < message.life_seconds <= age_seconds,
             has_left=self._seen is not None and self._seen.messages == 0 and age_seconds >= COUNTED_SECONDS,
@@ -206,6 +212,7 @@ def _merge(own: Sequence[Verdict]) -> list[Verdict]:
             messages=None if same[0].messages is None else sum(each.messages or 0 for each in same),
             cases=sum(each.cases for each in same),
             overdue=sum(each.overdue for each in same),
+            earlier=sum(each.earlier for each in same),
         )
         for same in by_reason.values()
     ]
@@ -213,6 +220,6 @@ def _merge(own: Sequence[Verdict]) -> list[Verdict]:
 
 
 def _urgency(verdict: Verdict) -> tuple[float, ...]:
-    """Order real clients first, then by what waits, then the latest first."""
-    is_served = verdict.reason is Reason.SERVED
-    return is_served, verdict.is_test, not verdict.waiting, -verdict.cases, -verdict.waiting, -(verdict.since or 0)
+    """Order real clients first, then by what waits (what is unread comes first), then the latest first."""
+    waits = not verdict.waiting, verdict.reason is Reason.NOT_ACKNOWLEDGING, -verdict.cases, -verdict.waiting
+    return verdict.reason is Reason.SERVED, verdict.is_test, *waits, -(verdict.since or 0)

@@ -139,12 +139,21 @@ def test_a_client_is_served_again_when_it_acknowledges_long_after_its_last_overd
         assert (found.reason, found.overdue) == (reason, 1)
 
 
+def test_a_message_from_before_a_client_was_served_again_neither_pages_nor_dates_its_next_fault() -> None:
+    old, recovered = message(4000), {"acknowledged_at": {("v", SAMU.id): HUB_NOW - 100}}
+    away = of_samu(judged(replace(ABSENT, messages=0), old, **recovered))
+    assert (away.reason, away.overdue, away.waiting) == (Reason.NOT_CONNECTED, 1, 0)
+    assert of_samu(judged(HUNG, old, **recovered)).reason is Reason.SERVED
+    mute = of_samu(judged(READS, message(61), old, **recovered))
+    assert (mute.reason, mute.since, mute.waiting) == (Reason.NOT_ACKNOWLEDGING, NOW - 61, 1)
+
+
 def test_the_verdict_names_the_vhost_where_messages_wait_and_its_own_cause() -> None:
     client, idle = replace(SAMU, vhosts=("w", "v")), replace(ABSENT, messages=0)
     found = of_samu(judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): idle}))
     assert (found.reason, found.vhosts, found.cases, found.since) == (Reason.NOT_ACKNOWLEDGING, ("v",), 1, NOW - 70)
     both = judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): ABSENT}).verdicts[:2]
-    assert [(each.reason, each.vhosts) for each in both] == [(found.reason, ("v",)), (Reason.NOT_CONNECTED, ("w",))]
+    assert [(each.reason, each.vhosts) for each in both] == [(Reason.NOT_CONNECTED, ("w",)), (found.reason, ("v",))]
     absent = of_samu(judged(ABSENT, client=client, elsewhere={("w", SAMU.id): ABSENT}))
     assert (absent.vhosts, absent.messages) == (("w", "v"), 2)
 
