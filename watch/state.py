@@ -12,6 +12,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import astuple
 
+from router.conversions.context import own_id
 from router.core.message_ids import ERROR_STEP
 from router.names import REASON_READS_NO_REPORTS
 from router.observe.events import Action, MessageEvent
@@ -78,7 +79,7 @@ def statuses(events: Iterable[MessageEvent]) -> list[Status]:
         if is_answer(event):
             answers.setdefault(event.references, []).append(event)
     found = [
-        _status([event for event in own if event.recipient in ("", recipient)], answers.get(identifier, ()))
+        _status([each for each in own if each.recipient in ("", recipient)], answers.get(own_id(identifier), ()))
         for (identifier, _), own in published.items()
         for recipient in dict.fromkeys(event.recipient for event in own if event.recipient) or ("",)
     ]

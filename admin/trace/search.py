@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from admin.trace.files import LocalLogs
 from admin.trace.story import Message, describe_messages, find_related_events
+from router.conversions.context import own_id
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
@@ -41,7 +42,7 @@ def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Me
     events = [each.event for each in watch.events(replace(query, **_BY_STATE.get(state, {}))).events]
     ids = {event.distribution_id for event in events} - {""}
     # Ask again by id, because answers go the other way. A message that the hub could not read may have none.
-    found = describe_messages(watch.find(ids))
+    found = describe_messages(watch.find({*ids, *map(own_id, ids)}))
     nameless = [describe_messages([event])[0] for event in events if not event.distribution_id and event.outcome]
     wanted = {OVERDUE: State.DELIVERED, Action.UNREPORTED: ""}.get(state, state)
     messages = [message for message in found if message.distribution_id in ids] + nameless

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from client.messages import printable
 from router import names
+from router.conversions.context import own_id
 from router.core.delivery import Untold
 from router.core.message_ids import ERROR_STEP, redact
 from router.core.overdue import Reason
@@ -87,7 +88,8 @@ def find_related_events(find: Callable[[Collection[str]], list[MessageEvent]], i
     if asked & ids:  # a distributionID: its answers name it, so only a message that it answers is missing
         missing = {event.references for event in events if event.distribution_id in asked} - {""}
     else:  # a messageId or caseId: answers and undecoded copies do not have it
-        missing = ids
+        missing = {*ids}
+    missing |= {*map(own_id, ids)} - ids  # an answer to a part of a converted message names the whole
     if not missing:
         return events
     return [*events, *(event for event in find(ids | missing) if event.ids.isdisjoint(asked))]
@@ -128,7 +130,7 @@ def _state_text(status: Status) -> str:
     last = status.last
     if status.answer is not None:
         other = ", but another copy was refused" if last.action == Action.REFUSED and not last.dead_in else ""
-        return f"delivered and {_answered(status.answer)} ({status.answer.distribution_id}){other}"
+        return f"{_answered(status.answer)} ({status.answer.distribution_id}){other}"
     if status.state is State.LOST:
         told = "was not told" if last.unreported else "was told to send it again (500)"
         return f"no acknowledgement, and the broker has lost data: its sender {told}"
@@ -154,10 +156,10 @@ def _untold(event: MessageEvent) -> str:
 
 def _answered(answer: MessageEvent) -> str:
     if answer.kind != "Ack":
-        return "answered with an error"
+        return "answered with an error"  # which proves no reception: a partner hub may have written it
     if answer.ack_refused:
-        return "refused by its recipient"
-    return "failed at its recipient" if answer.ack_step == ERROR_STEP else "acknowledged"
+        return "delivered and refused by its recipient"
+    return "delivered and " + ("failed at its recipient" if answer.ack_step == ERROR_STEP else "acknowledged")
 
 
 _FROM: Final = {

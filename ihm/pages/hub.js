@@ -62,7 +62,7 @@ const FRENCH = [
   [/^only recorded, put into no inbox$/, "seulement consigné, déposé dans aucune boîte"],
   [/^(.*), but another copy was refused$/, "$1, mais une autre copie a été refusée"],
   [/^delivered and acknowledged \((.*)\)$/, "remis et acquitté ($1)"],
-  [/^delivered and answered with an error \((.*)\)$/, "remis, une erreur en réponse ($1)"],
+  [/^answered with an error \((.*)\)$/, "une erreur en réponse ($1)"],
   [/^delivered and refused by its recipient \((.*)\)$/, "remis et refusé par son destinataire ($1)"],
   [/^delivered and failed at its recipient \((.*)\)$/, "remis, en échec chez son destinataire ($1)"],
   [/^not delivered: (\S+) in (\S+), its sender was told \(500\)$/, "pas remis : $1 dans $2, son émetteur a été prévenu (500)"],

@@ -38,7 +38,7 @@ ALL = (
     *("received and checked", "replayed and checked", "came back for another try"),
     *(story.IN_INBOX, "put into its inbox", "in the router's hands", "expired while it was parked"),
     *("refused 300 INVALID_MESSAGE", "waits for another try (x)", "parked (x)", "discarded (x)"),
-    *("delivered and acknowledged (x)", "delivered and answered with an error (x)"),
+    *("delivered and acknowledged (x)", "answered with an error (x)"),
     *("delivered and refused by its recipient (x)", "delivered and failed at its recipient (x)"),
 )
 """Each of its sentences."""

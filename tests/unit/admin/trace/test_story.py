@@ -54,12 +54,16 @@ def test_what_a_conversion_left_behind_is_told() -> None:
     assert detail == "converted to v3 15-15 > v3 15-18, lost: patient, medicalNote, filled: location.country"
 
 
+def test_a_part_of_a_message_that_a_partner_hub_converted_is_traced_as_acknowledged() -> None:
+    assert story("a_1:hub-2", *passed("a_1:hub-2"), *acknowledged("a_1"))[0].outcome == "acknowledged"
+
+
 def test_delivered_when_its_recipient_answers() -> None:
     message, answer = story("a_1", *passed("a_1"), *acknowledged("a_1"))
     assert message.state == "delivered and acknowledged (ack-of-a_1)"
     assert (answer.about, answer.kind) == ("a_1", "Ack")
     error = passed("e_1", 2.0, sender=SAMU, recipient=SDIS, kind="Error", references="a_1")
-    assert story("a_1", *passed("a_1"), *error)[0].state == "delivered and answered with an error (e_1)"
+    assert story("a_1", *passed("a_1"), *error)[0].state == "answered with an error (e_1)"
 
 
 @pytest.mark.parametrize(
@@ -234,7 +238,7 @@ def test_a_recorded_error_report_of_the_recipient_shows_in_both_messages() -> No
     way = {"sender": SAMU, "client": SAMU, "recipient": SDIS, "kind": "Error", "references": "a_1"}
     report = recorded("discarded", 1, "e_1", reason="reads_no_reports", status_code=300, cause="", **way)
     case, own = story("a_1", *passed("a_1"), report)
-    assert case.state == "delivered and answered with an error (e_1)"
+    assert case.state == "answered with an error (e_1)"
     assert case.unreported == own.unreported == f"{SDIS} was not told (300): its info inbox was full"
     assert own.state == "only recorded, put into no inbox" and "reads_no_reports" not in message_text(own)
 
