@@ -48,6 +48,7 @@ from router.core.message_ids import (
     ABOUT_NONE,
     read_reference,
 )
+from router.core.overdue import most_urgent
 from router.core.parking import park
 from router.core.perimeter import count_strings, kept_inside, must_reduce, stays_in_health
 from router.core.poison import is_poison
@@ -148,7 +149,7 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
         return _refuse_unread(found.code, found.cause, found.reference, owner.client, delivery, facts)
     envelope = found.envelope
     about = read_reference(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ABOUT_NONE
-    facts = read_facts(envelope, rules, found.use_cases[0], about)
+    facts = read_facts(envelope, rules, most_urgent(rules.deadlines, found.use_cases), about)
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
     kind, life_ms = names.KIND_OF_DISTRIBUTION[envelope.distributionKind], (found.expires - now) * 1000.0
     message = _Message(delivery, owner, found, recipient, kind, life_ms, rules.directory.route(recipient), now)

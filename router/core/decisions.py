@@ -24,6 +24,7 @@ from router.core.message_ids import (
     redact,
     redact_own,
 )
+from router.core.overdue import Deadline
 from router.core.sharing import Sharing
 from router.names import TRACE_HEADERS
 from validators import Fault, Pack
@@ -52,6 +53,7 @@ class Rules(Struct, frozen=True):
     """By name. A vhost whose pack this worker lacks is missing."""
     forwarded_headers: tuple[str, ...] = TRACE_HEADERS
     """The names of a client's headers that reach the recipient."""
+    deadlines: tuple[Deadline, ...] = ()
 
     def home_directory(self, home: str) -> Directory:
         """Return the directory of the vhost in which a message was published (`Delivery.home`)."""

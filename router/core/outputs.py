@@ -128,9 +128,14 @@ def _hub_headers(delivery: Delivery, client: Client, now: float) -> bytes:
     """Encode the headers that every message in an inbox has."""
     first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
     mark = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
-    if client.speaks_for and (delivery.properties or _NO_PROPERTIES).value(names.HEADER_NOT_FINAL) is True:
-        mark += _NOT_FINAL
+    if client.speaks_for:
+        mark += _not_final_header(delivery)
     return b"".join((_usual_entry(names.HEADER_CLIENT, client.id), _FIRST_SEEN, first_seen, mark))
+
+
+def _not_final_header(delivery: Delivery) -> bytes:
+    """Return the header by which a partner hub's report is only a notice, if the input has it."""
+    return _NOT_FINAL if (delivery.properties or _NO_PROPERTIES).value(names.HEADER_NOT_FINAL) is True else b""
 
 
 def record(delivery: Delivery, body: bytes) -> Output:
@@ -196,6 +201,7 @@ def encode_publisher_headers(delivery: Delivery) -> bytes:
     said = [kind] * bool(kind) + [names.PUBLISHED_COPIES] * delivery.has_copies
     said += [names.PUBLISHED_TRANSIENT] * delivery.transient
     client = entry(names.HEADER_CLIENT, client_id) + (delivery.properties or _NO_PROPERTIES).all_client_headers()
+    client += _not_final_header(delivery)
     if delivery.home:
         client += entry(names.HEADER_VHOST, delivery.home)
     if delivery.died_in_inbox:

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from enum import StrEnum
 from fnmatch import fnmatchcase
+from math import inf
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
@@ -34,6 +35,13 @@ def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
         return 0
     ordered = (*sorted(own, key=lambda each: -len(each.use_case)), *DEFAULT_DEADLINES)
     return next((each.seconds for each in ordered if fnmatchcase(use_case, each.use_case)), 0)
+
+
+def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
+    """Return the use case by which a message is logged and timed: the first of those with the shortest deadline."""
+    if len(use_cases) == 1:
+        return use_cases[0]
+    return min(dict.fromkeys(use_cases), key=lambda each: deadline_seconds(own, each) or inf)
 
 
 def has_deadlines(own: tuple[Deadline, ...]) -> bool:

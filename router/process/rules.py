@@ -43,6 +43,7 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
             sharing,
             other_vhosts(name),
             tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),
+            content.deadlines,
         )
         for name, pack in usable.items()
     }

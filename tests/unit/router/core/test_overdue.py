@@ -8,13 +8,25 @@ from router import names
 from router.core import outputs
 from router.core.clients import Client, Format
 from router.core.decide import decide
-from router.core.decisions import Discard
+from router.core.decisions import Discard, Forward
 from router.core.delivery import Role
 from router.core.message_ids import redact
 from router.core.overdue import Deadline, Overdue, Reason, deadline_seconds, has_deadlines, overdue_cause
+from tests.support.messages import message
 from tests.support.party import error_of
 from tests.unit.router.conversions.making import pack
-from tests.unit.router.core.making import NOW, decoded, delivery, report_for, rules
+from tests.unit.router.core.making import (
+    NOW,
+    SAMU,
+    SAMU2,
+    body,
+    decoded,
+    delivery,
+    from_hub,
+    reference,
+    report_for,
+    rules,
+)
 
 SENDER, RECIPIENT = "fr.fire.sdis", "fr.health.samu"
 VERDICTS = [reason for reason in Reason if reason not in (Reason.SERVED, Reason.LOST)]
@@ -28,10 +40,10 @@ def test_a_site_changes_the_default_deadlines() -> None:
     assert has_deadlines(()) and has_deadlines(own) and not has_deadlines(own[:1])
 
 
-def asked(body: bytes, version: str = "v3", form: Format = Format.JSON, now: float = NOW) -> outputs.Output:
+def asked(request: bytes, version: str = "v3", form: Format = Format.JSON, now: float = NOW) -> outputs.Output:
     clients = (Client(SENDER, format=form, speaks_for=("fr.fire",)), Client(RECIPIENT, phone="02 33 00 00 15"))
     in_force = rules(pack(version), clients)
-    given = delivery(body, "", role=Role.OVERDUE, exchange=names.OVERDUE, headers={names.HEADER_CLIENT: SENDER})
+    given = delivery(request, "", role=Role.OVERDUE, exchange=names.OVERDUE, headers={names.HEADER_CLIENT: SENDER})
     given.decision = decision = decide(given, in_force, now)
     assert isinstance(decision, Discard) and decision.report is not None
     made = report_for(given, decision, in_force, now)
@@ -151,3 +163,21 @@ def test_a_notice_does_not_say_that_a_party_behind_a_partner_hub_is_connected() 
     made = asked(msgspec.json.encode(Overdue("its-id", SENDER, "fr.fire.behind", Reason.NOT_ACKNOWLEDGING)))
     text = error_of(orjson.loads(made.body))["errorCause"]
     assert "no record of an acknowledgement by fr.fire.behind" in text and "connect" not in text
+
+
+@pytest.mark.parametrize(("deadlines", "use_case"), (((), "RC-EDA"), ((Deadline("RC-EDA", 0),), "RC-REF")))
+def test_a_case_behind_another_content_has_its_deadline(deadlines: tuple[Deadline, ...], use_case: str) -> None:
+    contents = [reference(), *message(SAMU.id, SAMU2.id)["content"]]
+    decision = decide(delivery(body(SAMU, SAMU2, content=contents)), rules(deadlines=deadlines), NOW)
+    assert isinstance(decision, Forward) and decision.facts.use_case == use_case
+
+
+@pytest.mark.parametrize("speaks_for", ((), ("fr.police",)))
+def test_only_the_notice_of_a_partner_hub_is_not_final_after_a_retry(speaks_for: tuple[str, ...]) -> None:
+    in_force = rules(clients=(msgspec.structs.replace(SAMU, speaks_for=speaks_for), SAMU2))
+    retried = outputs.retry(delivery(body(SAMU, SAMU2), headers={names.HEADER_NOT_FINAL: True}), "nacked", NOW)
+    assert retried is not None
+    back = from_hub(retried.body, headers=decoded(retried.first, retried.last).headers)
+    assert isinstance(decision := decide(back, in_force, NOW), Forward)
+    made = outputs.forward(back, decision, in_force, NOW)
+    assert (names.HEADER_NOT_FINAL in decoded(made.first, made.last).headers) == bool(speaks_for)
