@@ -129,8 +129,7 @@ class _Inbox:
         self, client: Client, seen: Seen | None, is_linked: bool, acknowledged_at: float, now: float, wall: float
     ) -> None:
         self._client, self._seen, self._is_linked, self._now, self._wall = client, seen, is_linked, now, wall
-        self._is_still = seen is not None and seen.still_seconds >= STILL_SECONDS
-        self._is_stopped = seen is not None and (self._is_still or not seen.is_connected)
+        self._is_stopped = seen is not None and (seen.still_seconds >= STILL_SECONDS or not seen.is_connected)
         self._is_unread = seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         self._room = inf if seen is None or seen.messages is None else seen.messages
         self._case_hashes: set[int] = set()
@@ -171,9 +170,8 @@ class _Inbox:
             return Reason.UNKNOWN, late_seconds
         if not seen.is_connected:
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_CONNECTED, seen.absent_seconds
-        if seen.still_seconds >= HUNG_SECONDS or (
-            self._is_still and (self._overdue > self._earlier or self._is_unread)
-        ):
+        is_awaited = self._overdue > self._earlier or self._is_unread
+        if seen.still_seconds >= (STILL_SECONDS if is_awaited else HUNG_SECONDS):
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_READING, seen.still_seconds
         return Reason.NOT_ACKNOWLEDGING if late_seconds else Reason.SERVED, late_seconds
 
