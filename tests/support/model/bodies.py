@@ -75,7 +75,7 @@ def write(message: Message, identifier: str, story: str, number: int) -> tuple[b
     times = _add_vehicles(message, body, number)
     inner.clear()
     inner.update((header if case.header else {}) | {case.root: body})
-    written = messages.encoded(whole)
+    written = messages.encoded(messages.to_the_second(whole))  # as XML has it, or that would look older than JSON
     if message.xml:
         written = _pack(pack).xml.write_message(written)
     flawed = {"invalid": written.replace(status.encode(), b"Bogus"), "cut_json": written[:-1]}
