@@ -150,7 +150,8 @@ class WaitingTable:
             self._execute(f"DELETE FROM ended WHERE {_KEY}", key)  # noqa: S608
         if self._execute(f"SELECT 1 FROM waiting WHERE {_KEY} AND inbox_vhost != ''", key).fetchone():  # noqa: S608
             return []
-        is_told = reader != event.recipient and bool(self._ended((key[0], reader, key[2])))  # see `_answer`
+        by_partner = reader != event.recipient and self._ended((key[0], reader, key[2]))  # see `_answer`
+        is_told = bool(by_partner and by_partner[0] == State.FAILED)
         route = *key[1:], event.client, event.vhost, vhost, reader
         facts = event.use_case, event.case_id, at, now, event.life_ms / 1000, is_told
         self._execute(_WAITS, (key[0], event.distribution_id, *route, *facts))
@@ -179,9 +180,8 @@ class WaitingTable:
         for recipient, sender, vhost, reader, delivered_at, *about in rows:
             if self._end((key, recipient, sender), answer, now, about) is State.ACKNOWLEDGED and vhost:
                 waits.append(Wait(vhost, reader, at, max(0.0, at - delivered_at)))
-        if not rows:
-            self._end((key, answer.sender, answer.recipient), answer, now, None)
-        if not rows and answer.sender == answer.client and not answer.unreported:
+        state = None if rows else self._end((key, answer.sender, answer.recipient), answer, now, None)
+        if state is State.FAILED and answer.sender == answer.client and not answer.unreported:
             # A partner hub's own report about a party behind it takes the place of the notice.
             query = "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND reader != recipient"
             self._execute(query, (key, answer.client, answer.recipient))

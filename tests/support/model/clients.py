@@ -160,7 +160,7 @@ class Clients:
             vhosts = [vhost for each, vhost in self._links if each == client]
             if vhosts:
                 vhost, speaks_as = inbox.vhost if inbox.vhost in vhosts else vhosts[0], party * (party != client)
-                if client == inbox.client:
+                if party == sent.message.to:
                     self._words.acknowledged(sent)
                 self.send(Message(client, vhost, to, "RC-REF", "Ack", speaks_as=speaks_as, about=sent.id))
 

@@ -111,6 +111,12 @@ def test_the_report_of_a_partner_hub_takes_the_place_of_the_notice(store: Store,
     assert all(message.is_told for message in store.waiting.all())
 
 
+@pytest.mark.parametrize("order", (1, -1))
+def test_a_partner_hub_that_acknowledges_in_its_own_name_leaves_the_notice_due(store: Store, order: int) -> None:
+    take(store, *[event("1", **TO_PARTNER), answer("1", sender=HUB.id, client=HUB.id, recipient=SAMU.id)][::order])
+    assert [message.is_told for message in store.waiting.all()] == [False]
+
+
 def test_a_recorded_error_report_leaves_the_notice_due_and_blames_no_recipient(store: Store) -> None:
     recorded = answer("1", kind="Error", action="discarded", reason="reads_no_reports", unreported="inbox_full")
     take(store, event("1"), recorded)
