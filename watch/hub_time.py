@@ -72,15 +72,16 @@ class HubTime(Struct):
         return [each for each in self.workers.values() if each.is_running and each.heard_at > self.now - SILENT_SECONDS]
 
     def _tick(self, stream: str, seconds: float) -> None:
-        pacer = self.workers.get(self.pacer)
-        if stream == self.pacer:
+        """Count the pacer's seconds. One that takes over adds none of its own: the old one may have counted them."""
+        pacer, worker = self.workers.get(self.pacer), self.workers[stream]
+        worker.unpaced_seconds += seconds
+        if worker is pacer:
             self.now += seconds
-            for each in self.workers.values():
-                each.unpaced_seconds = 0.0
+        elif pacer is not None and pacer.is_running and worker.unpaced_seconds <= TICK_MAX_SECONDS:
             return
-        self.workers[stream].unpaced_seconds += seconds
-        if pacer is None or not pacer.is_running or self.workers[stream].unpaced_seconds > TICK_MAX_SECONDS:
-            self.pacer = stream  # these seconds are not added: the old pacer may have counted them
+        self.pacer = stream
+        for each in self.workers.values():  # after a take-over too, or two workers take over from each other for ever
+            each.unpaced_seconds = 0.0
 
     def _add(self, stamp: Stamp) -> _Worker:
         """Add a process, and wait no longer for the one that it replaces."""

@@ -3,7 +3,7 @@
 from collections import Counter
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from router.observe.stream import ENDED
@@ -99,3 +99,23 @@ def test_a_stamp_is_read_from_the_key_of_this_release_and_of_the_last() -> None:
     for key in ("", "a:1", "a:b:c"):
         with pytest.raises(ValueError):  # noqa: PT011
             Stamp.of(key)
+
+
+@given(st.lists(st.tuples(st.integers(0, 5), st.booleans()), max_size=80), st.sets(st.integers(0, 5), min_size=1))
+@settings(deadline=None)
+@example([(worker, False) for worker in (0, 1, 2)] * 3, {1, 2})
+def test_hub_time_goes_on_with_the_workers_that_are_left(past: list[tuple[int, bool]], left: set[int]) -> None:
+    """Workers send and restart in any order. Then some send a heartbeat each second, strictly in turn."""
+    hub_time, starts, numbers = HubTime(), Counter[int](), Counter[int]()
+
+    def send(worker: int, restarts: bool = False) -> None:
+        starts[worker] += restarts
+        numbers[worker] += 1
+        hub_time.hear(Stamp(f"host/{worker}.{starts[worker]}", *[numbers[worker]] * 3))
+
+    for step in past:
+        send(*step)
+    began = hub_time.now
+    for worker in sorted(left) * 60:
+        send(worker)
+    assert 50 <= hub_time.known_until - began <= 61
