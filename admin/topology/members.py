@@ -1,6 +1,6 @@
 """Has the broker's nodes make the members that quorum queues and streams lack on them.
 
-The management API cannot add a member to a stream, so each node does the work (deploy/rabbitmq/hubex_members.erl). This
+The management API cannot add a member to a stream, so each node does the work (hubex_members.erl). This
 comes before all else, because the directory cannot be read through a node that lacks its member.
 """
 

@@ -16,10 +16,7 @@ from router.settings.files import write_atomically
 
 MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
-COMMON: Final = (
-    "rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex_check.erl", "hubex_members.erl",
-    "hubex_consumers.erl", "hubex_pace.erl", "hubex_guard.escript",
-)  # fmt: skip
+COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex/*")
 
 PLUGINS: Final = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel", "rabbitmq_shovel_management")
 LOGIN_BY_CERTIFICATE: Final = "rabbitmq_auth_mechanism_ssl"
@@ -42,6 +39,7 @@ class Tls(NamedTuple):
     bundle: str
     certificate: str
     crl_folder: str
+    cluster: str
 
 
 def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: bool) -> str:
@@ -93,22 +91,25 @@ def _listener(place: str, tls: bool) -> dict[str, str]:
     return {"listeners.tcp.1": place, "auth_mechanisms.1": "PLAIN"}
 
 
-HERE: Final = """
+HERE: Final = """\
 # The paths of the certificates are relative to this folder; a command prefix like chroot starts elsewhere.
 cd "$(dirname "$RABBITMQ_CONF_ENV_FILE")"
+
 """
 
 
 def common_files(tls: Tls | None) -> dict[str, str]:
-    """Return the files of deploy/rabbitmq by name, with the paths of the local certificates filled in."""
-    texts = {name: (DEPLOYED / name).read_text(encoding="utf-8") for name in COMMON}
-    texts["rabbitmq-env.conf"] += HERE
-    if tls is None:
-        lines = texts["rabbitmq.conf"].splitlines(keepends=True)
-        texts["rabbitmq.conf"] = "".join(line for line in lines if not line.startswith("management.ssl."))
-        return texts
-    for deployed, local in (("ca.pem", tls.bundle), ("server.pem", tls.certificate), ("crl", tls.crl_folder)):
-        texts = {name: text.replace(f"/etc/rabbitmq/tls/{deployed}", local) for name, text in texts.items()}
+    """Return the files of deploy/rabbitmq by their path in it, with the paths of the local certificates filled in."""
+    paths = (path for pattern in COMMON for path in DEPLOYED.glob(pattern))
+    texts = {str(path.relative_to(DEPLOYED)): path.read_text(encoding="utf-8") for path in paths}
+    texts["rabbitmq-env.conf"] = HERE + texts["rabbitmq-env.conf"]
+    # The users come from definitions.
+    unused = ("default_user", "default_pass", *(() if tls else ("management.ssl.",)))
+    lines = texts["rabbitmq.conf"].splitlines(keepends=True)
+    texts["rabbitmq.conf"] = "".join(line for line in lines if not line.startswith(unused))
+    places = zip(("tls/ca.pem", "tls/server.pem", "tls/crl", "tls/cluster.pem"), tls or (), strict=False)
+    for deployed, local in (*places, ("", "")):
+        texts = {name: text.replace(f"/etc/rabbitmq/{deployed}", local) for name, text in texts.items()}
     return texts
 
 

@@ -13,6 +13,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
+from deploy.local.processes import output_of
 from deploy.pki.authority import Authority
 from deploy.pki.making import Use
 from router.settings.files import write_atomically
@@ -26,6 +27,8 @@ CLIENTS: Final = "clients"
 """Not a user: the one password of all client users."""
 WATCH_TOKEN: Final = "watch-token"  # noqa: S105
 """Not a user: what the pages of the watch ask for."""
+CLUSTER_SCRIPT: Final = Path(__file__).parents[1] / "pki" / "cluster.sh"
+SCRIPT_SECONDS: Final = 60.0
 SPARE: Final = timedelta(days=30)
 """`up` renews a server's certificate that expires within this time."""
 
@@ -69,10 +72,15 @@ class Certificates:
 
     def __init__(self, folder: Path) -> None:
         self.authority = Authority(folder)
+        self.cluster = folder / "cluster.pem"
+        """The secret of TLS between the nodes. A single node has none."""
 
     def make(self, servers: Mapping[str, tuple[str, ...]]) -> None:
         """Create the authority if it is missing, and a valid certificate for each server and its host names."""
         self.authority.init()
+        if len(servers) > 1 and not self.cluster.exists():
+            secret = output_of(["sh", str(CLUSTER_SCRIPT)], CLUSTER_SCRIPT.name, SCRIPT_SECONDS)
+            write_atomically(self.cluster, secret.encode(), 0o600)
         valid_then = datetime.now(UTC) + SPARE
         issued = {each.name: each for each in self.authority.issued()}  # the newest of each name
         for name, hosts in servers.items():

@@ -74,8 +74,8 @@ class Node(Service):
 
     def install(self) -> bool:
         """Write the node's files. Return whether any changed, in which case it needs a restart."""
-        (self.folder / "log").mkdir(parents=True, exist_ok=True)
-        (self.folder / "conf.d").mkdir(exist_ok=True)
+        for name in ("log", "conf.d", "hubex"):
+            (self.folder / name).mkdir(parents=True, exist_ok=True)
         definitions = self.folder / "definitions.json"
         tls = self._tls
         tags = {ADMIN: "administrator", ROUTER: "", MONITOR: "monitoring"}
@@ -95,8 +95,8 @@ class Node(Service):
     def _tls(self) -> broker_files.Tls | None:
         if self._certificates is None:
             return None
-        authority = self._certificates.authority
-        read = (authority.bundle, self._certificates.server(self.short_name), authority.crl_folder)
+        authority, own = self._certificates.authority, self._certificates.server(self.short_name)
+        read = (authority.bundle, own, authority.crl_folder, self._certificates.cluster)
         return broker_files.Tls(*(os.path.relpath(path, self.folder) for path in read))
 
     def processes(self) -> list[Process]:

@@ -58,7 +58,7 @@ class Ports:
 
     @property
     def check(self) -> int:
-        """Where a node tells the balancer whether it can serve (deploy/rabbitmq/hubex_check.erl)."""
+        """Where a node tells the balancer whether it can serve (deploy/rabbitmq/hubex/hubex_check.erl)."""
         return self.base + 10
 
     @property

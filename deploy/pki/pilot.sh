@@ -10,6 +10,7 @@ mkdir -p "$folder"
 # No line's end: the broker would take it for a part of the password.
 secret() { [ -s "$folder/$1" ] || od -An -N24 -tx1 /dev/urandom | tr -d ' \n' >"$folder/$1"; }
 secret watch.token
+[ -s "$folder/cluster.pem" ] || sh "$(dirname "$0")/cluster.sh" >"$folder/cluster.pem"
 [ ! -e "$folder/admin.password" ] || exit 0
 export HUBEX_DIRECTORY__FILE="$folder/clients.toml" # the audit log is beside it
 hubex pki init --folder "$folder/tls"

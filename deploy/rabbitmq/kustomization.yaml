@@ -1,5 +1,16 @@
-# These files as a ConfigMap for deploy/kubernetes.
+# These files as ConfigMaps for deploy/kubernetes.
 configMapGenerator:
   - name: rabbitmq
-    files: [rabbitmq.conf, rabbitmq-env.conf, advanced.config, hubex_check.erl, hubex_guard.escript,
-            hubex_consumers.erl, hubex_members.erl, hubex_pace.erl, enabled_plugins, containers.conf]
+    files: [rabbitmq.conf, rabbitmq-env.conf, advanced.config, enabled_plugins, containers.conf]
+  - name: rabbitmq-hubex
+    files:
+      - hubex/cluster-tls.config
+      - hubex/hubex_check.erl
+      - hubex/hubex_consumers.erl
+      - hubex/hubex_failover.erl
+      - hubex/hubex_guard.erl
+      - hubex/hubex_members.erl
+      - hubex/hubex_node.erl
+      - hubex/hubex_pace.erl
+      - hubex/hubex_pinned.erl
+      - hubex/hubex_tls.erl

@@ -14,7 +14,7 @@ from router.broker.management import SHORT_TIMEOUT_SECONDS, Management, NotFound
 from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
-"""The application in whose description a node's guard publishes its facts (deploy/rabbitmq/hubex_guard.escript)."""
+"""The application in whose description a node publishes its facts (deploy/rabbitmq/hubex/hubex_node.erl)."""
 HUB_QUEUES: Final = r"^(dispatch\.|hub\.)"
 MESSAGE_INBOXES: Final = r"\.message$"
 PAGE_SIZE: Final = 500
@@ -60,20 +60,19 @@ class PinnedLog(Struct, frozen=True):
 
 
 class Guard(Struct, frozen=True):
-    """What a node's guard reports. `peers` are the nodes that it is connected to, `closed` the users that it has
-    disconnected in the last five minutes, and when (seconds since 1970)."""
+    """What the hub's modules in a node report. `peers` are the nodes that it is connected to, `closed` the users that
+    it has disconnected in the last five minutes, and when (seconds since 1970)."""
 
     accepts_amqp10: bool
     peers: frozenset[str]
-    closed: dict[str, int]
-    has_check: bool = True
-    """Whether the node has started the balancer's check."""
-    limits_consumers: bool = True
-    """Whether the node runs deploy/rabbitmq/hubex_consumers.erl."""
-    paces_floods: bool = True
-    """The same for hubex_pace.erl."""
+    has_cluster_tls: bool
+    broken: dict[str, str]
+    """The modules that do not work, and why."""
+    closed: dict[str, int] = {}
+    administrators: dict[str, frozenset[str]] = {}
+    """Those of the whole broker, with their tags."""
     lacks: dict[str, Lack] | None = None
-    """By vhost. None from a single node, and from one that has not looked (deploy/rabbitmq/hubex_members.erl)."""
+    """By vhost. None from a single node, and from one that has not looked."""
     revocations: Revocations | None = None
     """None from a node that checks no certificate against a folder of lists."""
     pinned: tuple[PinnedLog, ...] = ()

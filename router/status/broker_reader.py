@@ -28,7 +28,7 @@ from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
 from router.status.members import member_parts
 from router.status.movement import Movement, holder
-from router.status.nodes import Nodes, pinned_parts
+from router.status.nodes import Nodes, administrator_parts, pinned_parts
 from router.status.replicas import Replicas
 from router.status.revocation import revocation_parts, revocations_of
 from router.status.watches import NAME, clock_part, watch_parts
@@ -132,7 +132,8 @@ class BrokerReader:
         ahead_seconds = monitor.clock_ahead_seconds() if self.revocations else 0
         lists = revocation_parts(self.revocations, time.time() - ahead_seconds, own)
         queues = (*member_parts(nodes, vhosts), *pinned_parts(nodes, vhosts))
-        return [*self._nodes.parts(nodes, self._clock()), *queues, *lists]
+        administrators = administrator_parts(nodes, self._config.management.user)
+        return [*self._nodes.parts(nodes, self._clock()), *administrators, *queues, *lists]
 
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:
         queues = monitor.hub_queues(vhost)

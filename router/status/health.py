@@ -98,6 +98,7 @@ class PartKind(StrEnum):
     DIRECTORY = "directory"
     NODE = "broker node"
     MEMBERS = "members"
+    ADMINISTRATOR = "administrator"
     REVOCATION_LIST = "revocation list"
     QUEUES = "queues"
     PINNED_LOG = "pinned log"

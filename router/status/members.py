@@ -1,6 +1,6 @@
 """What health says of the members of quorum queues and streams. Pure.
 
-Each node reports the queues that lack their member on it (deploy/rabbitmq/hubex_members.erl). A node that does not run
+Each node reports the queues that lack their member on it (hubex_members.erl). A node that does not run
 is DOWN itself, and has no part here.
 """
 

@@ -17,9 +17,11 @@ NO_GUARD: Final = (
     "install the files of deploy/rabbitmq and restart it"
 )
 ACCEPTS_AMQP10: Final = "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
-NO_CHECK: Final = "it does not answer the balancer's check: install deploy/rabbitmq/hubex_check.erl and restart it"
-NO_CONSUMER_LIMIT: Final = "it does not limit consumers: install deploy/rabbitmq/hubex_consumers.erl and restart it"
-NO_PACE: Final = "it does not slow floods: install deploy/rabbitmq/hubex_pace.erl and restart it"
+IN_CLEAR: Final = "it sends messages to the other nodes in clear: see deploy/rabbitmq/README.md#tls-between-the-nodes"
+APPROVED_TAG: Final = "hubex-approved"
+"""The user tag by which an operator vouches for an administrator that is not the hub's."""
+DEFAULT_ADMINISTRATOR: Final = "guest"
+FOREIGN: Final = "it is not the hub's, and can read every message"
 
 Link = frozenset[str]
 
@@ -70,6 +72,15 @@ def pinned_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Par
         yield Part(PartKind.PINNED_LOG, log.queue, Health.DEGRADED, why)
 
 
+def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:
+    """Yield a part for each administrator of the broker but `own`. Nobody can vouch for RabbitMQ's default one."""
+    guards = (guard for node in nodes if node.running and (guard := node.guard()))
+    tags = {name: its for guard in guards for name, its in guard.administrators.items()}
+    for name in sorted(tags.keys() - {own}):
+        is_approved = APPROVED_TAG in tags[name] and name != DEFAULT_ADMINISTRATOR
+        yield Part(PartKind.ADMINISTRATOR, name, Health.UP if is_approved else Health.DEGRADED, FOREIGN)
+
+
 def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
     """Yield the pairs of living nodes that are not connected. A node lives if the one that answers reaches it, or if
     another one does."""
@@ -96,9 +107,7 @@ def _faults(node: Node, cluster: Sequence[Node]) -> Iterable[str]:
         return
     if guard.accepts_amqp10:
         yield ACCEPTS_AMQP10
-    if not guard.limits_consumers:
-        yield NO_CONSUMER_LIMIT
-    if not guard.paces_floods:
-        yield NO_PACE
-    if len(cluster) > 1 and not guard.has_check:
-        yield NO_CHECK
+    if len(cluster) > 1 and not guard.has_cluster_tls:
+        yield IN_CLEAR
+    for module, why in sorted(guard.broken.items()):
+        yield f"{module}.erl does not work: {why}"

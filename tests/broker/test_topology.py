@@ -507,12 +507,12 @@ def test_a_client_with_a_new_naming_has_both_until_the_old_queues_are_empty(hub:
 def test_a_refused_version_stops_all_but_urgent_changes_unless_the_broker_is_local(
     hub: Planner, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(broker_version, "REFUSALS", (broker_version.Refusal((0,), (99,), "is unfit", "another"),))
+    monkeypatch.setattr(broker_version, "OLDEST", (99,))
     hub.apply(A)
     hub.api.put("cluster-name", body={"name": "production"})
     try:
         for command in (hub.plan, hub.apply):
-            with pytest.raises(TopologyRefused, match=r"RabbitMQ \d+\.\d+\.\d+.*is unfit"):
+            with pytest.raises(TopologyRefused, match=r"RabbitMQ \d+\.\d+\.\d+.*CC and BCC"):
                 command(A, FIRE)
         assert not set(FIRE.inboxes) & hub.queues()
         hub.apply(A, urgent=True)

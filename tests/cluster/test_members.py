@@ -14,7 +14,9 @@ from tests.support.needs import RABBITMQ_4
 
 pytestmark = [
     pytest.mark.needs(RABBITMQ_4),
-    pytest.mark.covers("deploy/rabbitmq/hubex_members.erl", "admin/topology/members.py", "router/status/members.py"),
+    pytest.mark.covers(
+        "deploy/rabbitmq/hubex/hubex_members.erl", "admin/topology/members.py", "router/status/members.py"
+    ),
 ]
 VHOST = "members"
 PATIENCE_SECONDS = 120

@@ -1,4 +1,4 @@
-"""The guard in each node (deploy/rabbitmq/hubex_guard.escript), and what health makes of its facts."""
+"""The guard in each node (deploy/rabbitmq/hubex/hubex_guard.erl), and what health makes of its facts."""
 
 import json
 from collections.abc import Iterator

@@ -165,7 +165,7 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
     return fates
 
 
-@pytest.mark.covers("deploy/rabbitmq/hubex_pace.erl", "router/core/budget.py", "watch")
+@pytest.mark.covers("deploy/rabbitmq/hubex/hubex_pace.erl", "router/core/budget.py", "watch")
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_neighbours_are_served_while_a_client_floods(
     make_hub: Callable[..., Hub], pytestconfig: pytest.Config, kind: Flood

@@ -20,7 +20,7 @@ from tests.support.needs import RABBITMQ_4
 from tests.support.watch import Watch
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
-is_long = pytest.mark.covers("deploy/rabbitmq/hubex_guard.escript", "deploy/rabbitmq/conda.lock")
+is_long = pytest.mark.covers("deploy/rabbitmq/hubex/hubex_pinned.erl", "deploy/rabbitmq/conda.lock")
 
 LEAKS, HOLDS, SLOW, SKIPS, REJECTS = (f"fr.health.{name}" for name in ("leaks", "holds", "slow", "skips", "rejects"))
 INBOX_MAX_CONSUMERS, CHANNEL_MAX_CONSUMERS = 32, 48

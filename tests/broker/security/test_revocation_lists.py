@@ -15,7 +15,7 @@ from router.settings.files import write_atomically
 from tests.support.hub import A, Hub, wait_until
 from tests.support.revocation import distribution_point, made_list, signer_of
 
-pytestmark = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex_guard.escript", "router/status")
+pytestmark = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex/hubex_tls.erl", "router/status")
 
 
 def root_and_issuer() -> tuple[x509.Certificate, x509.Certificate]:

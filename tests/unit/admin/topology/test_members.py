@@ -22,7 +22,9 @@ class Api(Management):
     def get(self, *path: str, **query: str) -> Any:
         def node(name: str, count: int, **more: bool) -> dict[str, Any]:
             lacks = {"v": {"count": count, "first": "hub.cases"}} if count else {}
-            facts = json.dumps({"accepts_amqp10": False, "peers": [], "closed": {}, "lacks": lacks})
+            facts = json.dumps(
+                {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}, "lacks": lacks}
+            )
             return {"name": name, "running": True, "applications": [{"name": GUARD, "description": facts}], **more}
 
         return [node("a", 0 if self.asked and self.is_able else 2), node("b", 9, being_drained=True)]

@@ -11,7 +11,7 @@ THREE_LACK = {"v": {"count": 2, "first": "dispatch.00"}, "w": {"count": 1, "firs
 
 
 def node(name: str, lacks: dict[str, Any] | None, **more: Any) -> Node:
-    facts = {"accepts_amqp10": False, "peers": [], "closed": {}, "lacks": lacks}
+    facts = {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}, "lacks": lacks}
     return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
 
 

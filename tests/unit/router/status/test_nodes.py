@@ -8,20 +8,22 @@ import pytest
 from router.broker.monitor import GUARD, Application, Node
 from router.status.health import Health
 from router.status.nodes import (
+    APPROVED_TAG,
     CUT_SECONDS,
-    NO_CHECK,
-    NO_CONSUMER_LIMIT,
+    IN_CLEAR,
     NO_GUARD,
-    NO_PACE,
     UNREACHED,
     Nodes,
+    administrator_parts,
     pinned_parts,
 )
+
+WELL = {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}}
 
 
 def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> Node:
     """`peers`: a letter each."""
-    facts = {"accepts_amqp10": False, "peers": list(peers), "closed": closed or {}}
+    facts = WELL | {"peers": list(peers), "closed": closed or {}}
     return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
 
 
@@ -60,11 +62,10 @@ def test_a_node_that_is_cut_off_says_so() -> None:
     assert said([node("a", "")]) == [(Health.UP, "")]
 
 
-def test_a_node_without_the_balancers_check_is_named_unless_it_is_the_only_one() -> None:
-    facts = {"accepts_amqp10": False, "peers": ["b"], "closed": {}, "has_check": False}
-    unchecked = Node("a", True, applications=(Application(GUARD, json.dumps(facts)),))
-    assert said([unchecked, node("b", "a")]) == [(Health.DEGRADED, NO_CHECK), (Health.UP, "")]
-    assert said([unchecked]) == [(Health.UP, "")]
+def test_a_node_without_tls_to_its_peers_is_named_unless_it_has_none() -> None:
+    in_clear = guarded(peers=["b"], has_cluster_tls=False)
+    assert said([in_clear, node("b", "a")]) == [(Health.DEGRADED, IN_CLEAR), (Health.UP, "")]
+    assert said([in_clear]) == [(Health.UP, "")]
 
 
 def test_a_client_is_named_when_it_was_disconnected_since_the_first_reading() -> None:
@@ -75,13 +76,14 @@ def test_a_client_is_named_when_it_was_disconnected_since_the_first_reading() ->
 
 
 def guarded(running: bool = True, **facts: Any) -> Node:
-    facts |= {"accepts_amqp10": False, "peers": [], "closed": {}}
+    facts = WELL | facts
     return Node("a", running, applications=(Application(GUARD, json.dumps(facts)),))
 
 
-def test_a_node_that_does_not_limit_consumers_is_named() -> None:
-    assert said([guarded(limits_consumers=False)]) == [(Health.DEGRADED, NO_CONSUMER_LIMIT)]
-    assert said([guarded(paces_floods=False)]) == [(Health.DEGRADED, NO_PACE)]
+def test_health_names_foreign_administrators_and_takes_approval_for_all_but_guest() -> None:
+    users = {"ours": [], "eve": ["monitoring"], "alice": [APPROVED_TAG], "guest": [APPROVED_TAG]}
+    parts = administrator_parts([guarded(administrators=users), guarded(False, administrators={"gone": []})], "ours")
+    assert {part.name: part.health for part in parts} == {"alice": "UP", "eve": "DEGRADED", "guest": "DEGRADED"}
 
 
 def test_health_names_the_pinned_logs_of_its_own_vhosts_on_running_nodes() -> None:

@@ -102,7 +102,7 @@ class Api(Management):
         if path != ("nodes",):
             raise Unreachable("only nodes are known")
         lists = Revocations((RevocationList("1.r0", "CA", int(self._now) + 600),), "")
-        facts = msgspec.json.encode(Guard(False, frozenset(), {}, revocations=lists)).decode()
+        facts = msgspec.json.encode(Guard(False, frozenset(), True, {}, revocations=lists)).decode()
         return [{"name": "n", "running": True, "applications": [{"name": GUARD, "description": facts}]}]
 
 

@@ -1,5 +1,4 @@
-%% /etc/rabbitmq/hubex_consumers.erl: refuses a subscription to an inbox that has too many, and one with large arguments.
-%% rabbitmq-env.conf starts it when the node has booted. See README.md, "Consumers".
+%% Refuses a subscription to an inbox that has too many, and one with large arguments. See ../README.md, "Consumers".
 %%
 %% RabbitMQ limits the consumers of one channel only, and their arguments only to a frame. It copies all of them for
 %% each reading of a vhost's consumers, which every worker asks for each second.
@@ -8,44 +7,35 @@
 %% Queues that are no inbox of a hub are left alone.
 -module(hubex_consumers).
 -behaviour(rabbit_channel_interceptor).
--export([start/0, description/0, init/1, applies_to/0, intercept/3]).
+-export([run/0, description/0, init/1, applies_to/0, intercept/3]).
 
 %% On this node. Below `consumer_max_per_channel`, for which the broker closes the whole connection.
 -define(INBOX_MAX_CONSUMERS, 32).
 %% As Erlang encodes them; x-priority takes 40.
 -define(ARGUMENTS_MAX_BYTES, 1024).
 -define(INBOX_POLICIES, [<<"hub-inbox">>, <<"hub-partner">>]).
--define(ROUND_MS, 1000).
 
-start() ->
-    spawn(fun keep_registered/0).
-
-%% `rabbitmqctl stop_app` empties the registry. The guard shows `hubex health` whether this module is in it.
-keep_registered() ->
-    catch rabbit_registry:lookup_module(channel_interceptor, ?MODULE) =:= {ok, ?MODULE}
-        orelse rabbit_registry:register(channel_interceptor, atom_to_binary(?MODULE), ?MODULE),
-    timer:sleep(?ROUND_MS),
-    keep_registered().
+run() -> hubex_node:intercept_channels(?MODULE, [{consumer_created, 7}]).
 
 description() -> [{description, <<"Limits the consumers of a hub's inboxes">>}].
 
-init(Channel) -> rabbit_channel:get_vhost(Channel).
+init(Channel) -> hubex_node:attempt(?MODULE, fun() -> rabbit_channel:get_vhost(Channel) end, <<>>).
 
 %% The broker passes every method whatever this says. It only refuses all channels if two modules name the same one, and
 %% the sharding plugin names basic.consume.
 applies_to() -> [].
 
 intercept({'basic.consume', _, Queue, _, _, _, _, _, Arguments} = Method, Content, Vhost) ->
-    Name = rabbit_misc:r(Vhost, queue, Queue),
-    is_inbox(Name) andalso check(Name, Arguments),
+    Name = {resource, Vhost, queue, Queue},
+    hubex_node:attempt(?MODULE, fun() -> is_inbox(Name) andalso check(Name, Arguments) end, ok),
     {Method, Content};
 intercept(Method, Content, _) ->
     {Method, Content}.
 
 is_inbox(Name) ->
-    case rabbit_amqqueue:lookup(Name) of
-        {ok, Queue} -> lists:member(rabbit_policy:name(Queue), ?INBOX_POLICIES);
-        _ -> false
+    case hubex_node:policy(Name) of
+        {_, Policy} -> lists:member(Policy, ?INBOX_POLICIES);
+        none -> false
     end.
 
 check(Name, Arguments) ->

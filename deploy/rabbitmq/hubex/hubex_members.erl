@@ -1,12 +1,12 @@
-%% /etc/rabbitmq/hubex_members.erl: finds the hub's quorum queues and streams that lack their member on this node, and
-%% makes it. rabbitmq-env.conf starts it when the node has booted. See README.md, "Members of queues and streams".
+%% Finds the hub's quorum queues and streams that lack their member on this node, and makes it. See ../README.md,
+%% "Members of queues and streams".
 %%
 %% The management API cannot do this: it calls a member online when its node runs, and it cannot add one to a stream.
 %%
 %% Law: a node repairs after it has started, and when `hubex topology apply` asks; otherwise it only reports. It removes
 %% no member that has data.
 -module(hubex_members).
--export([start/0]).
+-export([run/0]).
 
 -define(ROUND_MS, 2000).
 -define(AFTER_FAILURE_MS, 8000).
@@ -19,45 +19,28 @@
 -define(HUB_STREAMS, [<<"hub.cases">>, <<"hub.directory">>]).
 -define(COORDINATOR, rabbit_stream_coordinator).
 
-start() ->
-    spawn(fun keep_running/0).
-
-keep_running() ->
-    try
-        watch(unknown, started)
-    catch
-        Class:Reason -> logger:error("hubex_members failed, and starts again in 10 s: ~p", [{Class, Reason}])
-    end,
-    persistent_term:erase(?MODULE),
-    timer:sleep(10000),
-    keep_running().
+run() -> watch(unknown, started).
 
 %% `Before` is what the last round missed: a queue that is being made lacks members for a moment. `Served` is the request
 %% after which this node was whole.
 watch(Before, Served) ->
-    case rabbit:is_running() andalso cluster() of
+    case hubex_node:members() of
         [_, _ | _] = Nodes ->
             Request = rabbit_runtime_parameters:value_global(?REQUEST),
             Missed = [Queue || Queue <- hub_queues(), lacks_member(Queue, Nodes)],
             Lacking = [Queue || Queue <- Missed, Before =:= unknown orelse is_map_key(amqqueue:get_name(Queue), Before)],
-            persistent_term:put(?MODULE, by_vhost(Lacking)),
+            hubex_node:tell(lacks, by_vhost(Lacking)),
             Request =/= Served andalso Before =/= unknown andalso repair(Lacking, Nodes),
             timer:sleep(?ROUND_MS),
             Names = maps:from_keys([amqqueue:get_name(Queue) || Queue <- Missed], true),
             watch(Names, if Missed =:= [] -> Request; true -> Served end);
         _ ->
-            persistent_term:erase(?MODULE),
+            hubex_node:tell(lacks, null),
             timer:sleep(?ROUND_MS),
             watch(unknown, started)
     end.
 
 %% ---- what is lacking -----------------------------------------------------------------------------
-
-cluster() ->
-    case erlang:function_exported(rabbit_nodes, list_members, 0) of
-        true -> rabbit_nodes:list_members();
-        false -> rabbit_nodes:all() % before RabbitMQ 3.12
-    end.
 
 hub_queues() ->
     All = [Queue || Queue <- rabbit_amqqueue:list(), amqqueue:get_type(Queue) =/= rabbit_classic_queue],
@@ -83,7 +66,7 @@ works(rabbit_stream_queue, Queue) ->
     Own = iolist_to_binary(maps:get(name, amqqueue:get_type_state(Queue))),
     is_pid(whereis(?COORDINATOR)) andalso lists:member(Own, Running).
 
-%% Returns vhost => how many queues, and the first of them. The guard shows this to `hubex health`.
+%% Returns vhost => how many queues, and the first of them.
 by_vhost(Queues) ->
     Add = fun(Queue, Vhosts) ->
         Name = name(Queue),
@@ -92,7 +75,11 @@ by_vhost(Queues) ->
     end,
     lists:foldl(Add, #{}, Queues).
 
-members(Queue) -> maps:get(nodes, amqqueue:get_type_state(Queue)).
+members(Queue) ->
+    case maps:get(nodes, amqqueue:get_type_state(Queue)) of
+        #{} = IdByNode -> maps:keys(IdByNode); % since RabbitMQ 4.3
+        Nodes -> Nodes
+    end.
 
 name(Queue) ->
     {resource, _, queue, Name} = amqqueue:get_name(Queue),

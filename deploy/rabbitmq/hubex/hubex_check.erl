@@ -1,5 +1,4 @@
-%% /etc/rabbitmq/hubex_check.erl: tells the balancer (deploy/haproxy) whether this node should have clients.
-%% rabbitmq-env.conf starts it when the node has booted.
+%% Tells the balancer (deploy/haproxy) whether this node should have clients.
 %%
 %% Whoever connects gets one line, in the words of HAProxy's agent checks:
 %%
@@ -8,9 +7,10 @@
 %%                      This node also hands it the queues that it leads: the only change that the check makes.
 %%   down #no majority  The node can store nothing.
 %%
-%% Law: the answer comes from memory. It waits for no peer, queue or alarm (README.md#which-nodes-have-clients).
+%% Law: the answer comes from memory. It waits for no peer, queue or alarm (../README.md#which-nodes-have-clients).
 -module(hubex_check).
--export([start/0]).
+-export([run/0]).
+-import(hubex_node, [now_ms/0]).
 
 -define(DEFAULT_PORT, "15690").
 -define(ROUND_MS, 500).
@@ -19,18 +19,9 @@
 %% up to `net_setuptime` apart, and that must move nobody's clients.
 -define(STEADY_MS, 5000).
 
-start() ->
-    spawn(fun() -> keep_running(fun listen/0) end),
-    spawn(fun() -> keep_running(fun() -> watch(false, now_ms()) end) end).
-
-keep_running(Work) ->
-    try
-        Work()
-    catch
-        Class:Reason -> logger:error("hubex_check failed, and starts again in 10 s: ~p", [{Class, Reason}])
-    end,
-    timer:sleep(10000),
-    keep_running(Work).
+run() ->
+    spawn_link(fun() -> watch(false, now_ms()) end),
+    listen().
 
 %% ---- the answer ----------------------------------------------------------------------------------
 
@@ -39,7 +30,7 @@ listen() ->
     process_flag(priority, high),
     Port = list_to_integer(os:getenv("HUBEX_CHECK_PORT", ?DEFAULT_PORT)),
     {ok, Listener} = gen_tcp:listen(Port, [{active, false}, {reuseaddr, true}, {backlog, 128} | address()]),
-    try answer(Listener) after gen_tcp:close(Listener) end.
+    answer(Listener).
 
 %% Returns the address of the management listener, as options; without one, the check listens on all addresses too.
 address() ->
@@ -72,9 +63,18 @@ verdict(Peers, Connected, LinkCut) ->
 
 %% ---- the links -----------------------------------------------------------------------------------
 
-%% `Since` is when the links last looked as `LinkCut` says.
+%% `Since` is when the links last looked as `LinkCut` says. A look that fails must not end the answers.
 watch(LinkCut, Since) ->
-    Peers = members() -- [node()],
+    {Cut, At} = try
+        hubex_node:attempt(?MODULE, fun() -> look(LinkCut, Since) end, {LinkCut, Since})
+    catch
+        _:_ -> {LinkCut, Since}
+    end,
+    timer:sleep(?ROUND_MS),
+    watch(Cut, At).
+
+look(LinkCut, Since) ->
+    Peers = hubex_node:members() -- [node()],
     Witnesses = witnesses(Peers),
     Looks = Witnesses =/= [],
     Now = now_ms(),
@@ -85,15 +85,7 @@ watch(LinkCut, Since) ->
     end,
     persistent_term:put(?MODULE, {Peers, Cut}),
     Cut andalso Looks andalso hand_over(hd(Witnesses)),
-    timer:sleep(?ROUND_MS),
-    watch(Cut, At).
-
-%% Returns the cluster's nodes; none while the broker is stopped, and before RabbitMQ 3.12.
-members() ->
-    case rabbit:is_running() andalso erlang:function_exported(rabbit_nodes, list_members, 0) of
-        true -> rabbit_nodes:list_members();
-        false -> []
-    end.
+    {Cut, At}.
 
 %% Returns the peers through which a silent peer answers. They are asked to try now, and not what they believe: for
 %% some seconds they still list a node that is gone.
@@ -112,27 +104,27 @@ hand_over(Witness) ->
 
 %% A link under load answers late, but bytes arrive on it all the time. On a cut one none do.
 is_silent(Peer) ->
-    Before = received_bytes(Peer),
-    not answers([Peer]) andalso received_bytes(Peer) =:= Before.
+    Before = received_packets(Peer),
+    not answers([Peer]) andalso received_packets(Peer) =< Before.
 
-received_bytes(Peer) ->
-    case lists:keyfind(Peer, 1, erlang:system_info(dist_ctrl)) of
-        {_, Socket} when is_port(Socket) -> inet:getstat(Socket, [recv_oct]);
-        _ -> unknown % not connected, or by TLS
+received_packets(Peer) ->
+    case in_time(fun() -> net_kernel:node_info(Peer, in) end) of
+        {ok, Packets} -> Packets;
+        _ -> 0
     end.
 
+answers(Path) -> in_time(fun() -> ping(Path) end) =:= lists:last(Path).
+
 %% In a process of its own, because a full connection suspends its sender whatever the timeout.
-answers(Path) ->
-    {Pid, Monitor} = spawn_monitor(fun() -> exit(ping(Path)) end),
+in_time(Ask) ->
+    {Pid, Monitor} = spawn_monitor(fun() -> exit(Ask()) end),
     receive
-        {'DOWN', Monitor, process, Pid, Answer} -> Answer =:= lists:last(Path)
+        {'DOWN', Monitor, process, Pid, Answer} -> Answer
     after ?PING_MS ->
         exit(Pid, kill),
         demonitor(Monitor, [flush]),
-        false
+        timeout
     end.
 
 ping([Peer]) -> rpc:call(Peer, erlang, node, [], ?PING_MS);
 ping([Witness, Peer]) -> rpc:call(Witness, rpc, call, [Peer, erlang, node, [], ?PING_MS], ?PING_MS).
-
-now_ms() -> erlang:monotonic_time(millisecond).

@@ -1,0 +1,20 @@
+#!/bin/sh
+# unstable.sh FOLDER [COMMAND…]: makes a root of Debian unstable with its RabbitMQ, the series that its makers support,
+# unless FOLDER has one. The local brokers of COMMAND then run that RabbitMQ. Needs root and debootstrap.
+set -eu
+root=$(realpath -m "$1")
+shift
+if [ ! -e "$root/complete" ]; then
+    debootstrap --variant=minbase sid "$root"
+    # The package must not start its broker.
+    printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d"
+    DEBIAN_FRONTEND=noninteractive unshare --mount --root "$root" --mount-proc \
+        apt-get install --yes --no-install-recommends rabbitmq-server
+    touch "$root/complete"
+fi
+[ $# -gt 0 ] || exit 0
+export HUBEX_RABBITMQ="chroot $root /usr/lib/rabbitmq/bin"
+# The mounts end with the command.
+exec unshare --mount sh -euc '
+    for folder in /proc /sys /dev /tmp "$PWD"; do mount --mkdir --rbind "$folder" "$0$folder"; done
+    exec "$@"' "$root" "$@"
