@@ -44,7 +44,7 @@ def pinned_packages() -> list[Package]:
 
 
 def pinned_version() -> str:
-    """Return the version of RabbitMQ that the hub ships with and is tested on."""
+    """Return the version of RabbitMQ that the demo and CI run."""
     return next(package.version for package in pinned_packages() if package.name == "rabbitmq-server")
 
 

@@ -42,6 +42,8 @@ class Need(NamedTuple):
 
 RABBITMQ: Final = Need("RabbitMQ", "", lambda: _finds(find_broker))
 RABBITMQ_4: Final = Need("RabbitMQ 4", "", lambda: not find_broker().version().startswith("3."))
+RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: find_broker().version().startswith("4.3."))
+RABBITMQ_4_0_TO_4_2: Final = Need("RabbitMQ 4.0 to 4.2", "", lambda: "4." < find_broker().version() < "4.3.")
 HAPROXY: Final = Need("the balancer HAProxy", "haproxy", lambda: _finds(haproxy))
 NETWORK_TOOLS: Final = Need("the command ip", "iproute2", lambda: _has("ip"))
 MONITORING: Final = Need(
@@ -72,7 +74,7 @@ def configure(config: pytest.Config) -> None:
 
 def need(wanted: Need) -> None:
     """Back when it is there. Otherwise the test is skipped; without a broker it fails, as most would be skipped."""
-    if wanted in (RABBITMQ, RABBITMQ_4):
+    if not wanted.packages:
         return _need_broker(wanted)
     if wanted.is_there():
         return

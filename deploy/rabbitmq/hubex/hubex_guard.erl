@@ -18,7 +18,6 @@
 -define(TOLD_SECONDS, 300).
 
 run() ->
-    register(?MODULE, self()),
     process_flag(priority, high),
     watch({0, 0}, #{}, #{}).
 

@@ -49,9 +49,9 @@ exists({Module, Function, Arity}) ->
     code:ensure_loaded(Module),
     erlang:function_exported(Module, Function, Arity).
 
-%% Each run has a process of its own, so that its tables, sockets, linked processes and facts end with it.
+%% Each run has a process of the module's name, so that its tables, sockets, linked processes and facts end with it.
 keep_running(Module) ->
-    {Pid, Monitor} = spawn_monitor(fun Module:run/0),
+    {Pid, Monitor} = spawn_monitor(fun() -> register(Module, self()), Module:run() end),
     receive
         {'DOWN', Monitor, _, _, {_, [_ | _] = Stack}} -> failed(Module, Stack);
         {'DOWN', Monitor, _, _, _} -> failed(Module, [])

@@ -11,11 +11,13 @@ from bench.chaos.router import RouterUnderTest
 from bench.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
+from router.broker.monitor import Monitor
 from router.core.assignment import shard_of
 from router.core.outcomes import Failure
 from router.names import DEAD_SHARD, shard_queue
 from tests.support.hub import Hub
 from tests.support.loss import broken
+from tests.support.needs import RABBITMQ_4_3
 from tests.support.waiting import PATIENCE_SECONDS
 
 CLIENTS = 8
@@ -54,10 +56,10 @@ def cut(router: RouterUnderTest) -> Iterator[None]:
         os.kill(router.relay_pid, signal.SIGCONT)
 
 
-def taken_back(cluster: LocalCluster) -> int:
-    """How many channels the broker has closed by now because of `consumer_timeout`, as its log says; its API lists them
-    until the client has answered."""
-    return (cluster.nodes[0].folder / "log" / "node.log").read_bytes().count(b"has timed out waiting for")
+def has_taken_back(hub: Hub) -> bool:
+    """Return whether a dispatch queue has messages, and lets no worker hold any."""
+    queues = (each for each in Monitor(hub.management).hub_queues(hub.vhost) if each.name.startswith("dispatch."))
+    return any(queue.messages_ready and not queue.messages_unacknowledged for queue in queues)
 
 
 def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
@@ -94,7 +96,7 @@ def test_a_consumer_that_the_broker_cancels_is_made_again(make_hub: Callable[[in
     assert verdict.delivered == verdict.confirmed and verdict.reported == 0
 
 
-def test_a_channel_that_the_broker_closes_is_opened_again(make_hub: Callable[[int], Hub]) -> None:
+def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(make_hub: Callable[[int], Hub]) -> None:
     """The broker takes back deliveries that are held longer than `consumer_timeout`: half an hour, here 5 s."""
     hub = make_hub(CLIENTS)
     with (
@@ -107,10 +109,11 @@ def test_a_channel_that_the_broker_closes_is_opened_again(make_hub: Callable[[in
         router.wait_ready()
         load.start()
         load.wait_received(200)
-        closed, before = broken(router, Failure.CHANNEL_CLOSED), taken_back(hub.cluster)
+        failure = Failure.CONSUMER_CANCELLED if RABBITMQ_4_3.is_there() else Failure.CHANNEL_CLOSED
+        before = broken(router, failure)
         with cut(under_test):
-            assert wait_until(lambda: taken_back(hub.cluster) > before, PATIENCE_SECONDS)
-        wait_broken(router, Failure.CHANNEL_CLOSED, closed + 1)
+            assert wait_until(lambda: has_taken_back(hub), PATIENCE_SECONDS)
+        wait_broken(router, failure, before + 1)
         load.wait_more(200)
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)

@@ -10,7 +10,7 @@ from pamqp import commands
 from deploy.local import LocalCluster
 from router.core.clients import Client
 from router.names import ENTRANCE, INBOX_EXCHANGE, in_out_key
-from router.status.nodes import ACCEPTS_AMQP10, NO_GUARD
+from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD
 from tests.support.amqp import Closed, Lost, Properties
 from tests.support.hub import A, B, Hub, wait_until
 
@@ -90,6 +90,23 @@ def test_a_node_that_accepts_amqp_1_0_is_named(hub: Hub) -> None:
     finally:
         hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 0).")
     wait_until("it is over", lambda: ACCEPTS_AMQP10 not in faults(hub))
+
+
+def test_health_names_foreign_administrators_until_they_are_deleted_or_approved(hub: Hub) -> None:
+    def tag(user: str, tags: str) -> None:
+        hub.management.put("users", user, body={"password": user, "tags": tags})
+
+    try:
+        tag("guest", "administrator")
+        tag("rené", "administrator")
+        wait_until("health names both", lambda: faults(hub).count(FOREIGN) == 2)
+        assert f"administrator rené: {FOREIGN}" in faults(hub)
+        tag("rené", f"administrator,{APPROVED_TAG}")
+        wait_until("only guest is a fault", lambda: faults(hub) == f"administrator guest: {FOREIGN}")
+    finally:
+        hub.management.delete("users", "guest")
+        hub.management.delete("users", "rené")
+    wait_until("it is over", lambda: not faults(hub))
 
 
 def test_a_node_without_the_guard_is_named(hub: Hub) -> None:

@@ -16,10 +16,11 @@ from router.names import DEAD_INBOX, INBOX_EXCHANGE, KINDS
 from router.settings.sections import GIB, MIB
 from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
 from tests.support.hub import A, B, Hub, wait_until
-from tests.support.needs import RABBITMQ_4
+from tests.support.needs import RABBITMQ_4, RABBITMQ_4_0_TO_4_2, RABBITMQ_4_3
 from tests.support.watch import Watch
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
+pins_logs = pytest.mark.needs(RABBITMQ_4_0_TO_4_2)
 is_long = pytest.mark.covers("deploy/rabbitmq/hubex/hubex_pinned.erl", "deploy/rabbitmq/conda.lock")
 
 LEAKS, HOLDS, SLOW, SKIPS, REJECTS = (f"fr.health.{name}" for name in ("leaks", "holds", "slow", "skips", "rejects"))
@@ -105,6 +106,18 @@ def subscribes(amqp: Amqp, queue: str, **arguments: str) -> bool:
 # ---- pinned logs -----------------------------------------------------------------------------------
 
 
+@pytest.mark.needs(RABBITMQ_4_3)
+def test_the_broker_compacts_the_log_behind_a_held_message(hub: Hub) -> None:
+    holds = hub.party(HOLDS)
+    fill(hub, holds.inbox("message"), 1)
+    get(holds.amqp, holds.inbox("message"))
+    pass_through(hub, holds.amqp, holds.inbox("message"), 400)
+    wait_until("the log is in the queue's files", lambda: disk_bytes(hub, holds.inbox("message")))
+    pass_through(hub, holds.amqp, holds.inbox("message"), 10)
+    assert disk_bytes(hub, holds.inbox("message")) < 150 * MIB
+
+
+@pins_logs
 def test_health_names_a_client_that_holds_one_message_and_not_one_that_reads_slowly(hub: Hub) -> None:
     holds, slow = hub.party(HOLDS), hub.party(SLOW)
     fill(hub, slow.inbox("message"), 100)
@@ -131,6 +144,7 @@ def test_health_names_a_client_that_holds_one_message_and_not_one_that_reads_slo
 
 
 @is_long
+@pins_logs
 def test_the_guard_closes_a_reader_that_pins_too_much_until_the_sender_has_the_message_back(hub: Hub) -> None:
     sender, skips = hub.party(A), hub.party(SKIPS)
     inbox = skips.inbox("message")
@@ -157,6 +171,7 @@ def test_the_guard_closes_a_reader_that_pins_too_much_until_the_sender_has_the_m
 
 
 @is_long
+@pins_logs
 def test_health_blames_no_reader_for_a_dead_letter_that_cannot_leave(hub: Hub) -> None:
     sender, rejects = hub.party(A), hub.party(REJECTS)
     hub.admin.call(commands.Queue.Unbind(queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key=""))

@@ -1,0 +1,113 @@
+"""What the nodes do among themselves: TLS, and the consumers of one that is lost (deploy/rabbitmq/README.md)."""
+
+import signal
+import socket
+import ssl
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from deploy.local import LocalCluster
+from deploy.local.credentials import CLUSTER_SCRIPT
+from deploy.local.node import Node
+from router.core.clients import Client
+from router.names import shard_queue
+from tests.support.amqp import Amqp, Closed, Lost, Properties
+from tests.support.hub import A, Hub, wait_until
+from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
+from tests.support.tls import context, secret_of
+
+QUEUE = shard_queue(0)
+FAILOVER_SECONDS = 30.0
+"""Half of what RabbitMQ 4.3 waits by itself."""
+
+
+@pytest.mark.needs(RABBITMQ_4)
+def test_a_node_takes_only_the_clusters_certificate_and_calls_no_stranger(three: LocalCluster, tmp_path: Path) -> None:
+    three.up()
+    assert three.certificates
+    node, secret, foreign = three.nodes[0], three.certificates.cluster, tmp_path / "cluster.pem"
+    foreign.write_bytes(subprocess.check_output(["sh", CLUSTER_SCRIPT]))
+
+    def gets_in(certificate: Path | None) -> bool:
+        with socket.create_connection((node.address, node.ports.distribution), 2) as plain:
+            with context(secret, certificate).wrap_socket(plain, server_hostname="nodes.invalid") as tls:
+                try:
+                    return bool(tls.recv(1))
+                except TimeoutError:  # it waits for Erlang's handshake
+                    return True
+                except (ssl.SSLError, ConnectionError):
+                    return False
+
+    shown = (secret, None, three.certificates.client(A), foreign)
+    assert [gets_in(each) for each in shown] == [True, False, False, False]
+
+    # The clients' listener stands in for a false peer: its certificate is of another authority.
+    options = "application:get_env(osiris, replication_client_ssl_options, [])"
+    assert "unknown_ca" in three.ctl("eval", f'ssl:connect("{node.address}", {node.ports.amqp}, {options}).')
+
+
+@pytest.fixture
+def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
+    three.up()
+    return make_hub([Client(A)], on=three, shards=1)
+
+
+@pytest.mark.needs(RABBITMQ_4_3)
+def test_a_frozen_nodes_consumer_loses_its_message_soon_and_is_closed_when_it_wakes(hub: Hub) -> None:
+    first, _, third = hub.cluster.nodes
+    with subscribed(hub, third) as holder, subscribed(hub, first) as heir:
+        heir.publish("", QUEUE, b"held", Properties(delivery_mode=2))
+        assert holder.next()
+        third.signal(signal.SIGSTOP)
+        arrived = heir.next(FAILOVER_SECONDS)
+        assert arrived and arrived.body == b"held"
+        third.sigcont()
+        with pytest.raises((Closed, Lost)):
+            holder.next(FAILOVER_SECONDS)
+        heir.ack(arrived)
+        assert heir.depth(QUEUE) == 0, "the consumers of the other nodes stay"
+
+
+@pytest.mark.needs(RABBITMQ_4_3)
+def test_a_dead_consumer_that_two_leaders_suspected_stalls_its_queue_until_it_is_removed(hub: Hub) -> None:
+    first, second, third = hub.cluster.nodes
+    lead(hub, first)
+    with subscribed(hub, first) as active, subscribed(hub, third), subscribed(hub, second) as heir:
+        with failover_paused(first), failover_paused(second):
+            third.kill9()
+            lead(hub, second)
+            hub.cluster.up()
+            active.close()
+            heir.publish("", QUEUE, b"waits", Properties(delivery_mode=2))
+            assert heir.confirm()
+            assert heir.next(5) is None, "RabbitMQ has mended this: see whether hubex_failover.erl is still needed"
+        arrived = heir.next(FAILOVER_SECONDS)
+        assert arrived and arrived.body == b"waits"
+
+
+def subscribed(hub: Hub, node: Node) -> Amqp:
+    """Return a connection to one node, past the balancer, that consumes the dispatch queue."""
+    user = hub.cluster.admin_user
+    amqp = Amqp(node.address, node.ports.amqp, hub.vhost, user, secret_of(hub.cluster, user))
+    amqp.consume(QUEUE)
+    return amqp
+
+
+def lead(hub: Hub, node: Node) -> None:
+    member = f"{{'{hub.vhost}_{QUEUE}', node()}}"
+    ask = f"ra:transfer_leadership({member}, {member})."
+    wait_until("the node leads", lambda: "already_leader" in node.tool("rabbitmqctl", "eval", ask))
+
+
+@contextmanager
+def failover_paused(node: Node) -> Iterator[None]:
+    pause = "erlang:suspend_process(whereis(hubex_failover)), receive go -> ok end"
+    node.tool("rabbitmqctl", "eval", f"register(pause, spawn(fun() -> {pause} end)).")
+    try:
+        yield
+    finally:
+        node.tool("rabbitmqctl", "eval", "pause ! go.")
