@@ -20,7 +20,7 @@ class EventStream(StreamingResponse):
     media_type = "text/event-stream"
 
     def __init__(self, request: Request, events: AsyncGenerator[bytes, None]) -> None:
-        super().__init__(events)
+        super().__init__(events, headers={"X-Accel-Buffering": "no"})  # or nginx holds events back
         self._request, self._events = request, events
 
     async def stream_response(self, send: Send) -> None:

@@ -20,7 +20,7 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
 from ihm.access import in_force
-from ihm.provider import Attempt, Identity, LoginError, Provider, Refusal
+from ihm.provider import BY_ERROR, Attempt, Identity, LoginError, Provider, Refusal
 from ihm.requests import COOKIE, ApiError, answer, find_guest, has_provider, hub_of, plain_page, set_cookie
 from router.observe.audit import Audit, AuditError
 from router.observe.logs import complain_on_stderr
@@ -45,6 +45,10 @@ _SENTENCES: Final = {
     Refusal.SETTINGS: (
         "Le hub et le fournisseur d'identité ne sont pas réglés l'un pour l'autre.",
         "The hub and the identity provider are not set up for each other.",
+    ),
+    Refusal.CLIENT: (
+        "Le fournisseur d'identité n'accepte pas le nom ou le secret du hub.",
+        "The identity provider does not accept the hub's name or secret.",
     ),
     Refusal.STATE: (
         "Cette connexion n'a pas commencé dans ce navigateur, ou elle date de plus de dix minutes.",
@@ -73,6 +77,14 @@ _SENTENCES: Final = {
     ),
     Refusal.NONCE: ("Le jeton appartient à une autre connexion.", "The token belongs to another login."),
     Refusal.CLAIMS: ("Le jeton ne dit pas clairement qui vous êtes.", "The token does not say clearly who you are."),
+    Refusal.LEVEL: (
+        "Le fournisseur d'identité n'atteste pas le niveau d'authentification exigé, par exemple un second facteur.",
+        "The identity provider does not attest the required level of authentication, such as a second factor.",
+    ),
+    Refusal.NO_GROUPS_CLAIM: (
+        "Le fournisseur d'identité n'a pas transmis vos groupes au hub.",
+        "The identity provider did not tell the hub your groups.",
+    ),
     Refusal.GROUP: (
         "Votre compte n'est pas dans un groupe d'exploitants. Demandez à y être ajouté, ou prenez un autre compte.",
         "Your account is in no group of the hub's operators. Ask to be added, or use another account.",
@@ -86,8 +98,18 @@ _OF_THE_TOKEN: Final = (
     Refusal.EXPIRED,
     Refusal.NONCE,
     Refusal.CLAIMS,
+    Refusal.LEVEL,
 )
-_STATUS: Final = {Refusal.UNREACHABLE: 502, Refusal.SETTINGS: 502, Refusal.NOT_RECORDED: 503}
+_FOR_ADMINISTRATOR: Final = (
+    *_OF_THE_TOKEN,
+    Refusal.SETTINGS,
+    Refusal.CLIENT,
+    Refusal.NO_GROUPS_CLAIM,
+    Refusal.NOT_RECORDED,
+)
+_ASK_AGAIN: Final = Refusal.LEVEL, Refusal.NO_GROUPS_CLAIM, Refusal.GROUP
+"""Another account, or another way to log in, may help."""
+_STATUS: Final = {Refusal.UNREACHABLE: 502, Refusal.SETTINGS: 502, Refusal.CLIENT: 502, Refusal.NOT_RECORDED: 503}
 """Faults of the installation. All other refusals are 403."""
 
 
@@ -178,7 +200,7 @@ class Login:
     async def _identify(self, request: Request, attempt: Attempt) -> Identity:
         code, word = request.query_params.get("code", ""), request.query_params.get("error", "")
         if word or not code:
-            raise LoginError(Refusal.DENIED, f"the provider says {word!r:.60}")
+            raise LoginError(BY_ERROR.get(word, Refusal.DENIED), f"the provider says {word!r:.60}")
         try:
             return await self._ask(lambda: self._provider.identify(code, attempt))
         except LoginError as error:
@@ -190,14 +212,18 @@ class Login:
     def _admit(self, request: Request, identity: Identity) -> str:
         """Begin an operator's session, and return its cookie. Raises LoginError."""
         person, access = Person(identity.name, Source.PROVIDER), hub_of(request).access
-        if not identity.is_operator:
+        settings = self._config.login
+        if identity.groups is None:
+            self._audit_refusal(person, Refusal.NO_GROUPS_CLAIM, subject=identity.subject)
+            advice = "let the provider send it, or change login.groups_claim or login.scopes"
+            raise LoginError(Refusal.NO_GROUPS_CLAIM, f"no claim {settings.groups_claim} came: {advice}")
+        if not any(group in settings.operator_groups for group in identity.groups):
             self._audit_refusal(person, Refusal.GROUP, subject=identity.subject)
-            claim = self._config.login.groups_claim
-            raise LoginError(Refusal.GROUP, f"the claim {claim} of {identity.name!r} has none of login.operator_groups")
+            raise LoginError(Refusal.GROUP, f"the claim {settings.groups_claim} has none of login.operator_groups")
         try:
-            Audit.of(self._config, person).note("ihm login", subject=identity.subject, issuer=self._config.login.issuer)
+            Audit.of(self._config, person).note("ihm login", subject=identity.subject, issuer=settings.issuer)
             access.leave(request.cookies.get(COOKIE, ""))
-            return access.log_in(identity.name, self._config.login.session_seconds)
+            return access.log_in(identity.name, settings.session_seconds)
         except (AuditError, sqlite3.Error) as error:
             raise LoginError(Refusal.NOT_RECORDED, str(error)) from None
 
@@ -218,10 +244,10 @@ class Login:
         if error.detail:
             complain_on_stderr(f"login refused ({refusal.name.lower()}): {error.detail}")
         french, english = _SENTENCES[refusal]
-        if refusal in _OF_THE_TOKEN or refusal in (Refusal.SETTINGS, Refusal.NOT_RECORDED):
+        if refusal in _FOR_ADMINISTRATOR:
             french, english = f"{french} {_TELL_ADMINISTRATOR[0]}", f"{english} {_TELL_ADMINISTRATOR[1]}"
         # The whole address: who came by another name of this server has the cookie where the provider does not return.
-        again = escape(f"{self._config.ihm.address}/login{'?again' * (refusal is Refusal.GROUP)}")
+        again = escape(f"{self._config.ihm.address}/login{'?again' * (refusal in _ASK_AGAIN)}")
         content = f"""<h1>Connexion impossible</h1><p role="alert">{escape(french)}</p>
 <p><a href="{again}">Se connecter à nouveau</a></p>
 <div class="stack" lang="en"><h2>You are not logged in</h2><p>{escape(english)}</p>

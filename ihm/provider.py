@@ -1,7 +1,8 @@
 """The team's identity provider: OpenID Connect's authorization code flow with PKCE.
 
-Authlib builds the requests and judges the ID token; the hub's own HTTP client carries them. Nothing of the provider is
-kept between logins, so it may change its keys and addresses at any time. No token or code reaches a log or a page.
+Authlib builds the requests and judges the claims, joserfc the signatures; the hub's own HTTP client carries them.
+Nothing of the provider is kept between logins, so it may change its keys and addresses at any time. The log gets the
+names of claims, and never a token, a code or a claim's value.
 """
 
 import ssl
@@ -14,6 +15,7 @@ from urllib.request import Request
 
 import msgspec
 from authlib.oauth2 import ClientAuth
+from authlib.oauth2.claims import ClaimsOption, JWTClaims
 from authlib.oauth2.rfc6749.parameters import prepare_grant_uri, prepare_token_request
 from authlib.oauth2.rfc7636 import create_s256_code_challenge
 from authlib.oidc.core import CodeIDToken
@@ -23,6 +25,7 @@ from joserfc.jwk import KeySet
 from joserfc.jws import JWSRegistry
 from msgspec import Struct
 
+from router.observe.logs import complain_on_stderr
 from router.settings.config import is_private_way
 from router.settings.http_client import opener
 from router.settings.sections import MIB, ConfigError, LoginConfig
@@ -31,8 +34,11 @@ TIMEOUT_SECONDS: Final = 5.0
 CLOCK_SKEW_SECONDS: Final = 30
 ANSWER_MAX_BYTES: Final = MIB
 NAME_MAX: Final = 200
-ALGORITHMS: Final = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512")
+ALGORITHMS: Final = "RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519 Ed448".split()
 """Only by the provider's private key: never `none`, nor a secret that the hub knows too."""
+
+HEADERS: Final = {"Accept": "application/json, application/jwt, application/jwk-set+json", "User-Agent": "hubex"}
+"""Web application firewalls refuse Python's own name."""
 
 _T = TypeVar("_T")
 
@@ -42,6 +48,7 @@ class Refusal(Enum):
 
     UNREACHABLE = auto()
     SETTINGS = auto()
+    CLIENT = auto()
     STATE = auto()
     DENIED = auto()
     CODE = auto()
@@ -51,6 +58,8 @@ class Refusal(Enum):
     EXPIRED = auto()
     NONCE = auto()
     CLAIMS = auto()
+    LEVEL = auto()
+    NO_GROUPS_CLAIM = auto()
     GROUP = auto()
     NOT_RECORDED = auto()
 
@@ -62,7 +71,20 @@ _BY_CLAIM: Final = {
     "nonce": Refusal.NONCE,
     "iat": Refusal.EXPIRED,
     "nbf": Refusal.EXPIRED,
+    "acr": Refusal.LEVEL,
 }
+BY_ERROR: Final = {
+    "invalid_grant": Refusal.CODE,
+    "invalid_client": Refusal.CLIENT,
+    "unauthorized_client": Refusal.CLIENT,
+    "invalid_request": Refusal.SETTINGS,
+    "invalid_scope": Refusal.SETTINGS,
+    "unsupported_response_type": Refusal.SETTINGS,
+    "server_error": Refusal.UNREACHABLE,
+    "temporarily_unavailable": Refusal.UNREACHABLE,
+    "unmet_authentication_requirements": Refusal.LEVEL,
+}
+"""By the `error` of a provider's answer (RFC 6749, 4.1.2.1 and 5.2)."""
 
 
 class LoginError(Exception):
@@ -86,7 +108,8 @@ class Identity(Struct, frozen=True):
 
     name: str
     subject: str
-    is_operator: bool
+    groups: list[Any] | None
+    """None if the provider has not told them."""
 
 
 class _Metadata(Struct, frozen=True):
@@ -101,6 +124,15 @@ class _Metadata(Struct, frozen=True):
 class _Tokens(Struct, frozen=True):
     id_token: str
     access_token: str
+
+
+class _Keys(Struct, frozen=True):
+    keys: list[Any]
+
+
+class _Signatures(JWSRegistry):
+    # A header may hold a chain of certificates (`x5c`). No key is ever taken from there.
+    max_header_length = max_payload_length = max_signature_length = ANSWER_MAX_BYTES
 
 
 class Provider:
@@ -121,6 +153,7 @@ class Provider:
             nonce=attempt.nonce,
             code_challenge=create_s256_code_challenge(attempt.verifier),
             code_challenge_method="S256",
+            acr_values=" ".join(self._settings.acr_values) or None,
             prompt="login" if ask_again else None,
         )
 
@@ -128,16 +161,19 @@ class Provider:
         """Exchange a code for the person who logged in."""
         settings, metadata = self._settings, self._metadata()
         tokens = self._redeem(metadata, code, attempt)
-        claims = self._verify(metadata, tokens, attempt)
-        if _claim(claims, settings.groups_claim) is None and metadata.userinfo_endpoint:
-            claims = self._user_info(metadata.userinfo_endpoint, tokens, claims["sub"]) | claims
+        claims = self._id_token(tokens, metadata.jwks_uri, attempt)
+        subject = claims["sub"]
         groups, name = _claim(claims, settings.groups_claim), _claim(claims, settings.name_claim)
-        is_operator = any(
-            group in settings.operator_groups for group in (groups if isinstance(groups, list) else [groups])
-        )
-        return Identity(
-            (name if name and isinstance(name, str) else claims["sub"])[:NAME_MAX], claims["sub"], is_operator
-        )
+        if None in (groups, name) and metadata.userinfo_endpoint:
+            try:
+                told = self._user_info(metadata.userinfo_endpoint, tokens, metadata.jwks_uri, subject)
+                groups = _claim(told, settings.groups_claim) if groups is None else groups
+                name = name or _claim(told, settings.name_claim)
+            except LoginError:
+                if groups is None:  # nobody stays out for want of a name: the subject serves as one
+                    raise
+        name = name if name and isinstance(name, str) else subject
+        return Identity(name[:NAME_MAX], subject, groups if isinstance(groups, list | None) else [groups])
 
     def _metadata(self) -> _Metadata:
         issuer = self._settings.issuer
@@ -154,61 +190,92 @@ class Provider:
             secret = self._settings.secret()
         except ConfigError as error:
             raise LoginError(Refusal.SETTINGS, str(error)) from None
-        takes_basic = "client_secret_basic" in metadata.token_endpoint_auth_methods_supported
-        method = "none" if not secret else "client_secret_basic" if takes_basic else "client_secret_post"
         form = prepare_token_request(
             "authorization_code", redirect_uri=self._redirect_uri, code=code, code_verifier=attempt.verifier
         )
-        url, headers, body = ClientAuth(self._settings.client_id, secret, method).prepare(
-            "POST", metadata.token_endpoint, {"Content-Type": "application/x-www-form-urlencoded"}, form
-        )
-        return self._ask(url, _Tokens, headers, body.encode())
 
-    def _verify(self, metadata: _Metadata, tokens: _Tokens, attempt: Attempt) -> dict[str, Any]:
+        def redeem_by(method: str) -> _Tokens:
+            url, headers, body = ClientAuth(self._settings.client_id, secret, method).prepare(
+                "POST", metadata.token_endpoint, {"Content-Type": "application/x-www-form-urlencoded"}, form
+            )
+            return _parse(url, self._fetch(url, headers, body.encode()), _Tokens)
+
+        if secret and "client_secret_basic" in metadata.token_endpoint_auth_methods_supported:
+            try:
+                return redeem_by("client_secret_basic")
+            except LoginError as error:
+                # A provider lists all its methods, but may hold each client to one of them.
+                if error.refusal is not Refusal.CLIENT:
+                    raise
+        return redeem_by("client_secret_post" if secret else "none")
+
+    def _id_token(self, tokens: _Tokens, keys_url: str, attempt: Attempt) -> JWTClaims:
         """Return the claims of an ID token that this provider made for this hub and this attempt, and is valid now."""
-        keys: Any = self._ask(metadata.jwks_uri, dict)
+        settings, token = self._settings, self._signed("ID token", tokens.id_token, keys_url)
+        wanted: dict[str, ClaimsOption] = {"iss": {"value": settings.issuer}, "sub": {"essential": True}}
+        if settings.acr_values:  # the request is only a wish, and the person can take it out of the address
+            wanted["acr"] = {"essential": True, "values": list(settings.acr_values)}
+        asked = {"client_id": settings.client_id, "nonce": attempt.nonce, "access_token": tokens.access_token}
+        return _valid("ID token", CodeIDToken(token.claims, token.header, wanted, asked))
+
+    def _user_info(self, url: str, tokens: _Tokens, keys_url: str, subject: str) -> JWTClaims:
+        """Ask for the claims that some providers leave out of the ID token. They come as JSON, or signed."""
+        answer = self._fetch(url, {"Authorization": f"Bearer {tokens.access_token}"}).strip()
+        wanted: dict[str, ClaimsOption] = {"sub": {"essential": True, "value": subject}}
+        if answer.startswith(b"{"):
+            return _valid("user info", JWTClaims(_parse(url, answer, dict), {}, wanted))
+        wanted |= {"iss": {"value": self._settings.issuer}, "aud": {"value": self._settings.client_id}}
+        return _valid("user info", JWTClaims(self._signed("user info", answer, keys_url).claims, {}, wanted))
+
+    def _signed(self, what: str, token: str | bytes, keys_url: str) -> jwt.Token:
+        """Decode a token that one of the provider's keys has signed."""
+        keys = self._ask(keys_url, _Keys).keys  # only now: Keycloak makes a key when it first needs it
         # Providers put fields of their own into the header.
-        registry = JWSRegistry(algorithms=ALGORITHMS, strict_check_header=False)
-        try:
-            token = jwt.decode(tokens.id_token, KeySet.import_key_set(keys), registry=registry)
-        except (JoseError, ValueError, KeyError, TypeError) as error:
-            raise LoginError(Refusal.SIGNATURE, type(error).__name__) from None
-        claims = CodeIDToken(
-            token.claims,
-            token.header,
-            {"iss": {"value": metadata.issuer}, "sub": {"essential": True}},
-            {"client_id": self._settings.client_id, "nonce": attempt.nonce, "access_token": tokens.access_token},
-        )
-        try:
-            claims.validate(leeway=CLOCK_SKEW_SECONDS)
-        except ExpiredTokenError:
-            raise LoginError(Refusal.EXPIRED, "claim exp") from None
-        except ClaimError as error:
-            raise LoginError(_BY_CLAIM.get(error.claim, Refusal.CLAIMS), f"claim {error.claim}") from None
-        return dict(claims)
+        registry, faults = _Signatures(algorithms=ALGORITHMS, strict_check_header=False), set()
+        # Each key by itself: one that is not understood is ignored, and two may share an id (RFC 7517, 5 and 4.5).
+        for key in keys:
+            try:
+                return jwt.decode(token, KeySet.import_key_set({"keys": [key]}), registry=registry)
+            except (JoseError, ValueError, KeyError, TypeError) as error:
+                faults.add(type(error).__name__)
+        raise LoginError(Refusal.SIGNATURE, f"no key of the provider has signed the {what}: {sorted(faults)}")
 
-    def _user_info(self, url: str, tokens: _Tokens, subject: str) -> dict[str, Any]:
-        """Ask for the claims that some providers leave out of the ID token."""
-        told: dict[str, Any] = self._ask(url, dict, {"Authorization": f"Bearer {tokens.access_token}"})
-        if told.get("sub") != subject:
-            raise LoginError(Refusal.CLAIMS, "the user info is about somebody else")
-        return told
+    def _ask(self, url: str, shape: type[_T]) -> _T:
+        return _parse(url, self._fetch(url, {}), shape)
 
-    def _ask(
-        self, url: str, shape: type[_T], headers: Mapping[str, str] | None = None, body: bytes | None = None
-    ) -> _T:
-        request = Request(url, body, {"Accept": "application/json", **(headers or {})})  # noqa: S310 (`_metadata` checks)
+    def _fetch(self, url: str, headers: Mapping[str, str], body: bytes | None = None) -> bytes:
+        request = Request(url, body, {**HEADERS, **headers})  # noqa: S310 (`_metadata` checks)
         try:
             tls = ssl.create_default_context(cafile=self._settings.ca_file) if self._settings.ca_file else None
             with opener(proxy=self._settings.proxy, tls=tls).open(request, timeout=TIMEOUT_SECONDS) as answer:
-                return msgspec.json.decode(answer.read(ANSWER_MAX_BYTES), type=shape)
+                return bytes(answer.read(ANSWER_MAX_BYTES))
         except HTTPError as error:
             with error:
                 raise _refused(url, error) from None
         except (OSError, HTTPException) as error:
             raise LoginError(Refusal.UNREACHABLE, f"{url}: {getattr(error, 'reason', error)}") from None
-        except (msgspec.MsgspecError, ValueError):
-            raise LoginError(Refusal.SETTINGS, f"{url} does not answer as OpenID Connect says") from None
+        except ValueError:  # its text would show the token
+            raise LoginError(Refusal.SETTINGS, f"{url}: HTTP cannot carry this address, or the access token") from None
+
+
+def _parse(url: str, answer: bytes, shape: type[_T]) -> _T:
+    try:
+        return msgspec.json.decode(answer, type=shape)
+    except (msgspec.MsgspecError, ValueError):
+        raise LoginError(Refusal.SETTINGS, f"{url} does not answer as OpenID Connect says") from None
+
+
+def _valid(what: str, claims: JWTClaims) -> JWTClaims:
+    """Log the names of the claims, and return the claims if they are as wanted."""
+    complain_on_stderr(f"login: the {what} has the claims {sorted(claims)!r:.2000}")
+    try:
+        claims.validate(leeway=CLOCK_SKEW_SECONDS)
+    except ExpiredTokenError:
+        raise LoginError(Refusal.EXPIRED, f"the {what} has expired") from None
+    except ClaimError as error:
+        detail = f"the claim {error.claim} of the {what} is {'wrong' if error.claim in claims else 'missing'}"
+        raise LoginError(_BY_CLAIM.get(error.claim, Refusal.CLAIMS), detail) from None
+    return claims
 
 
 def _refused(url: str, answer: HTTPError) -> LoginError:
@@ -216,9 +283,7 @@ def _refused(url: str, answer: HTTPError) -> LoginError:
         word = msgspec.json.decode(answer.read(ANSWER_MAX_BYTES), type=dict).get("error")
     except (OSError, HTTPException, msgspec.MsgspecError, ValueError):
         word = None
-    refusal = (
-        Refusal.UNREACHABLE if answer.code >= 500 else Refusal.CODE if word == "invalid_grant" else Refusal.SETTINGS
-    )
+    refusal = Refusal.UNREACHABLE if answer.code >= 500 else BY_ERROR.get(str(word), Refusal.SETTINGS)
     return LoginError(refusal, f"{url} answers {answer.code} {word!r:.60}")
 
 

@@ -20,6 +20,7 @@ from starlette.responses import FileResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
+from yarl import URL
 
 from client.connect import ClientError
 from ihm import api, robot_api
@@ -62,8 +63,9 @@ HEADERS: Final = {
 class SecurityMiddleware:
     """Middleware that adds security headers and refuses cross-site requests."""
 
-    def __init__(self, app: ASGIApp) -> None:
-        self._app = app
+    def __init__(self, app: ASGIApp, address: str) -> None:
+        # As a browser writes it: in lower case, and without the scheme's own port.
+        self._app, self._origin = app, str(URL(address))
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         async def guarded(message: Message) -> None:
@@ -72,20 +74,21 @@ class SecurityMiddleware:
                 message["headers"] = [*message["headers"], *(each for each in HEADERS.items() if each[0] not in own)]
             await send(message)
 
-        if scope["type"] == "http" and _is_foreign(Request(scope)):
+        if scope["type"] == "http" and _is_foreign(Request(scope), self._origin):
             await Response("This page belongs to another site.\n", 403)(scope, receive, guarded)
         else:
             await self._app(scope, receive, guarded)
 
 
-def _is_foreign(request: Request) -> bool:
+def _is_foreign(request: Request, own_origin: str) -> bool:
     """Return whether the request's Origin is another site. Browsers omit that header only for reads."""
     if request.scope["path"] == CALLBACK:  # it comes from the identity provider's site; its state protects it
         return False
     if is_public(request.scope["path"]):
         return False
     origin = request.headers.get("origin")
-    return origin is not None and urlsplit(origin).netloc != request.headers.get("host")
+    # A proxy may put its upstream's address into Host.
+    return origin not in (None, own_origin) and urlsplit(origin).netloc != request.headers.get("host")
 
 
 async def _wrong(request: Request, error: Exception) -> Response:
@@ -145,7 +148,7 @@ def application(config: Config) -> Starlette:
             Route("/recette/{rest:path}", _page),
         ],
         middleware=[
-            Middleware(SecurityMiddleware),
+            Middleware(SecurityMiddleware, config.ihm.address),
             Middleware(BodyLimit, config.delivery.max_message_bytes),
             Middleware(GZipMiddleware, minimum_size=1000),
         ],

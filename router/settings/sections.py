@@ -341,7 +341,7 @@ class IhmConfig(_Section, frozen=True):
         str,
         Meta(
             pattern=r"^(https?://[^/\s@]+)?$",
-            description="Where people reach it (https://hub.example), for invitations; without, host and port.",
+            description="Where people reach it (https://hub.example); needed behind a proxy. Without, host and port.",
         ),
     ] = ""
     # Empty by default: whoever reads a client's inboxes takes its messages.
@@ -388,6 +388,11 @@ class LoginConfig(_Section, frozen=True):
     ] = "preferred_username"
     # `groups` is no standard scope, and some providers refuse a scope that they do not know.
     scopes: Annotated[tuple[str, ...], Meta(description="Scopes to ask for, beside `openid`.")] = ("profile",)
+    # Each provider has its own names for levels.
+    acr_values: Annotated[
+        tuple[Annotated[str, Meta(pattern=r"^\S+$")], ...],
+        Meta(description="Levels of authentication to ask for; a login that has none of them is refused."),
+    ] = ()
     # A shift.
     session_seconds: Annotated[int, Meta(ge=1, le=DAY_SECONDS, description="How long a login lasts.")] = 8 * 3600
     ca_file: Annotated[

@@ -163,9 +163,9 @@ def test_a_wrong_group_and_none_are_refused_and_another_account_may_be_tried(pag
     expect(page.locator("input[name=name]")).to_be_visible()
     page.context.clear_cookies()
     log_in(page, pages, "lea")
-    expect_refusal(page, pages, "pas dans un groupe d'exploitants", "no group of the hub's operators")
+    expect_refusal(page, pages, "pas transmis vos groupes", "did not tell the hub your groups. Tell the hub's admin")
     told = [(line["action"], line["user"], line["reason"]) for line in pages.audited()]
-    assert told == [("ihm login refused", name, "group") for name in ("paul", "lea")]
+    assert told == [("ihm login refused", "paul", "group"), ("ihm login refused", "lea", "no_groups_claim")]
 
 
 def unsigned(claims: dict[str, Any]) -> str:
@@ -210,7 +210,7 @@ def test_groups_in_the_token_count_too(page: Page, pages: Site, monkeypatch: pyt
     """This also shows that a token is not refused for having been signed anew."""
     forge(monkeypatch, signed_with(groups=["hub-operators"]))
     log_in(page, pages, "paul")
-    expect(page.get_by_role("button", name="Se déconnecter (id-paul)")).to_be_visible()
+    expect(page.get_by_role("button", name="Se déconnecter (paul)")).to_be_visible()
 
 
 def test_a_wrong_state_a_late_answer_and_a_replayed_code_are_refused(page: Page, pages: Site) -> None:
@@ -255,6 +255,18 @@ def test_an_invitation_makes_no_operator_but_still_a_guest(page: Page, pages: Si
     assert page.request.post(f"{pages.url}/api/enter", data=operator).status == 401
     assert page.request.post(f"{pages.url}/api/enter", data=both).ok
     assert status_of_search(page, pages) == 404
+
+
+@pytest.mark.parametrize("url", ["https://hub.example", "https://Hub.Example:443"])
+def test_behind_a_proxy_that_rewrites_host_only_the_public_address_may_post(
+    page: Page, tmp_path: Path, url: str
+) -> None:
+    config = configured(tmp_path, "http://127.0.0.1:1")
+    others = "http://hub.example", "https://hub.example:8443", "https://hub.example.org", "null"
+    with served(replace(config, ihm=replace(config.ihm, url=url))):
+        for origin, status in {"https://hub.example": 200, **dict.fromkeys(others, 403)}.items():
+            headers = {"Origin": origin, "X-Forwarded-Host": origin.rpartition("/")[2]}
+            assert page.request.post(f"{config.ihm.address}/api/leave", headers=headers).status == status, origin
 
 
 def test_a_provider_that_is_down_is_told(browser: Browser, tmp_path: Path) -> None:
