@@ -5,14 +5,14 @@ FROM python:3.11-slim-bookworm AS build
 WORKDIR /src
 COPY requirements.lock requirements-otel.lock requirements-build.lock ./
 # What runs, and apart from it what builds: only the first goes into the image.
-RUN python -m venv /opt/hubex \
+RUN python -P -m venv /opt/hubex \
  && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements.lock \
  && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements-otel.lock \
- && python -m venv /opt/build \
+ && python -P -m venv /opt/build \
  && /opt/build/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements-build.lock
 # What .dockerignore lets through.
 COPY . .
-RUN /opt/build/bin/python -m hatchling build -t wheel -d /dist \
+RUN /opt/build/bin/python -P -m hatchling build -t wheel -d /dist \
  && /opt/hubex/bin/pip install --no-cache-dir --no-deps --no-index /dist/*.whl \
  && /opt/hubex/bin/hubex schemas check
 
@@ -27,7 +27,7 @@ WORKDIR /etc/hubex
 USER 10001
 EXPOSE 9419
 # The pages are asked where the hub was told to serve them, whatever proxy Docker passes into containers.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["python", "-c", \
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["python", "-P", "-c", \
     "import os, urllib.request as r; r.build_opener(r.ProxyHandler({})).open(f\"http://127.0.0.1:{os.environ.get('HUBEX_HTTP__PORT', '9419')}/livez\", timeout=4)"]
 ENTRYPOINT ["hubex"]
 CMD ["run"]

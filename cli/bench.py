@@ -258,7 +258,15 @@ def micro() -> None:
     folder = checkout()
     if folder is None:
         fail("bench micro: hubex was installed from a wheel; use the ./hubex of a checkout")
-    command = [sys.executable, "-m", "pytest", "bench/micro", "--benchmark-sort=min", "--benchmark-columns=min,median"]
+    command = [
+        sys.executable,
+        "-P",
+        "-m",
+        "pytest",
+        "bench/micro",
+        "--benchmark-sort=min",
+        "--benchmark-columns=min,median",
+    ]
     raise typer.Exit(subprocess.run(command, cwd=folder).returncode)
 
 

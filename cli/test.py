@@ -43,4 +43,4 @@ def test(
     size: tuple[str, ...] = NIGHTLY if nightly else (f"--since={since}",) if since else ("--full",) if full else ()
     size = DEPLOYED if deployed else size
     os.chdir(folder)
-    os.execv(sys.executable, [sys.executable, "-m", "pytest", "--install", *lanes, *size, *context.args])
+    os.execv(sys.executable, [sys.executable, "-P", "-m", "pytest", "--install", *lanes, *size, *context.args])

@@ -96,7 +96,7 @@ fi
 
 # The image has no curl. No proxy of the environment is asked.
 metrics() {
-    on "$1" python3 -c 'import sys, urllib.request as r
+    on "$1" python3 -P -c 'import sys, urllib.request as r
 port = {"router": 9419, "watch": 9439}[sys.argv[1]]
 print(r.build_opener(r.ProxyHandler({})).open(f"http://127.0.0.1:{port}/metrics").read().decode())' "$1"
 }

@@ -133,7 +133,7 @@ def _install_rattler() -> None:
     if find_spec("rattler"):
         return
     options = f"--no-deps --no-compile --quiet --no-input --retries 1 --timeout {ANSWER_SECONDS} --require-hashes"
-    _run([sys.executable, "-m", "pip", "install", *options.split(), "-r", str(RATTLER_LOCK)])
+    _run([sys.executable, "-P", "-m", "pip", "install", *options.split(), "-r", str(RATTLER_LOCK)])
     importlib.invalidate_caches()
 
 

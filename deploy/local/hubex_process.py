@@ -14,7 +14,7 @@ from router.settings.http_client import opener
 
 STOP_SECONDS: Final = 40.0
 POLL_SECONDS: Final = 0.05
-HUBEX: Final = (sys.executable, "-c", "from cli.app import main; main()")
+HUBEX: Final = (sys.executable, "-P", "-c", "from cli.app import main; main()")
 ROUTER: Final = (*HUBEX, "run", "--config")
 
 

@@ -138,7 +138,8 @@ class Child:
         self.link = ours
 
     def _spawn(self, fd: int) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-m", self._rules.worker_module, "--index", str(self.index)]
+        # -P: a `validators.py` in the current folder is not ours.
+        command = [sys.executable, "-P", "-m", self._rules.worker_module, "--index", str(self.index)]
         environment = os.environ | {
             FD_VARIABLE: str(fd),
             WORKERS_VARIABLE: str(self._rules.workers),

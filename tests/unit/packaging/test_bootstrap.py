@@ -19,7 +19,7 @@ case "$*" in
 *ensurepip*) [ -z "$NO_ENSUREPIP" ] ;;
 *version_info*) [ -z "$OLD" ] ;;
 *python_version*) echo 3.9.2 ;;
-"-m venv"*) mkdir -p "$4/bin" && cp "$0" "$4/bin/python" ;;
+"-P -m venv"*) mkdir -p "$5/bin" && cp "$0" "$5/bin/python" ;;
 *broker_install*) [ -z "$NO_BROKER" ] || { echo "hubex: RabbitMQ is not installed" >&2; exit 1; } ;;
 *"--no-build-isolation"*) for here; do :; done; cp "$CONSOLE" "$here/.venv/bin/hubex" ;;
 esac
