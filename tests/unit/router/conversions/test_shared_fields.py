@@ -1,4 +1,4 @@
-"""docs/data-protection.md is made from the rules. Run this module to write it."""
+"""docs/shared-fields.md is made from the rules. Run this module to write it."""
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -11,8 +11,8 @@ from router.conversions.rules import walk
 from router.conversions.whitelist import Shape
 from tests.unit.router.conversions.making import SCHEMAS, rules
 
-PAGE = Path(__file__).parents[4] / "docs" / "data-protection.md"
-MARK = "<!-- Made from the rules: .venv/bin/python -m tests.unit.router.conversions.test_data_protection -->\n"
+PAGE = Path(__file__).parents[4] / "docs" / "shared-fields.md"
+MARK = "<!-- Made from the rules: .venv/bin/python -m tests.unit.router.conversions.test_shared_fields -->\n"
 MODELS = Models(SCHEMAS / "v3")
 SHAPES: Mapping[str, Shape | None] = {
     **{root: crossing.fields for root, crossing in BY_ROOT.items()},
