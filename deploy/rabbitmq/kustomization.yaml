@@ -6,6 +6,7 @@ configMapGenerator:
     files:
       - hubex/cluster-tls.config
       - hubex/hubex_check.erl
+      - hubex/hubex_compaction.erl
       - hubex/hubex_consumers.erl
       - hubex/hubex_failover.erl
       - hubex/hubex_guard.erl

@@ -29,14 +29,10 @@ watch(ChangedAt) ->
     end.
 
 look() ->
-    Consumers = [Consumer || Server <- led_here(), Consumer <- consumers(Server)],
+    Consumers = [Consumer || Server <- hubex_node:queue_members(), maps:get(state, ra:key_metrics(Server)) =:= leader,
+                             Consumer <- consumers(Server)],
     ByNode = maps:groups_from_list(fun(#{channel := Channel}) -> node(Channel) end, Consumers),
     [remove(Node, lost(Node, Its)) || {Node, Its} <- maps:to_list(ByNode)].
-
-led_here() ->
-    [Server || Queue <- rabbit_amqqueue:list(), <<"hub-", _/binary>> <- [rabbit_policy:name(Queue)],
-               {Name, _} <- [amqqueue:get_pid(Queue)], Server <- [{Name, node()}],
-               maps:get(state, ra:key_metrics(Server)) =:= leader].
 
 %% A queue that does not answer is asked again in the next round.
 consumers(Server) ->

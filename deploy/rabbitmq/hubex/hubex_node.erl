@@ -4,14 +4,16 @@
 %% Law: the modules call RabbitMQ's internal functions, so none may fail in silence. One that is missing, names a function
 %% that this RabbitMQ lacks, or crashes, is reported as broken. The node serves all the same.
 -module(hubex_node).
--export([start/0, run/0, tell/2, attempt/3, expect_rows/2, intercept_channels/2, members/0, policy/1, now_ms/0]).
+-export([start/0, run/0, tell/2, attempt/3, expect_rows/2, intercept_channels/2]).
+-export([members/0, policy/1, queue_members/0, excess_bytes/2, now_ms/0]).
 
 %% In the order of their start, with the versions of RabbitMQ that need them: from the first, and before the second. The
 %% balancer's check brings the clients, so the limits come before it.
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
     {hubex_consumers, ?ALL}, {hubex_pace, ?ALL}, {hubex_guard, ?ALL}, {hubex_check, ?ALL}, {hubex_members, ?ALL},
-    {hubex_tls, ?ALL}, {hubex_pinned, {[4, 0], [4, 3]}}, {hubex_failover, {[4, 3], [4, 4]}}, {?MODULE, ?ALL}
+    {hubex_tls, ?ALL}, {?MODULE, ?ALL},
+    {hubex_pinned, {[4, 0], [4, 3]}}, {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
 %% The facts are the description of an empty application of this name. A monitoring user reads that for each node in
 %% /api/nodes, it needs no majority, and it does not outlive the node.
@@ -150,5 +152,16 @@ policy(Name) ->
         {ok, Queue} -> {Queue, rabbit_policy:name(Queue)};
         {error, _} -> none
     end.
+
+%% Return this node's running members of the hub's quorum queues.
+queue_members() ->
+    [{Name, node()} || rabbit:is_running(), Queue <- rabbit_amqqueue:list(), <<"hub-", _/binary>> <- [rabbit_policy:name(Queue)],
+                       {Name, _} <- [amqqueue:get_pid(Queue)], is_pid(whereis(Name))].
+
+%% Return by how much a log exceeds what its queue holds, given the queue's overview. A message takes more room in the log
+%% than in the queue's count.
+excess_bytes(LogBytes, #{num_messages := Messages} = Queue) ->
+    Held = [enqueue_message_bytes, checkout_message_bytes, discard_message_bytes, discard_checkout_message_bytes],
+    LogBytes - 2 * lists:sum([maps:get(Key, Queue) || Key <- Held]) - 1024 * Messages.
 
 now_ms() -> erlang:monotonic_time(millisecond).

@@ -38,12 +38,9 @@ pinned(Name) ->
         Paths <- [[filename:join(Folder, File) || File <- lists:sort(Files), lists:suffix(".segment", File)]],
         size_bytes(Paths) > ?PINNED_BYTES,
         {ok, #{last_applied := Newest, machine := Queue}, _} <- [catch ra:member_overview(Server, ?QUERY_MS)],
-        #{smallest_raft_index := Oldest, num_messages := Messages} <- [Queue], is_integer(Oldest),
+        #{smallest_raft_index := Oldest} <- [Queue], is_integer(Oldest),
         Kept <- [size_bytes(lists:dropwhile(fun(Path) -> ends_before(Path, Oldest) end, Paths))],
-        Held <- [lists:sum(maps:values(maps:with([enqueue_message_bytes, checkout_message_bytes, discard_message_bytes,
-                                                  discard_checkout_message_bytes], Queue)))],
-        % A message takes more room in the log than in the queue's count.
-        Excess <- [Kept - 2 * Held - 1024 * Messages],
+        Excess <- [hubex_node:excess_bytes(Kept, Queue)],
         % The entries of acknowledgements and requeues are small, and honest readers make millions: one that drains a
         % backlog, and a shovel whose partner has no room. The hub itself holds messages while others pass.
         Excess > ?MAX_BYTES

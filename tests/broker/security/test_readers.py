@@ -107,14 +107,18 @@ def subscribes(amqp: Amqp, queue: str, **arguments: str) -> bool:
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_the_broker_compacts_the_log_behind_a_held_message(hub: Hub) -> None:
-    holds = hub.party(HOLDS)
-    fill(hub, holds.inbox("message"), 1)
-    get(holds.amqp, holds.inbox("message"))
-    pass_through(hub, holds.amqp, holds.inbox("message"), 400)
-    wait_until("the log is in the queue's files", lambda: disk_bytes(hub, holds.inbox("message")))
-    pass_through(hub, holds.amqp, holds.inbox("message"), 10)
-    assert disk_bytes(hub, holds.inbox("message")) < 150 * MIB
+def test_a_log_is_compacted_when_its_reader_holds_a_message_of_each_file(hub: Hub) -> None:
+    reader, inbox = hub.party(HOLDS).amqp, hub.party(HOLDS).inbox("message")
+    fill(hub, inbox, 800)
+    roll_over(hub)
+    wait_until("the log is in the queue's files", lambda: disk_bytes(hub, inbox) > 700 * MIB)
+    for number in range(800):
+        arrived = get(reader, inbox)
+        if number % 50:
+            reader.ack(arrived)
+    wait_until("the disk is freed", lambda: disk_bytes(hub, inbox) < 550 * MIB, 90)
+    hub.disconnect()
+    assert [each.body for each in hub.admin.take_many(inbox, 16)] == [MEGABYTE] * 16
 
 
 @pins_logs
@@ -219,7 +223,7 @@ def disk_bytes(hub: Hub, inbox: str) -> int:
     configs = hub.cluster.folder.glob("node-*/data/**/quorum/*/*/config")
     (folder,) = (config.parent for config in configs if f'"{inbox}"'.encode() in config.read_bytes())
     with suppress(FileNotFoundError):
-        return sum(segment.stat().st_size for segment in folder.glob("*.segment"))
+        return sum(segment.lstat().st_size for segment in folder.glob("*.segment"))
     return disk_bytes(hub, inbox)  # the broker has just deleted a file
 
 

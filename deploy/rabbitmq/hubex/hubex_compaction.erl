@@ -1,0 +1,25 @@
+%% Has RabbitMQ 4.3 compact the log of a queue that keeps far more than the queue holds. By itself it does so at each 32nd
+%% snapshot, whatever the size. See ../README.md, "Pinned logs".
+-module(hubex_compaction).
+-export([run/0]).
+
+-define(EXCESS_MAX_BYTES, (512 * 1024 * 1024)).
+-define(ROUND_MS, 15000).
+-define(ASK_MS, 1000).
+
+run() ->
+    [ra:trigger_compaction(Member)
+     || Member <- hubex_node:queue_members(), {ok, Overview, _} <- [catch ra:member_overview(Member, ?ASK_MS)],
+        excess_bytes(Overview) > ?EXCESS_MAX_BYTES],
+    timer:sleep(?ROUND_MS),
+    run().
+
+%% The newest segment is never compacted.
+excess_bytes(#{log := #{num_segments := Segments}}) when Segments < 2 ->
+    0;
+excess_bytes(#{system_config := #{data_dir := Data}, uid := Uid, machine := Queue}) ->
+    Folder = filename:join(Data, binary_to_list(Uid)),
+    % Of a file's record: its size. A segment that was merged into another is a link for a while.
+    Kept = [element(2, Info) || File <- filelib:wildcard("*.segment", Folder),
+                                {ok, Info} <- [file:read_link_info(filename:join(Folder, File))]],
+    hubex_node:excess_bytes(lists:sum(Kept), Queue).
