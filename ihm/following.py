@@ -60,9 +60,6 @@ class Following:
     async def _take_next(self) -> None:
         after = self._history.heard(SOURCE)
         found = await asyncio.to_thread(self._watch.following, after)
-        if found.last < after:  # the watch began anew
-            self._history.take((), SOURCE, found.oldest - 1)
-            return
         if not found.events:
             return
         wanted = await self._wanted()

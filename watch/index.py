@@ -150,8 +150,10 @@ class Index:
         return Events(oldest, last, _decode_rows(rows))
 
     def following(self, after: int, most: int) -> Events:
-        """Return the events after a number, oldest first."""
+        """Return the events after a number, oldest first; all of them after a number of a younger watch's file."""
         oldest = self.oldest
+        if after > self.last:
+            after = oldest - 1
         query = "SELECT number, fields FROM event WHERE number > ? ORDER BY number LIMIT ?"
         found = _decode_rows(self._database.execute(query, (after, most)))
         return Events(oldest, found[-1].number if found else after, found)

@@ -1,6 +1,6 @@
 """The pages of `hubex watch`.
 
-Every page needs `watch.token`, except the two for Prometheus and for probes. These name no message.
+Every page needs `watch.token`, except those for Prometheus and for probes. These name no message.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ from watch.store import FILE_ERRORS, Store, Unusable, is_damage
 MOST_CONNECTIONS: Final = 64
 REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
 POLL_SECONDS: Final = 0.02
-OPEN_PATHS: Final = ("/metrics", "/livez")
+OPEN_PATHS: Final = ("/metrics", "/livez", "/readyz")
 
 _FIELDS: Final = ("id", "sender", "client", "recipient", "use_case", "at")
 _T = TypeVar("_T")
@@ -51,6 +51,7 @@ class WatchPages:
             Route("/events", self._events),
             Route("/summary", lambda _: json_response(self._read(self._summarise))),
             Route("/livez", self._livez),
+            Route("/readyz", self._readyz),
         ]
 
     async def _events(self, request: Request) -> Response:
@@ -86,6 +87,11 @@ class WatchPages:
 
     async def _livez(self, request: Request) -> Response:
         return json_response({"alive": True})
+
+    async def _readyz(self, request: Request) -> Response:
+        """Say whether the file has reached the present. It stays ready without the broker: `hubex trace` needs it."""
+        is_ready = self._findings.heard_at > -inf
+        return json_response({"ready": is_ready}, 200 if is_ready else 503)
 
     def _read(self, read: Callable[[Store], _T]) -> _T:
         """Read the store. Raises EventsError; if the file is damaged, the watch builds a new one."""

@@ -313,7 +313,7 @@ class WatchConfig(_Section, frozen=True):
     ] = "127.0.0.1"
     # Beside the router's own.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Their port.")] = 9439
-    # There is no default secret. Without one, only /metrics and /livez answer.
+    # There is no default secret. Without one, only /metrics and the probes answer.
     token: Annotated[
         str, Meta(description="The secret that its pages ask for; or give `token_file`.", extra=_IS_SECRET)
     ] = ""

@@ -120,6 +120,12 @@ def test_a_reader_of_an_older_file_sees_the_gap(index: Index, tmp_path: Path) ->
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
 
 
+def test_a_reader_that_changes_to_an_older_watch_gets_its_events(index: Index, tmp_path: Path) -> None:
+    index.add(batch(event(1)), T0)
+    newer = Store(tmp_path / "new.sqlite", may_create=True).index
+    assert ids(index.following(newer.last, 10)) == [f"{A}_1"]
+
+
 def test_who_waits_is_woken_by_the_next_event(file: Path, index: Index) -> None:
     findings = Findings()
     with served(WatchPages(findings, file).routes()) as port, ThreadPoolExecutor() as threads:

@@ -116,6 +116,14 @@ def test_every_page_but_metrics_and_the_probe_needs_the_token(port: int) -> None
             assert page(port, path, wrong)[0] == 401, (path, wrong)
 
 
+def test_a_watch_is_ready_from_its_first_verdict_on_also_without_the_broker(tmp_path: Path) -> None:
+    findings = Findings()
+    with served(WatchPages(findings, tmp_path / "watch.sqlite").routes()) as port:
+        assert page(port, "/readyz")[0] == 503
+        findings.heard_at = 0.0
+        assert not findings.hears and page(port, "/readyz")[0] == 200
+
+
 def test_the_probe_tells_nothing_of_the_broker(port: int) -> None:
     assert page(port, "/livez") == (200, '{"alive":true}\n')
 
