@@ -17,8 +17,10 @@ RUN /opt/build/bin/python -P -m hatchling build -t wheel -d /dist \
  && /opt/hubex/bin/hubex schemas check
 
 FROM python:3.11-slim-bookworm
-RUN useradd --system --uid 10001 --home-dir /nonexistent --shell /usr/sbin/nologin hubex \
- && mkdir /etc/hubex
+# Docker gives a new volume the owner of the folder that it covers: so deploy/compose.yaml needs no root.
+RUN groupadd --gid 10001 hubex \
+ && useradd --system --uid 10001 --gid hubex --home-dir /nonexistent --shell /usr/sbin/nologin hubex \
+ && install -d -o hubex -g hubex /etc/hubex /etc/hubex/tls /etc/hubex/tls/crl /packs /srv/broker /srv/router
 COPY --from=build /opt/hubex /opt/hubex
 ENV PATH=/opt/hubex/bin:$PATH \
     PYTHONUNBUFFERED=1 \

@@ -1,7 +1,7 @@
 # `. commands.sh systemd`, `compose` or `kubernetes`, in bash or zsh: from then on the commands of docs/alerts.md and
 # docs/operation.md work in this shell. docs/alerts.md#commands says what each does.
 #
-# A PART is router, watch, broker, prometheus, alertmanager or lists. Kubernetes: the namespace is that of kubectl's
+# A PART is router, watch, ihm, broker, prometheus, alertmanager or lists. Kubernetes: the namespace is that of kubectl's
 # context, and the broker is broker-0, or the pod that BROKER names.
 # Compose: set COMPOSE_FILE as for `docker compose`.
 
@@ -34,7 +34,7 @@ systemd)
     }
     ;;
 compose)
-    _service() { case $1 in watch | lists) echo administration ;; *) echo "$1" ;; esac; }
+    _service() { case $1 in watch | lists) echo administration ;; ihm) echo test-interface ;; *) echo "$1" ;; esac; }
     on() { docker compose exec -T "$(_service "$1")" "${@:2}"; }
     state() { docker compose ps --all "$(_service "$1")"; }
     # Compose has an authority of its own, and no list to fetch.
@@ -45,17 +45,19 @@ compose)
     hubex() { on watch env HUBEX_OPERATOR="$(id -un)" hubex "$@"; }
     ;;
 kubernetes)
-    _pod() {
+    _name() { case $1 in ihm) echo pages ;; *) echo "$1" ;; esac; }
+    # The part's pods, the newest last. Not those that are ending: on a dead machine they stay for ever.
+    _pods() {
         case $1 in
-        router) echo deployment/router ;;
-        watch | ihm) echo administration-0 ;;
         broker) echo "${BROKER:-broker-0}" ;;
         prometheus | alertmanager) echo monitoring-0 ;;
-        *) echo "$1" ;; # no such pod, and kubectl says so
+        *) kubectl get pods --selector "app.kubernetes.io/name=$(_name "$1")" --field-selector status.phase=Running \
+            --sort-by .metadata.creationTimestamp \
+            --template '{{range .items}}{{if not .metadata.deletionTimestamp}}{{println .metadata.name}}{{end}}{{end}}' ;;
         esac
     }
-    _container() { case $1 in router) echo hubex ;; broker) echo rabbitmq ;; ihm) echo test-interface ;; *) echo "$1" ;; esac; }
-    on() { kubectl exec -i "$(_pod "$1")" -c "$(_container "$1")" -- "${@:2}"; }
+    _container() { case $1 in broker) echo rabbitmq ;; prometheus | alertmanager) echo "$1" ;; *) echo hubex ;; esac; }
+    on() { kubectl exec -i "$(_pods "$1" | tail -n 1)" -c "$(_container "$1")" -- "${@:2}"; }
     state() { kubectl get pods -o wide && kubectl get events --field-selector type=Warning | tail; }
     start() {
         case $1 in
@@ -66,17 +68,21 @@ kubernetes)
     }
     stop() { [ "$1" = router ] && kubectl scale deployment/router --replicas=0; }
     restart() {
-        if [ "$1" = router ]; then kubectl rollout restart deployment/router; else kubectl delete pod "$(_pod "$1")"; fi
+        case $1 in
+        broker | prometheus | alertmanager) kubectl delete pod "$(_pods "$1")" ;;
+        *) kubectl rollout restart "deployment/$(_name "$1")" ;;
+        esac
     }
     logs() {
         case $1 in
-        router) kubectl logs --selector app.kubernetes.io/name=router --tail 100000 ;;
         lists) kubectl logs --selector app.kubernetes.io/name=revocation-lists --timestamps --tail 20 | sort ;;
-        *) kubectl logs "$(_pod "$1")" -c "$(_container "$1")" --tail 100000 ;;
+        *) _pods "$1" | xargs -I POD kubectl logs POD -c "$(_container "$1")" --tail 100000 ;;
         esac
     }
     hubex() {
-        on watch env HUBEX_OPERATOR="$(kubectl auth whoami --output 'jsonpath={.status.userInfo.username}')" hubex "$@"
+        local part=administration
+        [ "${1-}" != ihm ] || part=ihm # the invitations are on the pages' volume
+        on $part env HUBEX_OPERATOR="$(kubectl auth whoami --output 'jsonpath={.status.userInfo.username}')" hubex "$@"
     }
     ;;
 *)

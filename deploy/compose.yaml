@@ -41,34 +41,34 @@ services:
   # Passwords, certificates and the first directory, once. The certificates last a year.
   certificates:
     <<: *hubex
-    # The volumes are root's until they are given to those who read them.
-    user: "0"
-    cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
     environment: {}
     volumes:
-      - ./pki/pilot.sh:/pilot.sh:ro
+      - ./pki:/pki:ro
       - ./kubernetes/example/clients.toml:/first-directory.toml:ro
       - site:/etc/hubex
       - revocation-lists:/etc/hubex/tls/crl
-      - broker-tls:/broker
-      - router:/router
+      - broker-secrets:/srv/broker
+      - router:/srv/router
       - packs:/packs
     entrypoint:
       - sh
       - -euc
       - |
-        sh /pilot.sh . broker localhost
+        sh /pki/pilot.sh . broker localhost
         chmod a+r tls/crl/*
-        mkdir -p /broker/crl
-        cp tls/ca.pem admin.password /broker
-        cp tls/servers/broker.pem /broker/server.pem
+        mkdir -p /srv/broker/crl
+        cp tls/ca.pem cluster.pem admin.password /srv/broker
+        cp tls/servers/broker.pem /srv/broker/server.pem
         [ -s clients.toml ] || cat /first-directory.toml >clients.toml
-        cp --parents tls/ca.pem tls/hubex-router.pem monitor.password /router
-        chown -R 10001 . /router /packs
-        chown -R 999 /broker
+        cp --parents tls/ca.pem tls/hubex-router.pem monitor.password /srv/router
+        chmod -R g+rX /srv/broker
 
   broker:
-    image: rabbitmq:4.2.5-management
+    image: rabbitmq:4.3.6-management
+    user: "999:999" # the image's user rabbitmq
+    group_add: ["10001"] # may read what `certificates` gave it
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
     # The node's name, under which its data are kept.
     hostname: broker
     networks: {default: {aliases: [broker-nodes]}}
@@ -77,24 +77,14 @@ services:
     mem_limit: &memory "4294967296" # 4 GiB, as a node of deploy/kubernetes
     environment:
       MEMORY_LIMIT_BYTES: *memory # containers.conf
-      RABBITMQ_DEFAULT_USER: hubex-admin # made at the first start
-    entrypoint:
-      - sh
-      - -ec
-      - |
-        RABBITMQ_DEFAULT_PASS=$$(cat /etc/rabbitmq/tls/admin.password)
-        export RABBITMQ_DEFAULT_PASS
-        exec docker-entrypoint.sh rabbitmq-server
     volumes:
       - ./rabbitmq/rabbitmq.conf:/etc/rabbitmq/rabbitmq.conf:ro
       - ./rabbitmq/rabbitmq-env.conf:/etc/rabbitmq/rabbitmq-env.conf:ro
-      - ./rabbitmq/hubex_guard.escript:/etc/rabbitmq/hubex_guard.escript:ro
-      - ./rabbitmq/hubex_consumers.erl:/etc/rabbitmq/hubex_consumers.erl:ro
-      - ./rabbitmq/hubex_pace.erl:/etc/rabbitmq/hubex_pace.erl:ro
+      - ./rabbitmq/hubex:/etc/rabbitmq/hubex:ro
       - ./rabbitmq/advanced.config:/etc/rabbitmq/advanced.config:ro
       - ./rabbitmq/enabled_plugins:/etc/rabbitmq/enabled_plugins:ro
       - ./rabbitmq/containers.conf:/etc/rabbitmq/conf.d/20-containers.conf:ro
-      - broker-tls:/etc/rabbitmq/tls:ro
+      - broker-secrets:/etc/rabbitmq/tls:ro
       - revocation-lists:/etc/rabbitmq/tls/crl:ro
       - broker:/var/lib/rabbitmq
     ports: ["127.0.0.1:5671:5671", "127.0.0.1:15671:15671"]
@@ -138,12 +128,14 @@ services:
       HUBEX_WATCH__HOST: 0.0.0.0
       HUBEX_HTTP__HOST: router # whom `hubex health` asks
     command: [watch]
+    networks: {default: {aliases: [watches]}}
     expose: ["9439"]
     # The image's check asks the router's pages.
     healthcheck: {disable: true}
     restart: unless-stopped
 
-  # `docker compose exec test-interface hubex ihm invite --for NAME CLIENT…` prints a link to enter by.
+  # `docker compose exec test-interface hubex ihm invite --for NAME CLIENT…` prints a link to enter by. It shares
+  # `site` with the administrator, to be any client at once: keep it on loopback.
   test-interface:
     <<: *hubex
     depends_on:
@@ -180,6 +172,6 @@ volumes:
   router:
   packs:
   revocation-lists:
-  broker-tls:
+  broker-secrets:
   broker:
   prometheus:

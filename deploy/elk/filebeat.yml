@@ -13,8 +13,8 @@ filebeat.inputs:
   # The same lines from a container's standard output, where Kubernetes keeps them.
   - type: filestream
     id: hubex-containers
-    # POD_NAMESPACE_CONTAINER-ID.log: the routers, and the administration with its audit lines.
-    paths: ["/var/log/containers/*_hubex-*.log", "/var/log/containers/administration-0_*.log"]
+    # POD_NAMESPACE_CONTAINER-ID.log: each of the hub's containers is named hubex.
+    paths: ["/var/log/containers/*_hubex-*.log"]
     prospector.scanner.symlinks: true
     parsers:
       - container: {stream: stdout}

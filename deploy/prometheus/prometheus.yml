@@ -31,7 +31,7 @@ scrape_configs:
   # Every watch: its verdicts page for the clients. On machines, `watch.host` must be an address that Prometheus reaches.
   - job_name: hubex-watch
     dns_sd_configs:
-      - {names: [administration], type: A, port: 9439}
+      - {names: [watches], type: A, port: 9439}
 
   # Every node: the plugin rabbitmq_prometheus, aggregated.
   - job_name: rabbitmq

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from deploy.local.broker_command import COMPLETE, pinned_folder
 from tests.deployed import images
 from tests.deployed.box import RIG, ROOT, obstacle, outside, own_cache
 from tests.deployed.documents import NEWER, SECRET, VERSION
@@ -21,10 +20,9 @@ def programs() -> Iterator[None]:
     """Fill the cache, or end the run: tests that are all skipped would look like a success."""
     if why := obstacle():
         pytest.exit(f"these tests cannot run here: {why}", 2)
-    if not (pinned_folder() / COMPLETE).exists():
-        pytest.exit("these tests cannot run here: the shipped version of RabbitMQ could not be installed", 2)
     with own_cache():
         outside(f'"{RIG}/install.sh" unpack conda base')
+        outside(f'sh "{ROOT}/tests/support/unstable.sh" "{images.UNSTABLE}"')
         yield
 
 

@@ -10,10 +10,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from deploy.local.broker_command import pinned_folder
+from deploy.local.broker_command import cache
 from tests.deployed.box import CACHE, RIG, ROOT, outside
 
 FOLDER: Final = CACHE / "images"
+UNSTABLE: Final = cache() / "unstable"
 BASE: Final = re.findall(r"^FROM (\S+)$", (ROOT / "Dockerfile").read_text(), re.MULTILINE)[-1]
 OF_THE_MACHINE: Final = ("/etc/pip.conf", "/etc/ssl/certs", "/etc/apt/apt.conf.d")
 """By these a build finds its packages where this machine finds them. None is in the image."""
@@ -21,10 +22,9 @@ PATH: Final = "/usr/local/bin:/usr/sbin:/usr/bin"
 STAND_INS: Final[dict[str, dict[str, Any]]] = {
     "pause": {"Entrypoint": ["/usr/bin/sleep", "infinity"]},
     "rabbitmq": {
-        "Entrypoint": ["docker-entrypoint.sh"],
         "Cmd": ["rabbitmq-server"],
         "Env": [
-            f"PATH={pinned_folder()}/lib/rabbitmq/sbin:{pinned_folder()}/bin:{PATH}",
+            f"PATH=/usr/lib/rabbitmq/bin:{PATH}",
             "HOME=/var/lib/rabbitmq",
             "LANG=C.UTF-8",
             "RUNNING_UNDER_SYSTEMD=true",
@@ -74,8 +74,9 @@ def stand_ins() -> Path:
     recipe = RIG / "stand-ins.Dockerfile"
     digest = hashlib.sha256(f"{wanted}{recipe.read_text()}".encode()).hexdigest()[:8]
     if not (file := FOLDER / f"stand-ins-{digest}.tar").exists():
-        folder = build("stand-ins", pinned_folder(), f'--file="{recipe}" --build-arg=RABBITMQ={pinned_folder()}')
-        _pack(file, ((tag, folder, {"Env": [f"PATH={PATH}"]} | start) for tag, start in wanted.items()))
+        rabbitmq, others = (build(e, UNSTABLE, f'--file="{recipe}" --target={e}') for e in ("rabbitmq", "others"))
+        folders = {tag: rabbitmq if tag.startswith("rabbitmq:") else others for tag in wanted}
+        _pack(file, ((tag, folders[tag], {"Env": [f"PATH={PATH}"]} | start) for tag, start in wanted.items()))
     return file
 
 

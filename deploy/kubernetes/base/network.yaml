@@ -30,23 +30,25 @@ metadata:
   name: hubex-to-broker
 spec:
   podSelector:
-    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, administration]}]
+    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch, administration, pages]}]
   policyTypes: [Egress]
   egress:
     - ports: [{port: 5671}, {port: 15671}]
 ---
-# `hubex health` and the overview show a router's /health.
+# Commands and pages ask a router for its health, and a watch for its events.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: administration-to-router
 spec:
   podSelector:
-    matchLabels: {app.kubernetes.io/name: administration}
+    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [administration, pages]}]
   policyTypes: [Egress]
   egress:
-    - to: [{podSelector: {matchLabels: {app.kubernetes.io/name: router}}}]
-      ports: [{port: 9419}]
+    - to:
+        - podSelector:
+            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch]}]
+      ports: [{port: 9419}, {port: 9439}]
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -54,8 +56,10 @@ metadata:
   name: router-from-administration
 spec:
   podSelector:
-    matchLabels: {app.kubernetes.io/name: router}
+    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch]}]
   policyTypes: [Ingress]
   ingress:
-    - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: administration}}}]
-      ports: [{port: 9419}]
+    - from:
+        - podSelector:
+            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [administration, pages]}]
+      ports: [{port: 9419}, {port: 9439}]

@@ -26,8 +26,8 @@ conda() {
 # A Debian in the place of the Dockerfile's base, which only a registry of images has.
 base() {
     rm -rf base
-    DEBOOTSTRAP_DIR=$tools/share/debootstrap unshare --mount --pid --fork debootstrap --variant=minbase \
-        --include=python3,python3-venv,python-is-python3,ca-certificates,gosu,procps,curl bookworm base
+    unshare --mount --pid --fork debootstrap --variant=minbase \
+        --include=python3,python3-venv,python-is-python3,ca-certificates,procps,curl bookworm base
 }
 
 for step; do

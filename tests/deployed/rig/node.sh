@@ -54,3 +54,4 @@ daemon containerd-$number containerd -c containerd.toml
 until [ -S containerd.sock ]; do sleep 0.2; done
 daemon kubelet-$number kubelet --config kubelet.yaml --kubeconfig "$KUBECONFIG" --hostname-override node-$number \
     --node-ip 10.244.0.1 --housekeeping-interval 60s
+echo $! >pid

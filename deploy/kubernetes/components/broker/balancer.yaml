@@ -18,6 +18,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         runAsUser: 99 # the image's user haproxy
+        runAsGroup: 99
         seccompProfile: {type: RuntimeDefault}
       # HAProxy would wait for connections that last for weeks. Their clients come back by the other replica.
       terminationGracePeriodSeconds: 5

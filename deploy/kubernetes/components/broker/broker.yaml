@@ -40,12 +40,13 @@ spec:
         # Erlang wants its cookie for its owner alone, which a Secret's volume cannot give. The links lead to Secrets,
         # so that renewed certificates and lists are seen. With an empty volume, join.escript makes way for the node.
         - name: prepare
-          image: &image rabbitmq:4.2.5-management
+          image: &image rabbitmq:4.3.6-management
           command:
             - sh
             - -euc
             - |
-              install -m 0400 /run/secrets/cookie/erlang-cookie /var/lib/rabbitmq/.erlang.cookie
+              install -m 0400 /run/secrets/cluster/erlang-cookie /var/lib/rabbitmq/.erlang.cookie
+              ln -sf /run/secrets/cluster/cluster.pem /run/secrets/cluster/admin.password /etc/rabbitmq/tls
               ln -sfn /run/secrets/tls/tls-combined.pem /etc/rabbitmq/tls/server.pem
               ln -sfn /run/secrets/tls/ca.crt /etc/rabbitmq/tls/ca.pem
               ln -sfn /run/revocation-lists /etc/rabbitmq/tls/crl
@@ -61,7 +62,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: nodes, mountPath: /nodes}
-            - {name: cookie, mountPath: /run/secrets/cookie, readOnly: true}
+            # With these three, RabbitMQ's tools speak TLS to the nodes.
+            - &environment {name: configuration, mountPath: /etc/rabbitmq/rabbitmq-env.conf, subPath: rabbitmq-env.conf}
+            - &modules {name: modules, mountPath: /etc/rabbitmq/hubex}
+            - &cluster {name: cluster, mountPath: /run/secrets/cluster, readOnly: true}
             - {name: tls, mountPath: /etc/rabbitmq/tls}
             - {name: data, mountPath: /var/lib/rabbitmq}
       containers:
@@ -72,9 +76,6 @@ spec:
             - *node
             - *long
             - {name: MEMORY_LIMIT_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}} # containers.conf
-            # Made at the first start; `hubex topology apply` makes all others.
-            - {name: RABBITMQ_DEFAULT_USER, value: hubex-admin}
-            - {name: RABBITMQ_DEFAULT_PASS, valueFrom: {secretKeyRef: {name: hubex-passwords, key: admin}}}
           ports:
             - {name: amqps, containerPort: 5671}
             - {name: management, containerPort: 15671}
@@ -109,13 +110,10 @@ spec:
           securityContext: *closed
           volumeMounts:
             - {name: configuration, mountPath: /etc/rabbitmq/rabbitmq.conf, subPath: rabbitmq.conf}
-            - {name: configuration, mountPath: /etc/rabbitmq/rabbitmq-env.conf, subPath: rabbitmq-env.conf}
-            - {name: configuration, mountPath: /etc/rabbitmq/hubex_guard.escript, subPath: hubex_guard.escript}
-            - {name: configuration, mountPath: /etc/rabbitmq/hubex_consumers.erl, subPath: hubex_consumers.erl}
-            - {name: configuration, mountPath: /etc/rabbitmq/hubex_pace.erl, subPath: hubex_pace.erl}
+            - *environment
+            - *modules
+            - *cluster
             - {name: configuration, mountPath: /etc/rabbitmq/advanced.config, subPath: advanced.config}
-            - {name: configuration, mountPath: /etc/rabbitmq/hubex_check.erl, subPath: hubex_check.erl}
-            - {name: configuration, mountPath: /etc/rabbitmq/hubex_members.erl, subPath: hubex_members.erl}
             - {name: configuration, mountPath: /etc/rabbitmq/enabled_plugins, subPath: enabled_plugins}
             - {name: configuration, mountPath: /etc/rabbitmq/conf.d/20-containers.conf, subPath: containers.conf}
             - {name: nodes, mountPath: /etc/rabbitmq/conf.d/30-nodes.conf, subPath: nodes.conf}
@@ -126,6 +124,7 @@ spec:
             - {name: data, mountPath: /var/lib/rabbitmq}
       volumes:
         - {name: configuration, configMap: {name: rabbitmq}}
+        - {name: modules, configMap: {name: rabbitmq-hubex}}
         - {name: nodes, configMap: {name: rabbitmq-nodes}}
         - {name: tls, emptyDir: {}}
         - {name: certificates, secret: {secretName: broker, defaultMode: 0440}}
@@ -133,11 +132,17 @@ spec:
         - {name: links, secret: {secretName: links, defaultMode: 0440, optional: true}}
         # Files as `openssl rehash` names them. A client whose authority has none is refused.
         - {name: revocation-lists, configMap: {name: revocation-lists}}
-        - name: cookie
-          secret:
-            secretName: hubex-passwords
+        # Not optional: without cluster.pem the nodes would speak in clear.
+        - name: cluster
+          projected:
             defaultMode: 0440
-            items: [{key: erlang-cookie, path: erlang-cookie}]
+            sources:
+              - secret:
+                  name: broker-cluster
+                  items: [{key: cluster.pem, path: cluster.pem}]
+              - secret:
+                  name: hubex-passwords
+                  items: [{key: erlang-cookie, path: erlang-cookie}, {key: admin, path: admin.password}]
   volumeClaimTemplates:
     - metadata:
         name: data

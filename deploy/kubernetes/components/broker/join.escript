@@ -1,4 +1,5 @@
 #!/usr/bin/env escript
+%%! -proto_dist inet_tls -ssl_dist_optfile /etc/rabbitmq/hubex/cluster-tls.config
 %% Runs before the node starts. If its volume is empty, the other nodes first forget the node that had this name, so that it
 %% joins as a new one; hubex_members.erl then gives it its queues. A node that they still count has forgotten its votes, and
 %% its return closes their clients' connections.
@@ -8,7 +9,6 @@
 %% them (nodes.conf).
 -mode(compile).
 
--define(ASK_MS, 5000).
 -define(ROUND_MS, 2000).
 
 main([NodesFile, DataFolder]) ->
@@ -32,14 +32,12 @@ listen(Name) ->
     {ok, _} = net_kernel:start(Name, #{name_domain => longnames, hidden => true, net_ticktime => 10}).
 
 wait(Own, Peers, SeenBefore, Said) ->
-    Running = [Peer || Peer <- Peers, ask(Peer, rabbit, is_running, []) =:= true],
+    Running = [Peer || Peer <- Peers, is_running(Peer)],
     Running =:= [] andalso [net_kernel:connect_node(waiting_name(Peer)) || Peer <- Peers],
     Seen = seen(SeenBefore),
     Unknown = [Peer || Peer <- Peers, not lists:member(waiting_name(Peer), Seen)],
-    Counting = [Peer || Peer <- Running, counts(Peer, Own)],
     Why = if
-        Counting =/= [] -> forget(hd(Counting), Own);
-        Running =/= [] -> finish("it joins the cluster as a new node");
+        Running =/= [] -> make_way(Running, Own);
         Unknown =:= [] -> finish("so are all others: they form a new cluster");
         true -> io_lib:format("it waits until ~w run, or are empty too", [Unknown])
     end,
@@ -50,28 +48,43 @@ wait(Own, Peers, SeenBefore, Said) ->
 seen(Nodes) ->
     receive {nodeup, Node, _} -> seen(lists:usort([Node | Nodes])) after 0 -> Nodes end.
 
-%% Returns whether the cluster or one of its quorum queues has this node as a member, and true if the peer does not say.
+%% A tool takes a second to start, so it asks only a peer that is there.
+is_running(Peer) -> net_kernel:connect_node(Peer) andalso element(1, run("rabbitmq-diagnostics", Peer, "check_running")) =:= ok.
+
+%% Takes the next step, and returns what to say. `shrink` does what an interrupted `forget_cluster_node` has left, and lists
+%% each queue that still had this node.
+make_way(Running, Own) ->
+    case [Peer || Peer <- Running, counts(Peer, Own)] of
+        [Counting | _] ->
+            case run("rabbitmqctl", Counting, ["forget_cluster_node ", atom_to_list(Own)]) of
+                {ok, _} -> "the cluster has forgotten the node that had this name";
+                {error, Told} -> io_lib:format("~s cannot forget it yet, which needs both other nodes: ~ts", [Counting, Told])
+            end;
+        [] ->
+            case ask("rabbitmq-queues", hd(Running), ["shrink ", atom_to_list(Own)]) of
+                [] -> finish("it joins the cluster as a new node");
+                Left -> io_lib:format("queues may still count it: ~0P", [Left, 40])
+            end
+    end.
+
+%% Returns whether the cluster has this node as a member, and true if the peer does not say.
 counts(Peer, Own) ->
-    try
-        Queues = erpc:call(Peer, rabbit_amqqueue, list_by_type, [rabbit_quorum_queue], ?ASK_MS),
-        States = erpc:call(Peer, lists, map, [fun amqqueue:get_type_state/1, Queues], ?ASK_MS),
-        [_ | _] = Nodes = erpc:call(Peer, rabbit_nodes, list_members, [], ?ASK_MS),
-        lists:member(Own, Nodes ++ [Node || #{nodes := Members} <- States, Node <- Members])
-    catch
-        _:_ -> true
+    case ask("rabbitmqctl", Peer, "cluster_status") of
+        #{<<"disk_nodes">> := [_ | _] = Nodes} -> lists:member(atom_to_binary(Own), Nodes);
+        _ -> true
     end.
 
-%% `shrink` does what an interrupted `forget_cluster_node` has left. Returns what to say.
-forget(Peer, Own) ->
-    Run = fun(Tool, Command) -> os:cmd(io_lib:format("~s -q -n ~s ~s ~s 2>&1", [Tool, Peer, Command, Own])) end,
-    Told = Run("rabbitmqctl", "forget_cluster_node"),
-    counts(Peer, Own) andalso Run("rabbitmq-queues", "shrink"),
-    case counts(Peer, Own) of
-        true -> io_lib:format("~s cannot forget it yet, which needs both other nodes: ~ts", [Peer, Told]);
-        false -> "the cluster has forgotten the node that had this name"
-    end.
+%% Returns a tool's decoded answer, or else what `run` returned.
+ask(Tool, Peer, Command) ->
+    Ran = run(Tool, Peer, [Command, " --formatter json 2>/dev/null"]),
+    try {ok, Text} = Ran, json:decode(unicode:characters_to_binary(Text)) catch _:_ -> Ran end.
 
-ask(Peer, Module, Function, Arguments) -> rpc:call(Peer, Module, Function, Arguments, ?ASK_MS).
+%% Returns `ok` or `error`, with what the tool printed.
+run(Tool, Peer, Command) ->
+    case string:split(os:cmd(io_lib:format("~s -q -n ~s ~s; printf =$?", [Tool, Peer, Command])), "=", trailing) of
+        [Told, "0"] -> {ok, Told};
+        [Told, _] -> {error, Told}
+    end.
 
 finish(Why) ->
     say(Why),

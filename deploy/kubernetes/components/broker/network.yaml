@@ -10,12 +10,12 @@ spec:
     # AMQP, the management API and the check, for the balancer alone.
     - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: balancer}}}]
       ports: [{port: 5671}, {port: 15671}, {port: 15690}]
-    # Erlang between the nodes: names, the cluster, and its tools.
+    # Erlang between the nodes: names, the cluster, its streams' replication, and its tools.
     - from: [{podSelector: *broker}]
-      ports: [{port: 4369}, {port: 25672}, {port: 35672, endPort: 35682}]
+      ports: [{port: 4369}, {port: 25672}, {port: 6000, endPort: 6500}, {port: 35672, endPort: 35682}]
   egress:
     - to: [{podSelector: *broker}]
-      ports: [{port: 4369}, {port: 25672}, {port: 35672, endPort: 35682}]
+      ports: [{port: 4369}, {port: 25672}, {port: 6000, endPort: 6500}, {port: 35672, endPort: 35682}]
     # The shovels of links to other hubs, wherever those are.
     - ports: [{port: 5671}]
 ---
@@ -33,7 +33,7 @@ spec:
     # The management API for the hub.
     - from:
         - podSelector:
-            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, administration]}]
+            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch, administration, pages]}]
       ports: [{port: 15671}]
   egress:
     - to: [{podSelector: {matchLabels: {app.kubernetes.io/name: broker}}}]

@@ -13,7 +13,9 @@ spec:
     spec:
       automountServiceAccountToken: false
       securityContext:
-        runAsUser: 0 # the machine's logs are root's
+        runAsNonRoot: true
+        runAsUser: 1000 # the image's
+        supplementalGroups: [0] # containerd lets this group read the containers' logs
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: filebeat
@@ -33,7 +35,7 @@ spec:
             - {name: logs, mountPath: /var/log, readOnly: true}
       volumes:
         - {name: elk, configMap: {name: elk}}
-        # Where it was, and what the store did not take yet (2 GB at most): it outlives the pod, or lines would come
-        # twice.
-        - {name: data, hostPath: {path: /var/lib/hubex-filebeat, type: DirectoryOrCreate}}
+        # Where it was, and what the store did not take yet (2 GB at most). Only root could write a folder of the machine,
+        # so a new pod ships the lines that the machine still has a second time.
+        - {name: data, emptyDir: {}}
         - {name: logs, hostPath: {path: /var/log}}

@@ -15,7 +15,7 @@ metadata:
   name: metrics
 spec:
   podSelector:
-    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, administration, broker]}]
+    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch, broker]}]
   policyTypes: [Ingress]
   ingress:
     - from: [{podSelector: {matchLabels: {app.kubernetes.io/name: monitoring}}}]

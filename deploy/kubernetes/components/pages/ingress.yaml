@@ -17,6 +17,6 @@ kind: Service
 metadata:
   name: test-interface
 spec:
-  selector: {app.kubernetes.io/name: administration}
+  selector: {app.kubernetes.io/name: pages}
   ports:
-    - {name: http, port: 9449, targetPort: test-interface}
+    - {name: http, port: 9449, targetPort: http}

@@ -1,5 +1,4 @@
 # The operators' pages, the test interface and the specifications, for browsers outside the cluster.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources: [ingress.yaml, network.yaml]
-patches: [path: test-interface.yaml]
+resources: [pages.yaml, ingress.yaml, network.yaml]

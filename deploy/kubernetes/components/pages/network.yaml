@@ -5,7 +5,7 @@ metadata:
   name: pages
 spec:
   podSelector:
-    matchLabels: {app.kubernetes.io/name: administration}
+    matchLabels: {app.kubernetes.io/name: pages}
   policyTypes: [Ingress]
   ingress:
     - from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress}}}]

@@ -10,6 +10,8 @@ secretGenerator:
       - monitor=made/monitor.password
       - watch-token=made/watch.token
       - erlang-cookie=made/erlang.cookie
+  - name: broker-cluster
+    files: [made/cluster.pem]
   - name: hubex-router
     files: [ca.crt=made/tls/ca.pem, tls-combined.pem=made/tls/hubex-router.pem]
   - name: hubex-admin

@@ -14,12 +14,12 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: administration
+  name: watch
 spec:
   selector:
-    matchLabels: {app.kubernetes.io/name: administration}
+    matchLabels: {app.kubernetes.io/name: watch}
   podMetricsEndpoints:
-    - port: watch
+    - port: http
       interval: 15s
       relabelings: [{targetLabel: job, replacement: hubex-watch}]
 ---

@@ -5,7 +5,7 @@ metadata:
   name: platform-metrics
 spec:
   podSelector:
-    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, administration, broker]}]
+    matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch, broker]}]
   policyTypes: [Ingress]
   ingress:
     - from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
