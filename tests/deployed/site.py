@@ -60,6 +60,23 @@ class Site:
         found: dict[str, Any] = json.loads(self.run("hubex health --json || true") or "{}")
         return found
 
+    def machines(self, name: str) -> dict[str, str]:
+        """Return the machine of each pod of a workload that is ready and not ending."""
+        pods = json.loads(self.run(f"kubectl get pods --selector app.kubernetes.io/name={name} --output json"))["items"]
+        return {
+            pod["metadata"]["name"]: pod["spec"]["nodeName"]
+            for pod in pods
+            if "deletionTimestamp" not in pod["metadata"]
+            and ("Ready", "True") in ((each["type"], each["status"]) for each in pod["status"].get("conditions", ()))
+        }
+
+    def page(self, path: str, options: str = "") -> Any:
+        """Ask the pages where the Ingress would, with the cookies of earlier calls."""
+        script = f"""address=$(kubectl get service test-interface --output 'jsonpath={{.spec.clusterIP}}')
+            curl -fsS --retry 5 --retry-connrefused --cookie jar --cookie-jar jar {options} \\
+                --connect-to ::$address:9449 http://localhost{path}"""
+        return json.loads(self.run(script))
+
     def wait_whole(self) -> None:
         """Wait until health says UP. The broker must then agree: each queue has its three members, and all run."""
         report: dict[str, Any] = {}

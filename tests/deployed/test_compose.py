@@ -38,6 +38,14 @@ def test_the_pages_answer_and_prometheus_reads_everything(box: Box) -> None:
     eventually("all are read", lambda: {(job, "up") for job in ("hubex", "hubex-watch", "rabbitmq")} <= jobs())
 
 
+def test_no_container_starts_as_root_and_the_broker_has_tls_and_no_guest(box: Box) -> None:
+    users = box.run("docker inspect --format '{{.Config.User}}' $(docker ps --all --quiet)").splitlines()
+    assert set(users) == {"10001", "999:999", "65534"}
+    tool = "docker compose exec -T broker rabbitmqctl"
+    assert "guest" not in box.run(f"{tool} list_users")
+    assert "inet_tls" in box.run(f"{tool} eval 'init:get_argument(proto_dist).'")
+
+
 def test_the_runbooks_first_looks_work(box: Box) -> None:
     for command in first_looks():
         box.run(f". deploy/commands.sh compose; {command}")

@@ -32,6 +32,22 @@ def site(image: Path, newer_image: Path) -> Iterator[Site]:
         yield made
 
 
+def enter(site: Site) -> None:
+    token = site.run("hubex ihm invite --operator --for somebody").strip().partition("#")[2]
+    site.page("/api/enter", f"--data-raw '{token}'")
+
+
+def has_verdicts(site: Site) -> bool:
+    """Return whether the pages have both the broker's directory and a watch's answer."""
+    return any(each["id"] == RECIPIENT and each["verdicts"] for each in site.page("/api/overview")["clients"])
+
+
+def active_watch(site: Site) -> str:
+    """Return the pod that sends the notices, or nothing."""
+    found = re.search(r"(watch-[\w-]+)/\d+ is active", str(site.health()))
+    return found[1] if found else ""
+
+
 def test_the_broker_knows_its_memory_and_has_shovels(site: Site) -> None:
     status = json.loads(site.run("rabbitmq-diagnostics status --formatter json"))
     assert status["vm_memory_high_watermark_limit"] == int(0.6 * 4 * 2**30)
@@ -39,8 +55,58 @@ def test_the_broker_knows_its_memory_and_has_shovels(site: Site) -> None:
 
 
 def test_the_audit_line_names_who_acted_and_is_in_the_pods_log(site: Site) -> None:
-    lines = [json.loads(line) for line in site.run("kubectl logs administration-0").splitlines() if line[:1] == "{"]
+    lines = [json.loads(line) for line in site.run("logs administration").splitlines() if line[:1] == "{"]
     assert {line["user.name"] for line in lines if RECIPIENT in str(line.get("labels"))} == {"admin"}
+
+
+def test_the_nodes_refuse_a_tool_without_tls_and_have_no_guest(site: Site) -> None:
+    users = json.loads(site.run("rabbitmqctl list_users --formatter json"))
+    assert [each["user"] for each in users if "administrator" in each["tags"]] == ["hubex-admin"]
+    assert site.run("rabbitmqctl version").startswith("4.3.")
+    in_clear = site.run("! on broker env RABBITMQ_CONF_ENV_FILE=/dev/null rabbitmqctl list_users 2>&1")
+    assert "TCP connection succeeded but Erlang distribution failed" in in_clear
+
+
+def test_the_pages_work_without_a_secret_of_the_administrator_or_a_router(site: Site) -> None:
+    for file in ("admin.password", "tls/hubex-admin.pem", "tls/hubex-router.pem"):
+        secret = max(site.run(f"on administration cat /etc/hubex/{file}").split()[-5:], key=len)
+        search = f"grep -RlsF -e {secret} /etc/hubex /run /var/lib/hubex /proc/1/environ || [ $? -le 2 ]"
+        assert site.run(f"on administration {search}") and not site.run(f"on ihm {search}; on watch {search}")
+    enter(site)
+    eventually("the overview has verdicts", lambda: has_verdicts(site))
+
+
+def test_prometheus_reads_both_watches(site: Site) -> None:
+    query = """on prometheus promtool query instant http://127.0.0.1:9090 'sum(up{job="hubex-watch"})'"""
+    eventually("both are read", lambda: "=> 2 @" in site.run(query))
+
+
+def test_watch_pages_and_commands_are_replaced_when_their_machine_dies(site: Site) -> None:
+    replicas = {"watch": 2, "pages": 1, "administration": 1}
+    machine = site.machines("watch")[eventually("a watch is active", lambda: active_watch(site))]
+    number = machine.removeprefix("node-")
+    site.run(f"""kubectl cordon --selector 'kubernetes.io/hostname!={machine}'
+        restart ihm; restart administration; kubectl rollout status deployment
+        kubectl uncordon --selector kubernetes.io/hostname""")
+    assert all([*site.machines(name).values()].count(machine) == 1 for name in replicas)
+    enter(site)
+
+    def are_replaced() -> bool:
+        return replicas == {name: sum(each != machine for each in site.machines(name).values()) for name in replicas}
+
+    with site.traffic() as passes:
+        site.run(f'"{RIG}/power-off.sh" {number}')
+        began = time.monotonic()
+        eventually("all three are replaced", are_replaced)
+        print(f"replaced {time.monotonic() - began:.0f} s after the machine died")
+        passes()
+        eventually("another watch is active", lambda: active_watch(site) in site.machines("watch"))
+        eventually("the same cookie shows verdicts", lambda: has_verdicts(site))
+        assert RECIPIENT in site.run("on administration cat clients.toml")
+        assert SENDER in site.run(f"hubex trace --from {SENDER}")
+        site.run(f"MACHINE={machine}\n{commands('# it is off')}")
+        site.run(f'"{RIG}/node.sh" {number}; MACHINE={machine}\n{commands("# it is back")}')
+        site.wait_whole()
 
 
 @pytest.mark.parametrize("pod", ["broker-2", "broker-0"])
@@ -70,8 +136,8 @@ def test_an_update_and_the_way_back(site: Site) -> None:
     with site.traffic() as passes:
         for version in (NEWER, VERSION):
             assert "nothing to change" in site.run(f"VERSION={version}\n{commands('newTag')}")
-            for pod in ("administration-0", "deployment/router"):
-                assert version in site.run(f"kubectl exec {pod} -- hubex --version")
+            for part in ("administration", "router", "watch", "ihm"):
+                assert version in site.run(f"on {part} hubex --version")
             site.wait_whole()
             passes()
 

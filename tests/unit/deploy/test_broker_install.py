@@ -57,12 +57,6 @@ def registry(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Registry:
     return made
 
 
-def test_compose_and_kubernetes_run_the_pinned_version() -> None:
-    images = {path.name: re.findall(r"\brabbitmq:(\d[\d.]*)", path.read_text()) for path in DEPLOY.rglob("*.yaml")}
-    assert images["compose.yaml"] and images["broker.yaml"]
-    assert {version for versions in images.values() for version in versions} == {PINNED}
-
-
 def test_every_package_is_pinned_by_its_hash_and_none_by_an_address() -> None:
     assert all(re.fullmatch("[0-9a-f]{64}", package.sha256) for package in pinned_packages())
     assert "://" not in LOCK.read_text()

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.covers(
 VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["project"]["version"]
 KUBERNETES: Final = "1.37"
 EXAMPLE: Final = DEPLOY / "kubernetes" / "example"
-OPTIONAL: Final = ("revocation-lists", "second-watch", "prometheus-operator", "grafana")
+OPTIONAL: Final = ("revocation-lists", "prometheus-operator", "grafana")
 COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", *OPTIONAL)
 NAME: Final = "app.kubernetes.io/name"
 JOBS: Final = [job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job]
@@ -70,7 +70,7 @@ def test_images_are_pinned_and_the_same_in_both(site: Cluster) -> None:
     for each in (*dict(load(DEPLOY / "compose.yaml")["services"]).values(), *(e for _, e in site.containers())):
         program, _, version = each["image"].rpartition("/")[2].partition(":")
         versions.setdefault(program, set()).add(version)
-    assert versions["hubex"] == {VERSION}
+    assert versions["hubex"] == {VERSION} and min(versions["rabbitmq"]).startswith("4.3.")
     for program, (version,) in versions.items():
         assert re.match(r"v?\d+\.\d+\.\d+", version), program
 
@@ -87,8 +87,43 @@ def test_a_router_has_no_secret_but_its_own(site: Cluster) -> None:
     assert files == {"tls/ca.pem", "tls/hubex-router.pem", "monitor.password"}
     services = load(DEPLOY / "compose.yaml")["services"]
     assert services["router"]["volumes"] == ["router:/etc/hubex:ro", "packs:/packs:ro"]
-    (copied,) = re.findall(r"cp (?:--parents )?(.*) /router\n", services["certificates"]["entrypoint"][-1])
+    (copied,) = re.findall(r"cp (?:--parents )?(.*) /srv/router\n", services["certificates"]["entrypoint"][-1])
     assert set(copied.split()) == files
+
+
+def secrets_of(pod: Object) -> Iterator[str]:
+    """Yield each Secret that a pod mounts; of the passwords, each key."""
+    for volume in pod["volumes"]:
+        sources = volume["projected"]["sources"] if "projected" in volume else [volume]
+        for secret in (source["secret"] for source in sources if "secret" in source):
+            name = secret.get("name") or secret["secretName"]
+            yield from (item["key"] for item in secret["items"]) if name == "hubex-passwords" else [name]
+
+
+def test_what_faces_the_internet_has_no_secret_and_no_volume_of_the_administrator(site: Cluster) -> None:
+    selector = site.get("Service", "test-interface")["spec"]["selector"]
+    (pod,) = (each["spec"] for _, each in site.pods() if selector.items() <= each["metadata"]["labels"].items())
+    assert set(secrets_of(pod)) == {"hubex-watch", "monitor", "watch-token", "test-clients", "hubex-login"}
+    assert not pod["automountServiceAccountToken"] and not re.search("secret(Key)?Ref", str(pod))
+    assert [each["spec"] for _, each in site.pods() if "claimName" in str(each)] == [pod]
+    holders = {name for name, each in site.pods() if {"admin", "hubex-admin"} & set(secrets_of(each["spec"]))}
+    assert holders == {"administration", "broker"} and not ports(site, "administration")
+
+
+@pytest.mark.parametrize("name", ["watch", "pages", "administration"])
+def test_a_workload_is_alone_in_its_pod_and_leaves_a_dead_machine_within_a_minute(site: Cluster, name: str) -> None:
+    pod = site.get("Deployment", name)["spec"]["template"]["spec"]
+    seconds = {each["key"]: each["tolerationSeconds"] for each in pod["tolerations"]}
+    assert len(pod["containers"]) == 1 and seconds["node.kubernetes.io/unreachable"] < 60
+
+
+def test_no_container_runs_as_root(site: Cluster) -> None:
+    jobs = (each["spec"]["jobTemplate"]["spec"]["template"] for each in site.all("CronJob"))
+    assert all(each["spec"]["securityContext"]["runAsNonRoot"] for each in (*dict(site.pods()).values(), *jobs))
+    assert not any("runAsNonRoot" in each["securityContext"] for _, each in site.containers())
+    services = load(DEPLOY / "compose.yaml")["services"]
+    users = {name: each["user"] for name, each in services.items() if "user" in each}
+    assert users == {"broker": "999:999"}, "of the images, only RabbitMQ's would start as root"
 
 
 def test_a_router_has_the_memory_and_the_time_that_it_asks_for(site: Cluster) -> None:
@@ -110,9 +145,10 @@ def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
         urls = [value for name, value in environment(container).items() if name.startswith("ELASTICSEARCH_")]
         if "/hubex:" in container["image"]:
             config = configuration(container)
-            urls += [config.management.url, config.elasticsearch.url]
+            urls += [config.management.url, *[config.elasticsearch.url] * (pod == "router")]
             yield pod, config.broker.host, config.broker.port
-            if pod == "administration":
+            if pod in ("administration", "pages"):
+                yield pod, config.watch.host, config.watch.port
                 yield pod, config.http.host, config.http.port
         yield from ((pod, urlsplit(url).hostname, urlsplit(url).port) for url in urls)
     for job in JOBS:
@@ -127,13 +163,11 @@ def test_whoever_is_asked_is_there_and_may_be_reached_and_nobody_else(site: Clus
     for pod, host, port in questions:
         assert host and port
         service = site.get("Service", host)["spec"]
-        behind = sorted(name for name, labels in pods.items() if service["selector"].items() <= labels.items())
-        assert behind == ["administration", "second-watch"] if host == "administration" else len(behind) == 1
-        for name in behind:
-            assert port in ports(site, name).values() and port in {each["port"] for each in service["ports"]}, host
-            assert may_reach(site, pods[pod], pods[name], port), (pod, host, port)
-            assert port == 5671 or not may_reach(site, {NAME: "stranger"}, pods[name], port), (host, port)
-    assert all(may_reach(site, pods["broker"], pods["broker"], port) for port in (4369, 25672, 35682))
+        (name,) = (name for name, labels in pods.items() if service["selector"].items() <= labels.items())
+        assert port in ports(site, name).values() and port in {each["port"] for each in service["ports"]}, host
+        assert may_reach(site, pods[pod], pods[name], port), (pod, host, port)
+        assert port == 5671 or not may_reach(site, {NAME: "stranger"}, pods[name], port), (host, port)
+    assert all(may_reach(site, pods["broker"], pods["broker"], port) for port in (4369, 6000, 6500, 25672, 35682))
     for port in (5671, 15671, 15690):
         assert may_reach(site, pods["balancer"], pods["broker"], port)
         assert not may_reach(site, {NAME: "stranger"}, pods["broker"], port), "nobody passes by the balancer"

@@ -10,7 +10,7 @@ spec:
     - from:
         - podSelector:
             matchExpressions:
-              - {key: app.kubernetes.io/name, operator: In, values: [filebeat, kibana, router, administration]}
+              - {key: app.kubernetes.io/name, operator: In, values: [filebeat, kibana, router]}
       ports: [{port: 9200}]
 ---
 apiVersion: networking.k8s.io/v1
@@ -20,7 +20,7 @@ metadata:
 spec:
   podSelector:
     matchExpressions:
-      - {key: app.kubernetes.io/name, operator: In, values: [filebeat, kibana, router, administration]}
+      - {key: app.kubernetes.io/name, operator: In, values: [filebeat, kibana, router]}
   policyTypes: [Egress]
   egress:
     - to: [{podSelector: {matchLabels: {app.kubernetes.io/name: elasticsearch}}}]
