@@ -66,6 +66,11 @@ def test_the_readme_is_short_and_begins_with_a_command() -> None:
     assert "./hubex demo" in "".join(text.splitlines(keepends=True)[:20])
 
 
+PLAYBOOK_SETTINGS = {
+    name for file in ROOT.glob("deploy/ansible/**/*.yml") for name in re.findall(r"(hubex_\w+):", file.read_text())
+}
+
+
 def in_code(text: str) -> Iterator[str]:
     """What a page shows as code: each line of a block, each span."""
     for block, span in re.findall(r"^ *```\w*\n(.*?)^ *```|`([^`]+)`", text, re.MULTILINE | re.DOTALL):
@@ -79,6 +84,8 @@ def is_dead(code: str) -> bool:
         return name not in COMMANDS or bool(part) and part not in getattr(COMMANDS[name], "commands", {part})
     if re.fullmatch(r"[\w.-]+/[\w./-]*", code) and code.partition("/")[0] in FOLDERS:
         return not (ROOT / code).exists()
+    if code in PLAYBOOK_SETTINGS:
+        return False
     # Queues are called hub.… too.
     if re.fullmatch(r"(?!hub\.)[a-z]+\.[a-z_]+", code) and code.partition(".")[0] in {
         key.partition(".")[0] for key in KEYS

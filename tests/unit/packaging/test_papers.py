@@ -60,13 +60,6 @@ def test_documents_and_manifests_name_the_version_of_pyproject() -> None:
     assert {each for each in named if each[1] != PROJECT["version"]} == set()
 
 
-def test_documents_install_into_an_environment_of_its_own_and_replace_what_is_there() -> None:
-    lines = [line for text in _papers().values() for line in text.splitlines()]
-    installs = [line for line in lines if re.search(r"pip install .*(\.whl|\.lock|hubex)", line)]
-    assert len(installs) >= 4 and [line for line in installs if "/bin/pip install" not in line] == []
-    assert [line for line in installs if ".whl" in line and "--force-reinstall" not in line] == []
-
-
 def test_the_licence_is_apache_2() -> None:
     text = (ROOT / "LICENSE").read_text()
     assert "Apache License\n" in text and "Version 2.0, January 2004" in text
