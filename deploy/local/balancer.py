@@ -130,6 +130,7 @@ class Balancer(Service):
             "HUBEX_LB_ADMIN_ALLOW": self._allowed.name,
             # Both are in its working directory: the path of a socket has at most 107 bytes.
             "HUBEX_LB_SOCKET": "socket",
+            "HUBEX_LB_UNPRIVILEGED": "yes",
             processes.TAG: self._tag,
             processes.ROLE: self.name,
         }

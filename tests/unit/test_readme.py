@@ -5,7 +5,6 @@ import re
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
-from textwrap import dedent
 
 import pytest
 import typer
@@ -54,10 +53,8 @@ def test_every_key_of_a_client_is_shown() -> None:
     assert set(shown["client"][0]) == set(Client.__struct_fields__)
 
 
-def test_the_configuration_to_start_from_is_read(tmp_path: Path) -> None:
-    example = (DOCS / "operation.md").read_text(encoding="utf-8").partition("```toml\n")[2].partition("```")[0]
-    (tmp_path / "hubex.toml").write_text(dedent(example))
-    assert load_config(tmp_path / "hubex.toml", {}).broker.has_tls
+def test_the_configuration_to_start_from_is_read() -> None:
+    assert load_config(ROOT / "deploy" / "kubernetes" / "example" / "hubex.toml", {}).broker.has_tls
 
 
 def test_the_readme_is_short_and_begins_with_a_command() -> None:

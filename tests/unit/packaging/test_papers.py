@@ -26,7 +26,7 @@ def _names(requirements: list[str]) -> set[str]:
     return {re.split(r"[=<>~! \[]", requirement)[0] for requirement in requirements}
 
 
-@pytest.mark.parametrize("lock", LOCKS)
+@pytest.mark.parametrize("lock", [*LOCKS, "deploy/ansible/requirements.lock"])
 def test_every_locked_package_has_hashes_and_none_an_address(lock: str) -> None:
     assert len(_entries(lock)) > 5
     assert "://" not in (ROOT / lock).read_text()
@@ -49,14 +49,15 @@ def test_everything_that_the_project_asks_for_is_locked() -> None:
 def _papers() -> dict[str, str]:
     """Documents and manifests, by their path."""
     files = [ROOT / "README.md", *(ROOT / "docs").rglob("*"), *(ROOT / "deploy").rglob("*")]
-    return {str(file.relative_to(ROOT)): file.read_text() for file in files if file.suffix in (".md", ".yaml", ".sh")}
+    kinds = (".md", ".yaml", ".yml", ".sh")
+    return {str(file.relative_to(ROOT)): file.read_text() for file in files if file.suffix in kinds}
 
 
 def test_documents_and_manifests_name_the_version_of_pyproject() -> None:
     """The code asks its installed package, which has the version from there too."""
     naming = r"(?:\bhubex[-: ]|hubex, newTag: )(\d+\.\d+\.\d+)"
     named = {(name, version) for name, text in _papers().items() for version in re.findall(naming, text)}
-    assert {name for name, _ in named} >= {"deploy/compose.yaml", "docs/operation.md", "deploy/systemd/README.md"}
+    assert {name for name, _ in named} >= {"deploy/compose.yaml", "deploy/ansible/inventory.yml"}
     assert {each for each in named if each[1] != PROJECT["version"]} == set()
 
 

@@ -43,6 +43,7 @@ spec:
             - {name: HUBEX_NODE_2, value: broker-1.$(NODES)}
             - {name: HUBEX_NODE_3, value: broker-2.$(NODES)}
             - {name: HUBEX_LB_RESOLVE, value: "yes"}
+            - {name: HUBEX_LB_UNPRIVILEGED, value: "yes"}
             - {name: HUBEX_LB, value: 0.0.0.0}
             - {name: HUBEX_LB_ADMIN, value: 0.0.0.0}
             - {name: HUBEX_AMQP_PORT, value: "5671"}

@@ -1,0 +1,31 @@
+# Installs, upgrades and repairs a hub on three machines: README.md.
+#
+# Law: a hub that serves is changed on one machine at a time, from UP to UP. A node stops only when the others can spare
+# it, and no data are deleted. What needs a restart is read from the machine, so a run that was cut can be run again.
+
+- name: Prepare, and disturb nothing that runs
+  hosts: hubex
+  <<: &usual
+    become: true
+    gather_facts: false
+    any_errors_fatal: true
+  tasks:
+    - ansible.builtin.import_role: {name: hubex, tasks_from: look}
+    - ansible.builtin.import_role: {name: hubex, tasks_from: program}
+    - ansible.builtin.import_role: {name: hubex, tasks_from: secrets}
+    - ansible.builtin.import_role: {name: hubex, tasks_from: order}
+
+- name: Bring up what is new, stopped or to be repaired
+  hosts: hubex
+  <<: *usual
+  tasks:
+    - ansible.builtin.include_role: {name: hubex, tasks_from: machine}
+      when: goes_first
+
+- name: Change one machine after the other
+  hosts: hubex
+  serial: 1
+  <<: *usual
+  tasks:
+    - ansible.builtin.include_role: {name: hubex, tasks_from: machine}
+      when: not goes_first

@@ -1,0 +1,37 @@
+- name: Ask whether the node runs with its present files
+  ansible.builtin.script: >-
+    state.sh rabbitmq-server /usr/lib/rabbitmq/bin /etc/rabbitmq/rabbitmq.conf /etc/rabbitmq/rabbitmq-env.conf
+    /etc/rabbitmq/advanced.config /etc/rabbitmq/enabled_plugins /etc/rabbitmq/conf.d /etc/rabbitmq/hubex
+  register: broker
+  changed_when: false
+
+- when: broker.stdout | trim != 'current' or not found.has_version
+  block:
+    - name: Start a node that does not run
+      ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
+      when: broker.stdout | trim == 'stopped'
+
+    - name: Restart a node when the others can spare it
+      ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
+      when: broker.stdout | trim != 'stopped'
+      throttle: 1
+      register: drained
+
+- name: Set the timer of the revocation lists
+  ansible.builtin.systemd_service:
+    name: hubex-revocation-lists.timer
+    enabled: "{{ not is_pilot }}"
+    state: "{{ 'stopped' if is_pilot else 'started' }}"
+
+- name: Fetch the revocation lists, unless that has succeeded with these sources
+  ansible.builtin.shell: |
+    show() { systemctl show --timestamp=us+utc --value --property "$1" hubex-revocation-lists; }
+    began=$(show ExecMainStartTimestamp)
+    news=$(find /etc/rabbitmq/tls/sources /etc/rabbitmq/tls/ca.pem -newerct "${began:-@0}")
+    [ -z "$news" ] && [ "$(show Result)" = success ] && exit
+    # Health decides what a failure means: the present lists may still be valid.
+    systemctl start hubex-revocation-lists && echo fetched || journalctl -u hubex-revocation-lists -o cat -n 10
+    [ -n "$(find /etc/rabbitmq/tls/crl -name '*.r[0-9]*')" ]
+  register: fetched
+  changed_when: fetched.stdout != ''
+  when: not is_pilot

@@ -1,0 +1,78 @@
+- name: Check the inventory
+  ansible.builtin.assert:
+    that:
+      - machines | length == 3
+      - hubex_address is defined
+      - hubex_name not in machines and hubex_name is search('[a-z]')
+      - hubex_wheel is file
+      - is_pilot or ([hubex_certificates] | product(certificates) | map('path_join') | reject('file')) == []
+      - is_pilot or query('fileglob', hubex_certificates ~ '/sources/*') != []
+      - hubex_repair.split(',') is subset(machines + ['all', ''])
+    quiet: true
+
+- name: Look at the machine
+  ansible.builtin.shell: |
+    ask() { name=$1 && shift && if "$@" >/dev/null 2>&1; then echo "$name: true"; else echo "$name: false"; fi; }
+    list() { echo "$1: [$(sed 's/.*/"&"/' | paste -sd,)]"; }
+    echo 'name: "{{ inventory_hostname }}"'
+    echo "python: $(python3 -V | cut -d. -f1,2)"
+    ask has_router systemctl is-enabled hubex
+    ask has_secrets test -s /etc/hubex/admin.password
+    ask has_authority test -e /etc/hubex/tls/books.json
+    ask node_runs systemctl is-active rabbitmq-server
+    ask is_unfinished sh -c 'test -e {{ unfinished }} && ! hubex health | grep -x UP'
+    ask has_version sh -c 'case $(dpkg-query -W rabbitmq-server | cut -f2) in {{ hubex_rabbitmq }}) ;; *) false ;; esac'
+    ask has_data_elsewhere grep '^[^#]*MNESIA_' /etc/rabbitmq/rabbitmq-env.conf
+    find /var/lib/rabbitmq/mnesia/ -maxdepth 1 -type d -name '*@*' ! -name '*-plugins-expand' -printf '%f\n' | list data
+    grep -sLF '{{ heading }}' /etc/hubex/hubex.toml /etc/rabbitmq/conf.d/10-site.conf | list by_hand
+  register: look
+  changed_when: false
+
+- name: Note what was found
+  ansible.builtin.set_fact: {found: "{{ look.stdout | from_yaml }}"}
+
+- name: Require a majority of the machines
+  ansible.builtin.assert:
+    that: all_found | length >= (3 if is_new else 2)
+    fail_msg: --limit may leave out one machine of a hub that is installed, and no more.
+    quiet: true
+
+- name: Refuse to hide a node's data
+  ansible.builtin.assert:
+    that: (found.data == [] or node in found.data) and not found.has_data_elsewhere
+    fail_msg: >-
+      The node {{ node }} would start empty beside other data {{ found.data }}. Name the machine as its node is named,
+      and keep the data in /var/lib/rabbitmq/mnesia.
+    quiet: true
+
+- name: Refuse to make new secrets for an old broker
+  ansible.builtin.assert:
+    that: hostvars[keeper].found.has_secrets or found.data == []
+    fail_msg: This broker has data, and no machine has /etc/hubex/admin.password. If it is the hub's, restore /etc/hubex.
+    quiet: true
+
+- name: Require the pilot's authority
+  ansible.builtin.assert:
+    that: found.has_authority or not found.has_secrets
+    fail_msg: /etc/hubex/tls has no private authority. Restore /etc/hubex on the first machine, or set hubex_certificates.
+    quiet: true
+  when: is_pilot and inventory_hostname == keeper
+
+# A volume that is not mounted looks the same. And an empty node that the others still count closes their connections.
+- when: found.data == [] and not is_new
+  vars:
+    running: "{{ all_found | selectattr('node_runs') | map(attribute='name') }}"
+  block:
+    - name: Ask the cluster about an empty node
+      ansible.builtin.command: rabbitmqctl cluster_status --formatter json
+      delegate_to: "{{ running[0] | default(inventory_hostname) }}"
+      when: running != []
+      register: cluster
+      changed_when: false
+    - name: Refuse to start an empty node that the cluster counts
+      ansible.builtin.assert:
+        that: running != [] and node not in (cluster.stdout | from_json).disk_nodes
+        fail_msg: >-
+          /var/lib/rabbitmq has no data. Mount its volume. If the data are lost, run
+          `rabbitmqctl forget_cluster_node {{ node }}` on a node that runs.
+        quiet: true

@@ -1,0 +1,46 @@
+- ansible.builtin.include_tasks: service.yml
+  vars:
+    unit: haproxy
+    reads: [/usr/sbin/haproxy, /etc/haproxy, /etc/default/haproxy]
+
+- become_user: hubex-admin
+  environment: {HUBEX_OPERATOR: "{{ lookup('env', 'USER') or 'playbook' }}"}
+  block:
+    # A clients.toml that is there already comes from a backup.
+    - name: Give a new hub its directory
+      ansible.builtin.shell:
+        cmd: |
+          set -e
+          [ ! -e clients.toml ] || exec hubex topology apply --take
+          install -m 0640 /dev/stdin playbook.toml
+          HUBEX_DIRECTORY__FILE=$PWD/playbook.toml hubex topology apply --take
+          mv playbook.toml clients.toml
+        stdin: "{{ lookup('file', hubex_first_directory) }}"
+        chdir: /etc/hubex
+      when: is_new and inventory_hostname == keeper
+      # The balancer needs some seconds to trust the nodes.
+      retries: 3
+
+    # Without a file, --take applies the directory in force. clients.toml may hold edits that nobody wants applied yet.
+    - name: Make queues, users and rights fit the release
+      ansible.builtin.shell:
+        cmd: |
+          set -e
+          rm -f playbook.toml
+          HUBEX_DIRECTORY__FILE=$PWD/playbook.toml hubex topology apply --take
+          if [ -e clients.toml ]; then rm playbook.toml; else mv playbook.toml clients.toml; fi
+        chdir: /etc/hubex
+      throttle: 1
+      retries: 3
+      register: applied
+      changed_when: applied.stdout_lines | reject('match', 'into the file') != []
+
+- ansible.builtin.include_tasks: service.yml
+  loop: "{{ services }}"
+  loop_control: {loop_var: unit}
+  vars:
+    reads: "{{ ['/opt/hubex'] + ['/etc/hubex'] | product(['hubex.toml'] + hubex_files | map('basename')) | map('path_join') }}"
+
+- name: Stop pages that are not wanted
+  ansible.builtin.systemd_service: {name: hubex-ihm, enabled: false, state: stopped}
+  when: not has_pages

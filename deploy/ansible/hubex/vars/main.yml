@@ -1,0 +1,76 @@
+# What lies where. Nothing here is a setting.
+
+shipped: "{{ playbook_dir }}/.."
+machines: "{{ groups.hubex }}"
+node: rabbit@{{ inventory_hostname }}
+# The balancer has the clients' port, 5671, on the same machines.
+node_port: 5673
+is_pilot: "{{ hubex_certificates == 'pilot' }}"
+has_pages: "{{ hubex_settings.ihm.url is defined and inventory_hostname == machines[0] }}"
+services: "{{ ['hubex', 'hubex-watch'] + (['hubex-ihm'] if has_pages else []) }}"
+locks: "{{ query('file', shipped ~ '/../requirements.lock', shipped ~ '/../requirements-otel.lock') | join('\n') }}"
+heading: "# Written by the playbook of hubex. Change the inventory, not this file."
+unfinished: /var/lib/hubex-playbook.unfinished
+# What tasks/look.yml found on each machine of this run.
+all_found: "{{ ansible_play_hosts_all | map('extract', hostvars, 'found') }}"
+is_new: "{{ all_found | map(attribute='has_router') is not any }}"
+# The machine whose /etc/hubex gives the secrets to the others.
+keeper: "{{ all_found | selectattr('has_secrets') | map(attribute='name') | first | default(machines[0]) }}"
+
+usual_settings:
+  broker:
+    host: "{{ hubex_name }}"
+    port: 5671
+    ca_file: tls/ca.pem
+    certificate_file: tls/hubex-router.pem
+  management:
+    url: https://{{ hubex_name }}:15671
+    ca_file: tls/ca.pem
+    password_file: admin.password
+    certificate_file: tls/hubex-admin.pem
+  monitor: {password_file: monitor.password}
+  http: {host: "{{ hubex_metrics_address }}"}
+  watch: {host: "{{ hubex_metrics_address }}", certificate_file: tls/hubex-watch.pem, token_file: watch.token}
+  ihm: {file: /var/lib/hubex/ihm.sqlite}
+  # The audit log's copy is not in the folder that the services write to.
+  log: {target: /var/log/hubex/hub.log, audit_target: /var/log/hubex-audit.log}
+
+certificates: [ca.pem, broker.pem, hubex-router.pem, hubex-watch.pem, hubex-admin.pem]
+readers:
+  broker: {owner: rabbitmq, group: rabbitmq, mode: "0400"}
+  services: {owner: hubex-admin, group: hubex, mode: "0640"}
+  administrator: {owner: hubex-admin, group: hubex, mode: "0600"}
+secret_files:
+  - [erlang.cookie, broker, /var/lib/rabbitmq/.erlang.cookie]
+  - [cluster.pem, broker, /etc/rabbitmq/tls/cluster.pem]
+  - [admin.password, broker, /etc/rabbitmq/tls/admin.password]
+  - [ca.pem, broker, /etc/rabbitmq/tls/ca.pem]
+  - [broker.pem, broker, /etc/rabbitmq/tls/server.pem]
+  - [ca.pem, services, /etc/hubex/tls/ca.pem]
+  - [hubex-router.pem, services, /etc/hubex/tls/hubex-router.pem]
+  - [hubex-watch.pem, services, /etc/hubex/tls/hubex-watch.pem]
+  - [monitor.password, services, /etc/hubex/monitor.password]
+  - [watch.token, services, /etc/hubex/watch.token]
+  - [hubex-admin.pem, administrator, /etc/hubex/tls/hubex-admin.pem]
+  - [erlang.cookie, administrator, /etc/hubex/erlang.cookie]
+  - [cluster.pem, administrator, /etc/hubex/cluster.pem]
+  # Last: a machine that has it has all, and may be the keeper.
+  - [admin.password, administrator, /etc/hubex/admin.password]
+
+# Files of deploy/, and their folder on a machine.
+shipped_folders:
+  rabbitmq/rabbitmq.conf: /etc/rabbitmq
+  rabbitmq/advanced.config: /etc/rabbitmq
+  rabbitmq/enabled_plugins: /etc/rabbitmq
+  rabbitmq/hubex/*: /etc/rabbitmq/hubex
+  haproxy/haproxy.cfg: /etc/haproxy
+  systemd/*: /etc/systemd/system
+  systemd/haproxy.service.d/*: /etc/systemd/system/haproxy.service.d
+  commands.sh: /usr/local/share/hubex
+shipped_files: |
+  {% for pattern, folder in shipped_folders.items() %}
+  {% for file in query('fileglob', shipped ~ '/' ~ pattern) %}
+  {{ folder }}/{{ file | basename }}: {{ file | to_json }}
+  {% endfor %}
+  {% endfor %}
+site_files: [/etc/rabbitmq/rabbitmq-env.conf, /etc/rabbitmq/conf.d/10-site.conf, /etc/default/haproxy, /etc/haproxy/admin-networks]

@@ -1,0 +1,13 @@
+# A site. Copy this file to a folder of your own, outside the checkout. hubex/defaults/main.yml has more settings.
+hubex:
+  hosts:
+    # A name is also that of the broker's node, and never changes. The addresses are those between the machines.
+    mq1: {hubex_address: 10.0.0.11}
+    mq2: {hubex_address: 10.0.0.12}
+    mq3: {hubex_address: 10.0.0.13}
+  vars:
+    # What clients connect to. The broker's certificate names it.
+    hubex_name: mq.example.org
+    hubex_wheel: "{{ inventory_dir }}/hubex-1.0.0-py3-none-any.whl"
+    # `pilot` for a private authority, or the folder with the files of your PKI: "{{ inventory_dir }}/certificates".
+    hubex_certificates: pilot
