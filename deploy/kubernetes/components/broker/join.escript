@@ -36,8 +36,10 @@ wait(Own, Peers, SeenBefore, Said) ->
     Running =:= [] andalso [net_kernel:connect_node(waiting_name(Peer)) || Peer <- Peers],
     Seen = seen(SeenBefore),
     Unknown = [Peer || Peer <- Peers, not lists:member(waiting_name(Peer), Seen)],
+    Counting = [Peer || Peer <- Running, counts(Peer, Own)],
     Why = if
-        Running =/= [] -> make_way(Running, Own);
+        Counting =/= [] -> forget(hd(Counting), Own);
+        Running =/= [] -> finish("it joins the cluster as a new node");
         Unknown =:= [] -> finish("so are all others: they form a new cluster");
         true -> io_lib:format("it waits until ~w run, or are empty too", [Unknown])
     end,
@@ -51,37 +53,36 @@ seen(Nodes) ->
 %% A tool takes a second to start, so it asks only a peer that is there.
 is_running(Peer) -> net_kernel:connect_node(Peer) andalso element(1, run("rabbitmq-diagnostics", Peer, "check_running")) =:= ok.
 
-%% Takes the next step, and returns what to say. `shrink` does what an interrupted `forget_cluster_node` has left, and lists
-%% each queue that still had this node.
-make_way(Running, Own) ->
-    case [Peer || Peer <- Running, counts(Peer, Own)] of
-        [Counting | _] ->
-            case run("rabbitmqctl", Counting, ["forget_cluster_node ", atom_to_list(Own)]) of
-                {ok, _} -> "the cluster has forgotten the node that had this name";
-                {error, Told} -> io_lib:format("~s cannot forget it yet, which needs both other nodes: ~ts", [Counting, Told])
-            end;
-        [] ->
-            case ask("rabbitmq-queues", hd(Running), ["shrink ", atom_to_list(Own)]) of
-                [] -> finish("it joins the cluster as a new node");
-                Left -> io_lib:format("queues may still count it: ~0P", [Left, 40])
-            end
-    end.
-
-%% Returns whether the cluster has this node as a member, and true if the peer does not say.
+%% Returns whether the cluster or one of its quorum queues has this node as a member, and true if the peer does not say.
 counts(Peer, Own) ->
-    case ask("rabbitmqctl", Peer, "cluster_status") of
-        #{<<"disk_nodes">> := [_ | _] = Nodes} -> lists:member(atom_to_binary(Own), Nodes);
-        _ -> true
+    try
+        #{<<"disk_nodes">> := [_ | _] = Nodes} = ask(Peer, "cluster_status"),
+        lists:member(atom_to_binary(Own), Nodes) orelse lists:member(atom_to_binary(Own), members_of_queues(Peer))
+    catch
+        _:_ -> true
     end.
 
-%% Returns a tool's decoded answer, or else what `run` returned.
-ask(Tool, Peer, Command) ->
-    Ran = run(Tool, Peer, [Command, " --formatter json 2>/dev/null"]),
-    try {ok, Text} = Ran, json:decode(unicode:characters_to_binary(Text)) catch _:_ -> Ran end.
+members_of_queues(Peer) ->
+    [Node || #{<<"name">> := Vhost} <- ask(Peer, "list_vhosts"),
+             #{<<"type">> := <<"quorum">>} = Queue <- ask(Peer, ["list_queues type members -p ", quoted(Vhost)]),
+             Node <- maps:get(<<"members">>, Queue)].
+
+%% The command takes the node out of the queues first, also when it is repeated. Returns what to say.
+forget(Peer, Own) ->
+    case run("rabbitmqctl", Peer, ["forget_cluster_node ", atom_to_list(Own)]) of
+        {ok, _} -> "the cluster has forgotten the node that had this name";
+        {error, Told} -> io_lib:format("~s cannot forget it yet, which needs both other nodes: ~ts", [Peer, Told])
+    end.
+
+ask(Peer, Command) ->
+    {ok, Text} = run("rabbitmqctl", Peer, [Command, " --formatter json 2>/dev/null"]),
+    json:decode(unicode:characters_to_binary(Text)).
+
+quoted(Word) -> [$', string:replace(Word, "'", "'\\''", all), $'].
 
 %% Returns `ok` or `error`, with what the tool printed.
 run(Tool, Peer, Command) ->
-    case string:split(os:cmd(io_lib:format("~s -q -n ~s ~s; printf =$?", [Tool, Peer, Command])), "=", trailing) of
+    case string:split(os:cmd(io_lib:format("~s -q -n ~s ~ts; printf =$?", [Tool, Peer, Command])), "=", trailing) of
         [Told, "0"] -> {ok, Told};
         [Told, _] -> {error, Told}
     end.
