@@ -19,7 +19,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from deploy.pki.books import Issued
 from deploy.pki.check import Checked, check
-from deploy.pki.fetching import FAILED, fetch_lists, read_sources
+from deploy.pki.fetching import FAILED, fetch_lists
 from deploy.pki.list_stores import update_config_map, update_folder
 from deploy.pki.making import Use
 from router.broker.management import ManagementError, management_of
@@ -212,7 +212,7 @@ def fetch(
         list[str] | None,
         typer.Argument(
             metavar="[SOURCE…]",
-            help="A client's certificate (PEM) that names a distribution point, a URL, or a folder of such files.",
+            help="A client's certificate that names a distribution point, a URL, or a folder of such files.",
             show_default="broker.certificate_file",
         ),
     ] = None,
@@ -222,16 +222,16 @@ def fetch(
     proxy: Annotated[str, typer.Option(metavar="URL", help="An HTTP proxy for the downloads.")] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Fetch the broker's revocation lists from their distribution points, verify them, and replace the old ones.
+    """Rebuild the broker's folder of revocation lists from their distribution points.
 
-    A list must be signed by a trusted authority, valid now, and no older than the present one. Otherwise the present
-    one stays, and the exit code is 2.
+    A source that fails keeps its last list, and the exit code is 2. The broker decides whether a fetched list comes
+    into force: `hubex health` has its verdict.
     """
     with _failing():
         loaded = settings_of(config)
         ca_file = _trusted(ca, loaded)
-        found = read_sources(sources or filter(None, [loaded.broker.certificate_file]), ca_file)
-        update = partial(fetch_lists, found, proxy=proxy, say=say)
+        given = sources or filter(None, [loaded.broker.certificate_file])
+        update = partial(fetch_lists, given, ca_file, proxy=proxy, say=say)
         if config_map:
             changes = update_config_map(config_map, update)
         else:

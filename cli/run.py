@@ -21,7 +21,6 @@ from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls
 from router.status.broker_reader import PERIOD_SECONDS, TIMEOUT_SECONDS, BrokerReader
-from router.status.certificates import CertificateExpiry
 from router.status.http import HttpServer
 from router.status.pages import router_routes
 from router.status.probe import BACKGROUND_SECONDS, Probe
@@ -73,21 +72,21 @@ def serve(settings: Config, path: Path | None) -> int:
     except OSError as error:
         fail(f"http: cannot listen on {host_and_port(host, port)} ({error.strerror})")
     monitor = monitor_of(settings, TIMEOUT_SECONDS)
-    certificates = CertificateExpiry(settings.broker, monitor)
     stuck = StuckDeadLetters(monitor, lambda: supervisor.status.layout)
     log = EventLog(target)
-    checks = [PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, certificates.check)]
+    checks: list[PeriodicChecks] = []
     try:
         supervisor = Supervisor(supervision_of(settings), log)
         broker = BrokerReader(settings, monitor, supervisor.status.replica, lambda: supervisor.status.layout)
         checks.append(PeriodicChecks(log.event, PERIOD_SECONDS, broker.check, stuck.check))
+        checks.append(PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, broker.certificates.check))
         for each in checks:
             each.start()
         metrics = SupervisorMetrics(
             lambda: supervisor.status,
             lambda: log.lost_lines,
             version("hubex"),
-            certificates.expiries,
+            broker.certificates.expiries,
             stuck.messages,
             lambda: probe.parts(),
             lambda: broker.revocations,

@@ -26,7 +26,7 @@ from router.core.version import Content, Version
 from router.settings.config import Config
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
-from router.settings.tls import next_context
+from router.settings.tls import file_ends, next_context
 from router.status.http import HttpServer
 from router.status.watches import WatchState
 from watch.database import transaction
@@ -73,7 +73,7 @@ class Watch:
     """Connects the stream, the store, the verdict and the pages. Belongs to the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        self._settings, self._spans = config.watch, _spans(config.otlp)
+        self._settings, self._ca_file, self._spans = config.watch, config.broker.ca_file, _spans(config.otlp)
         self._login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
         self._store = open_store(config.watch.file, _say)
@@ -122,7 +122,9 @@ class Watch:
         trouble = next((f"{part}: {why}" for part, why in self._trouble.items() if why), "")
         is_active, seconds = (listener.is_active, listener.behind_seconds) if listener else (False, 0.0)
         clock_seconds = self._readings.clock_ahead_seconds if self._readings else 0
-        return WatchState(name, is_active, int(seconds) if seconds >= 2 else 0, clock_seconds, trouble)
+        behind_seconds = int(seconds) if seconds >= 2 else 0
+        ends = file_ends(self._settings.certificate_file, self._ca_file)
+        return WatchState(name, is_active, behind_seconds, clock_seconds, trouble, certificate_ends=ends)
 
     # ---- reading the stream ----------------------------------------------------------------------
 

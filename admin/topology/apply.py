@@ -25,6 +25,7 @@ from admin.topology.summary import SCREEN_LINES, format_operations, listed_clien
 from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
+from router.broker.monitor import ADMINISTRATOR_ENDS, Monitor
 from router.core.clients import Client
 from router.core.routes import changed_routes
 from router.core.sharing import use_case_faults
@@ -35,6 +36,7 @@ from router.settings.config import Config
 from router.settings.directory_file import DirectoryFile
 from router.settings.packs import Packs, PacksError
 from router.settings.strict import SettingsError, SettingsFault
+from router.settings.tls import file_ends
 
 DISK_FACTS_SECONDS: Final = 15.0
 """A node that has just started needs this long to measure its disk."""
@@ -186,9 +188,18 @@ def change(config: Config, api: Management, edit: Edit, options: Options, say: S
             )
             _carry_out(config, api, writer, last, options, say)
             operations += last.plan.operations
+    if not options.urgent:
+        _note_certificate(config, api)
     if not (repaired or operations or first.notes or first.is_new or last.is_new):
         say(NOTHING_TO_CHANGE)
     return Applied(first.before, last.version, first.wanted, operations, last.kept)
+
+
+def _note_certificate(config: Config, api: Management) -> None:
+    """Tell the routers when the administrator's certificate ends: they cannot read its file, and it rarely connects."""
+    ends = file_ends(config.management.certificate_file, config.broker.ca_file)
+    if ends and ends != Monitor(api).administrator_ends(config.hub.vhost):
+        api.put("vhosts", config.hub.vhost, body={"description": f"{ADMINISTRATOR_ENDS}{ends}"})
 
 
 def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned, options: Options, say: Say) -> None:

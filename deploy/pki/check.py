@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Final
 
 from cryptography import x509
-from cryptography.exceptions import InvalidSignature
 from cryptography.x509.oid import ExtensionOID
 from msgspec import Struct
 
 from deploy.pki.making import EXTENDED_USAGE, Use
 from deploy.pki.verification import refusal
+from router.settings.chains import is_signed
 from router.settings.tls import common_names
 
 AUTHORITIES_MAX: Final = 10
@@ -53,7 +53,7 @@ def check(
     if _may_sign(leaf):
         faults.append("is an authority's certificate: the client's or the server's own comes first in a file")
     else:
-        roots = [each for each in trusted if _signed(each, each)]
+        roots = [each for each in trusted if is_signed(each, each)]
         path = _path(leaf, [*certificates[1:], *trusted], roots)
         faults += [*_chain(path, roots, now), *_usage(leaf, use), *_name(names, use, logins)]
         if use is Use.SERVER and not _has(leaf, _E.SUBJECT_ALTERNATIVE_NAME):
@@ -66,16 +66,6 @@ def check(
     days = (leaf.not_valid_after_utc - now).days
     issuer = leaf.issuer.rfc4514_string()
     return Checked(", ".join(names), use, issuer, leaf.not_valid_after_utc, days, tuple(faults))
-
-
-def trusted_authorities(
-    certificates: Sequence[x509.Certificate], trusted: Sequence[x509.Certificate], now: datetime
-) -> Iterable[x509.Certificate]:
-    """Yield the authorities among `certificates` that are valid, and are `trusted` or lead to one that is."""
-    for each in certificates:
-        is_trusted = each in trusted or not any(_chain(_path(each, certificates, trusted), trusted, now))
-        if is_trusted and _may_sign(each) and not any(_validity(each, now)):
-            yield each
 
 
 def _validity(certificate: x509.Certificate, now: datetime) -> Iterable[str]:
@@ -99,7 +89,7 @@ def _path(
         if path[-1] in roots and len(path) > 1:
             return path
         longest = max(longest, path, key=len)
-        above = [each for each in authorities if each not in seen and _signed(path[-1], each)]
+        above = [each for each in authorities if each not in seen and is_signed(path[-1], each)]
         seen += above
         paths += [[*path, each] for each in reversed(above)]
     return longest
@@ -118,14 +108,6 @@ def _chain(path: Sequence[x509.Certificate], roots: Sequence[x509.Certificate], 
 
 def _subject(certificate: x509.Certificate) -> str:
     return certificate.subject.rfc4514_string()
-
-
-def _signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
-    try:
-        certificate.verify_directly_issued_by(issuer)
-    except (ValueError, TypeError, InvalidSignature):
-        return False
-    return True
 
 
 def _may_sign(certificate: x509.Certificate) -> bool:

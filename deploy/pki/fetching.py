@@ -1,109 +1,144 @@
-"""Fetches revocation lists from their distribution points (docs/operation.md#revocation-lists).
+"""Rebuilds the broker's folder of revocation lists from their sources (docs/operation.md#revocation-lists).
 
-A list that cannot be had, or is refused, changes nothing: the old one stays, and the other lists are still fetched. The
-file `FAILED` beside the lists then says why. The broker's guard reports it, and an alert follows.
+Each source fails alone: it keeps its last list, and the others are still fetched. The folder then has
+
+    <hash>.r0, .r1 …    the lists of each authority's name, each with its URLs below it
+    source-<digest>     what each source last held, without any key: the broker tries the lists on these certificates
+    fetch-failed        why a source failed. The broker reports it, and an alert follows
 """
 
+import hashlib
 import http.client
 import queue
+import re
 import threading
 import urllib.error
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 from urllib.parse import urljoin
 
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding
-from msgspec import Struct
+from msgspec.structs import replace
 
-from deploy.pki.check import trusted_authorities
-from deploy.pki.revocation import distribution_points, parse_list, place_of
+from deploy.pki.revocation import URL, Listed, Point, Source, check_latest, parse_list, parse_source
+from router.settings.chains import is_signed
 from router.settings.http_client import opener
 from router.settings.tls import PkiError, read_certificates
 
 FAILED: Final = "fetch-failed"
+SOURCE: Final = "source-"
+LIST_FILE: Final = re.compile(r"[0-9a-f]{8}\.r\d+")
 LIST_MAX_BYTES: Final = 16 * 1024 * 1024
 """Some 400 000 entries. The broker reads the whole list at each handshake."""
 DOWNLOAD_SECONDS: Final = 30.0
 REDIRECTS_MAX: Final = 3
 REASON_MAX_CHARACTERS: Final = 300
 """A reason may quote the server, and must fit into a ConfigMap beside the lists."""
-_WEB: Final = ("http://", "https://")
 
 Changes = dict[str, bytes | None]
 """The new content of files by their names; None removes one."""
 
 
-class Source(Struct, frozen=True):
-    """One list. The `urls` are tried in order. `issuer` is whose list it must be, if a certificate named it."""
-
-    urls: tuple[str, ...]
-    issuer: x509.Name | None = None
-
-
-class Sources(Struct, frozen=True):
-    lists: tuple[Source, ...]
-    authorities: tuple[x509.Certificate, ...]
-    """Those whose lists are believed."""
-
-
-def read_sources(given: Iterable[str], ca_file: Path) -> Sources:
-    """Find the lists of the trusted certificates and of the `given` ones. Raises PkiError or OSError.
+def fetch_lists(
+    given: Iterable[str], ca_file: Path, files: Mapping[str, bytes], proxy: str, say: Callable[[str], None]
+) -> Changes:
+    """Return how the broker's `files` must change. `FAILED` has content if a source failed.
 
     Each of `given` is a URL, a file of certificates, a file of URLs, or a folder of such files.
     """
-    trusted = read_certificates(ca_file)
-    certificates, urls = list(trusted), []
-    for each in given:
-        if each.startswith(_WEB):
-            urls.append(each)
-            continue
-        path = Path(each)
-        for file in sorted(filter(Path.is_file, path.iterdir())) if path.is_dir() else [path]:
-            lines = file.read_text(encoding="utf-8", errors="replace").split()
-            if lines and all(line.startswith(_WEB) for line in lines):
-                urls += lines
-            else:
-                certificates += read_certificates(file)
-    named = (Source(points, each.issuer) for each in certificates if (points := distribution_points(each)))
-    lists = tuple(dict.fromkeys((*named, *(Source((url,)) for url in urls))))
-    if not lists:
-        raise PkiError("no certificate names a distribution point over HTTP: give a client's certificate, or a URL")
-    return Sources(lists, tuple(trusted_authorities(certificates, trusted, datetime.now(UTC))))
-
-
-def fetch_lists(sources: Sources, files: Mapping[str, bytes], proxy: str, say: Callable[[str], None]) -> Changes:
-    """Return how the broker's `files` must change. `FAILED` has content if a list could not be renewed."""
-    changes, failures, now = Changes(), list[str](), dict(files)
-    for source in sources.lists:
-        refusals = []
-        for url in source.urls:
-            try:
-                name, content, until = _fetch(url, source, sources.authorities, now, proxy)
-            except PkiError as error:
-                refusals.append(f"{url}: {''.join(filter(str.isprintable, str(error)[:REASON_MAX_CHARACTERS]))}")
-                continue
-            say(f"{name}: {'unchanged' if now.get(name) == content else 'new'}, until {until:%Y-%m-%d %H:%M} UTC")
-            if now.get(name) != content:
-                now[name] = changes[name] = content
-            break
-        else:
-            failures += refusals
-    if failures or FAILED in files:
-        changes[FAILED] = "; ".join(failures).encode() or None
+    try:
+        trusted = Source(tuple(read_certificates(ca_file)))
+    except PkiError as error:
+        return {FAILED: str(error).encode()}
+    sources, failures = _read_sources(given, files, trusted)
+    known = [each for source in (trusted, *sources.values()) for each in source.certificates]
+    points = dict.fromkeys(point for source in (trusted, *sources.values()) for point in source.points())
+    if not points:
+        failures.append("no certificate names a distribution point over HTTP: give a client's certificate, or a URL")
+    present, fetched = list[Listed](), list[Listed]()
+    for name in sorted(filter(LIST_FILE.fullmatch, files)):
+        with suppress(PkiError):
+            present.append(parse_list(files[name], known))
+    for point in points:
+        try:
+            fetched.append(_fetch(point, known, present, proxy))
+        except PkiError as error:
+            failures.append(str(error))
+            fetched += (each for each in present if not set(each.urls).isdisjoint(point.urls))
+    wanted, numbers = {name: source.content() for name, source in sources.items()}, Counter[str]()
+    for each in (*fetched, *(each for each in present if _stays(each, fetched))):
+        if (content := each.content()) not in wanted.values():
+            name = f"{each.issuer}.r{numbers[each.issuer]}"
+            wanted[name] = content
+            numbers[each.issuer] += 1
+            until = each.crl.next_update_utc or each.crl.last_update_utc
+            say(f"{name}: {'unchanged' if content in files.values() else 'new'}, until {until:%Y-%m-%d %H:%M} UTC")
+    changes: Changes = {name: content for name, content in wanted.items() if files.get(name) != content}
+    ours = (name for name in files if LIST_FILE.fullmatch(name) or name.startswith(SOURCE) or name == FAILED)
+    changes |= dict.fromkeys(name for name in ours if name not in wanted)
+    if failures:
+        changes[FAILED] = "".join(filter(str.isprintable, "; ".join(failures))).encode()
     return changes
 
 
-def _fetch(
-    url: str, source: Source, authorities: Sequence[x509.Certificate], files: Mapping[str, bytes], proxy: str
-) -> tuple[str, bytes, datetime | None]:
-    found = parse_list(download(url, proxy))
-    if source.issuer not in (None, found.issuer):
-        raise PkiError(f"it is the list of another authority, {found.issuer.rfc4514_string()}")
-    name = place_of(found, authorities, files, datetime.now(UTC))
-    return name, found.public_bytes(Encoding.PEM), found.next_update_utc
+def _read_sources(
+    given: Iterable[str], files: Mapping[str, bytes], trusted: Source
+) -> tuple[dict[str, Source], list[str]]:
+    """Return the sources by the names of their copies, and the failures. A source that fails is as it last was."""
+    before, sources, failures, is_any_lost = dict[str, Source](), dict[str, Source](), list[str](), False
+    for name in (name for name in files if name.startswith(SOURCE)):
+        with suppress(PkiError):
+            before[name] = parse_source(files[name])
+    for place in (place for each in given for place in _places(each)):
+        name = SOURCE + hashlib.sha256(place.encode(errors="replace")).hexdigest()[:16]
+        try:
+            sources[name] = parse_source(place.encode() if URL.match(place) else Path(place).read_bytes())
+        except (PkiError, OSError) as error:
+            failures.append(f"{place}: {getattr(error, 'strerror', error)}")
+            if name in before:
+                sources[name] = before[name]
+            elif isinstance(error, OSError):
+                is_any_lost = True
+    if not sources and before:
+        failures.append("no source is left")
+    # A folder that is gone or empty is more likely a mishap than the wish to lock a trusted authority's clients out.
+    for name, source in before.items() if is_any_lost or not sources else ():
+        if any(is_signed(each, by) for each in source.certificates for by in trusted.certificates):
+            sources.setdefault(name, source)
+    return dict(sorted(sources.items())), failures
+
+
+def _places(given: str) -> list[str]:
+    """Return a folder's files, or else what was given."""
+    try:
+        return sorted(str(each) for each in Path(given).iterdir() if not each.is_dir() and each.name[0] != ".")
+    except OSError:
+        return [given]
+
+
+def _fetch(point: Point, known: Sequence[x509.Certificate], present: Sequence[Listed], proxy: str) -> Listed:
+    """Return the list from the first URL that has it. Raises PkiError."""
+    refusals = []
+    for url in point.urls:
+        try:
+            found = replace(parse_list(download(url, proxy), known), urls=point.urls)
+            check_latest(found, point, present, datetime.now(UTC))
+            return found
+        except PkiError as error:
+            refusals.append(f"{url}: {str(error)[:REASON_MAX_CHARACTERS]}")
+    raise PkiError("; ".join(refusals))
+
+
+def _stays(old: Listed, fetched: Iterable[Listed]) -> bool:
+    """Tell whether a list without a source stays, such as the private authority's: while it is valid, a known
+    authority's, and no source speaks for it."""
+    is_replaced = any(new.signer == old.signer if old.urls else new.is_edition_of(old) for new in fetched)
+    is_moved = any(not set(new.urls).isdisjoint(old.urls) for new in fetched)
+    return old.signer is not None and not (is_replaced or is_moved or old.has_ended(datetime.now(UTC)))
 
 
 def download(url: str, proxy: str) -> bytes:
@@ -142,7 +177,7 @@ def _chunks(url: str, proxy: str) -> Iterator[bytes]:
         except urllib.error.HTTPError as error:
             with error:
                 url = urljoin(url, error.headers.get("Location", ""))
-                if error.code // 100 != 3 or not url.startswith(_WEB):
+                if error.code // 100 != 3 or not URL.match(url):
                     raise PkiError(f"the server answers {error.code}") from None
         except urllib.error.URLError as error:
             raise PkiError(f"no connection ({getattr(error.reason, 'strerror', None) or error.reason})") from None

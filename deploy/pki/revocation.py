@@ -1,105 +1,159 @@
-"""Judges a downloaded revocation list, and finds its place among those that the broker has. Pure.
+"""Reads revocation lists and their sources, and keeps out the downloads that would undo a revocation. Pure.
 
-The broker refuses every client of an authority whose list is wrong, and lets a revoked one in by an old list. So a list
-is taken only if a trusted authority signed it, it is valid now, and it is no older than the one that it replaces.
+Whether a list is in force is for the broker to say (deploy/rabbitmq/hubex/hubex_tls.erl). But it would take an old list
+that is served again. So a download must be the authority's latest word: signed by it, of the present, and no older than
+the one before.
 """
 
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterable
+from contextlib import suppress
 from datetime import datetime
-from itertools import count
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.serialization import Encoding, pkcs7
+from msgspec import Struct
 
-from deploy.pki.making import CLOCKS_APART, issuer_hash
+from deploy.pki.making import CLOCKS_APART, issuer_hash, pem
 from router.settings.tls import PkiError
 
-RevocationList = x509.CertificateRevocationList
+URL: Final = re.compile(r"(?i)https?://[ -~]+")
+_MALFORMED: Final = (
+    ValueError,
+    TypeError,
+    UnsupportedAlgorithm,
+    x509.DuplicateExtension,
+    x509.InvalidVersion,
+    x509.UnsupportedGeneralNameType,
+)
 _Extension = TypeVar("_Extension", bound=x509.ExtensionType)
 
 
-def distribution_points(certificate: x509.Certificate) -> tuple[str, ...]:
-    """Return the HTTP addresses of the list in which this certificate would be revoked. Each has the same list."""
-    points = _extension(certificate, x509.CRLDistributionPoints) or ()
-    names = (name for point in points for name in point.full_name or ())
-    return tuple(
-        name.value
-        for name in names
-        if isinstance(name, x509.UniformResourceIdentifier) and name.value.lower().startswith(("http://", "https://"))
-    )
+class Point(Struct, frozen=True):
+    """Where one list is. The `urls` are tried in order. `issuer` is the hash of whose it must be, or ""."""
+
+    urls: tuple[str, ...]
+    issuer: str = ""
 
 
-def parse_list(content: bytes) -> RevocationList:
+class Source(Struct, frozen=True):
+    """What one of the operator's files holds."""
+
+    certificates: tuple[x509.Certificate, ...] = ()
+    urls: tuple[str, ...] = ()
+
+    def points(self) -> list[Point]:
+        named = (Point(urls, issuer_hash(each.issuer)) for each in self.certificates if (urls := _urls_of(each)))
+        return [*named, *(Point((url,)) for url in self.urls)]
+
+    def content(self) -> bytes:
+        return pem(*self.certificates) + "\n".join(self.urls).encode()
+
+
+class Listed(Struct, frozen=True):
+    """A list, the known certificate whose key has signed it, and where it was fetched."""
+
+    crl: x509.CertificateRevocationList
+    signer: x509.Certificate | None
+    urls: tuple[str, ...]
+
+    @property
+    def issuer(self) -> str:
+        return issuer_hash(self.crl.issuer)
+
+    def content(self) -> bytes:
+        """Return its file. By the URLs the broker knows which certificates the list is for."""
+        return self.crl.public_bytes(Encoding.PEM) + "".join(f"Source: {url}\n" for url in self.urls).encode()
+
+    def has_ended(self, now: datetime) -> bool:
+        return (self.crl.next_update_utc or now) <= now
+
+    def is_edition_of(self, other: "Listed") -> bool:
+        """Tell whether both are the same list at different times. One name may have several keys, and several parts."""
+        own, others = (_extension(each.crl, x509.IssuingDistributionPoint) for each in (self, other))
+        is_same_place = not set(self.urls).isdisjoint(other.urls) if self.urls and other.urls else own == others
+        return self.signer == other.signer and is_same_place
+
+
+def parse_source(content: bytes) -> Source:
+    """Read URLs, or certificates in PEM, DER or PKCS#7. Raises PkiError."""
+    words = content.decode("utf-8-sig", errors="replace").split()
+    if words and all(map(URL.fullmatch, words)):
+        return Source(urls=tuple(words))
+    for load in (
+        x509.load_pem_x509_certificates,
+        _load_der,
+        pkcs7.load_pem_pkcs7_certificates,
+        pkcs7.load_der_pkcs7_certificates,
+    ):
+        with suppress(*_MALFORMED):
+            source = Source(tuple(load(content)))
+            _ = source.points(), [each.subject for each in source.certificates]  # parsed when first asked for
+            if source.certificates:
+                return source
+    raise PkiError("it holds neither certificates nor URLs")
+
+
+def parse_list(content: bytes, known: Iterable[x509.Certificate]) -> Listed:
     """Read a list in DER or PEM. Raises PkiError."""
     try:
-        found = (x509.load_pem_x509_crl if b"-----BEGIN" in content[:1024] else x509.load_der_x509_crl)(content)
-        _ = found.issuer, found.extensions  # both are parsed when they are first asked for
-    except (ValueError, TypeError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+        crl = (x509.load_pem_x509_crl if b"-----BEGIN" in content[:1024] else x509.load_der_x509_crl)(content)
+        _ = crl.issuer, crl.extensions  # parsed when first asked for
+    except _MALFORMED:
         raise PkiError("it is no revocation list") from None
-    return found
+    urls = tuple(each.decode() for each in re.findall(rb"\nSource: ([ -~]+)", content))
+    return Listed(crl, next((each for each in known if _signed(crl, each)), None), urls)
 
 
-def place_of(
-    new: RevocationList, authorities: Sequence[x509.Certificate], files: Mapping[str, bytes], now: datetime
-) -> str:
-    """Return the name of the file that gets this list, given the broker's `files`. Raises PkiError if it is refused."""
-    signer = next((each for each in authorities if _signed(new, each)), None)
-    if signer is None:
-        raise PkiError(f"no trusted authority signed it (it claims to be of {new.issuer.rfc4514_string()})")
-    if _extension(new, x509.DeltaCRLIndicator):
+def check_latest(new: Listed, point: Point, present: Iterable[Listed], now: datetime) -> None:
+    """Raise PkiError unless a download is the latest word of its authority."""
+    crl = new.crl
+    if point.issuer not in ("", new.issuer):
+        raise PkiError(f"it is the list of another authority, {crl.issuer.rfc4514_string()}")
+    if new.signer is None:
+        raise PkiError(f"no known authority signed it (it claims to be of {crl.issuer.rfc4514_string()})")
+    # Either would make the next right list look old.
+    if _extension(crl, x509.DeltaCRLIndicator):
         raise PkiError("it is a delta list, which holds only the latest changes")
-    if new.next_update_utc is None:
-        raise PkiError("it has no end date")
-    if new.next_update_utc <= now:
-        raise PkiError(f"it ended on {new.next_update_utc:%Y-%m-%d %H:%M} UTC")
-    if new.last_update_utc > now + CLOCKS_APART:
-        raise PkiError(f"it is not valid before {new.last_update_utc:%Y-%m-%d %H:%M} UTC")
-    name, present = _present(new, signer, files)
-    if present is not None and _is_older(new, present):
-        raise PkiError(f"it is older than the present one, of {present.last_update_utc:%Y-%m-%d %H:%M} UTC")
-    return name
+    if crl.last_update_utc > now + CLOCKS_APART:
+        raise PkiError(f"it is not valid before {crl.last_update_utc:%Y-%m-%d %H:%M} UTC")
+    if new.has_ended(now):
+        raise PkiError(
+            f"it ended on {crl.next_update_utc:%Y-%m-%d %H:%M} UTC" if crl.next_update_utc else "it has no end"
+        )
+    for each in present:
+        if new.is_edition_of(each) and not each.has_ended(now) and _is_older(crl, each.crl):
+            raise PkiError(f"it is older than the present one, of {each.crl.last_update_utc:%Y-%m-%d %H:%M} UTC")
 
 
-def _present(
-    new: RevocationList, signer: x509.Certificate, files: Mapping[str, bytes]
-) -> tuple[str, RevocationList | None]:
-    """Return the file of the list that `new` follows, and that list; or else a damaged file, or the first free name.
-
-    One name may have several lists: of an old and a new key, or for different parts of its certificates.
-    """
-    damaged, scope = "", _extension(new, x509.IssuingDistributionPoint)
-    for name in (f"{issuer_hash(new.issuer)}.r{number}" for number in count()):
-        if name not in files:
-            break
-        try:
-            present = parse_list(files[name])
-        except PkiError:
-            damaged = damaged or name
-            continue
-        if _signed(present, signer) and _extension(present, x509.IssuingDistributionPoint) == scope:
-            return name, present
-    return damaged or name, None
+def _load_der(content: bytes) -> list[x509.Certificate]:
+    return [x509.load_der_x509_certificate(content)]
 
 
-def _is_older(new: RevocationList, present: RevocationList) -> bool:
+def _urls_of(certificate: x509.Certificate) -> tuple[str, ...]:
+    """Return the HTTP addresses of the list in which this certificate would be revoked; those for any reason first."""
+    points = sorted(_extension(certificate, x509.CRLDistributionPoints) or (), key=lambda point: bool(point.reasons))
+    names = (name for point in points for name in point.full_name or ())
+    return tuple(n.value for n in names if isinstance(n, x509.UniformResourceIdentifier) and URL.fullmatch(n.value))
+
+
+def _is_older(new: x509.CertificateRevocationList, present: x509.CertificateRevocationList) -> bool:
     number, before = _extension(new, x509.CRLNumber), _extension(present, x509.CRLNumber)
     if number and before and number.crl_number < before.crl_number:
         return True
     return new.last_update_utc < present.last_update_utc
 
 
-def _signed(revocations: RevocationList, authority: x509.Certificate) -> bool:
-    usage = _extension(authority, x509.KeyUsage)
-    if revocations.issuer != authority.subject or (usage is not None and not usage.crl_sign):
-        return False
+def _signed(crl: x509.CertificateRevocationList, by: x509.Certificate) -> bool:
     try:
-        return revocations.is_signature_valid(authority.public_key())  # type: ignore[arg-type]
-    except (TypeError, ValueError, UnsupportedAlgorithm):
+        return issuer_hash(crl.issuer) == issuer_hash(by.subject) and crl.is_signature_valid(by.public_key())  # type: ignore[arg-type]
+    except _MALFORMED:
         return False
 
 
-def _extension(of: x509.Certificate | RevocationList, kind: type[_Extension]) -> _Extension | None:
+def _extension(of: x509.Certificate | x509.CertificateRevocationList, kind: type[_Extension]) -> _Extension | None:
     try:
         return of.extensions.get_extension_for_class(kind).value
     except x509.ExtensionNotFound:

@@ -15,6 +15,8 @@ from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
 """The application in whose description a node publishes its facts (deploy/rabbitmq/hubex/hubex_node.erl)."""
+ADMINISTRATOR_ENDS: Final = "the certificate of the hub's administrator ends at @"
+"""Begins the description of the hub's own vhost: only an administrator writes that, and a monitoring user reads it."""
 HUB_QUEUES: Final = r"^(dispatch\.|hub\.)"
 MESSAGE_INBOXES: Final = r"\.message$"
 PAGE_SIZE: Final = 500
@@ -34,20 +36,43 @@ class Lack(Struct, frozen=True):
 
 
 class RevocationList(Struct, frozen=True):
-    """A list on a node's disk. `ends` is in seconds since 1970. One that cannot be read has 0, and no `authority`."""
+    """A list of a node. `ends` is in seconds since 1970. One that cannot be read has 0, and no `authority`."""
 
     file: str
     authority: str
     ends: int
+    refusal: str = ""
+    """Why it is not in force; "" if it is."""
+    is_tried: bool = True
+    """False if the node knows no valid authority of this name."""
+    part: tuple[str, ...] = ()
+    """The distribution point to whose certificates it confines itself."""
+    has_deltas: bool = False
 
 
 class Revocations(Struct, frozen=True):
-    """A node's revocation lists. `failed` is why the last `hubex pki fetch` could not renew one, or ""."""
+    """A node's verdict on its revocation lists. `failed` is why the last `hubex pki fetch` failed, or ""."""
 
     lists: tuple[RevocationList, ...]
     failed: str
-    needed: dict[str, str] = {}
-    """The file in which the node looks for the list of each issuing authority that it trusts, and that one's CN."""
+    locked_out: tuple[str, ...] = ()
+    """The authorities for whose certificates a trial handshake fails."""
+    turned_away: tuple[str, ...] = ()
+    """Those of which a real certificate has lately found no list."""
+    by_another_key: tuple[str, ...] = ()
+    """Those whose certificates may be looked up in the list of another key of the same name."""
+    authorities: tuple[bytes, ...] = ()
+    """Those that the sources hold and ca.pem does not, in DER."""
+    is_judge: bool = True
+    """Whether the listeners go by this verdict."""
+
+
+class NodeCertificates(Struct, frozen=True):
+    """The certificates of a node's server.pem, ca.pem and cluster.pem, in DER."""
+
+    server: tuple[bytes, ...] = ()
+    trusted: tuple[bytes, ...] = ()
+    cluster: tuple[bytes, ...] = ()
 
 
 class PinnedLog(Struct, frozen=True):
@@ -75,6 +100,7 @@ class Guard(Struct, frozen=True):
     """By vhost. None from a single node, and from one that has not looked."""
     revocations: Revocations | None = None
     """None from a node that checks no certificate against a folder of lists."""
+    certificates: NodeCertificates = NodeCertificates()
     pinned: tuple[PinnedLog, ...] = ()
     """Among the queues that the node leads."""
 
@@ -146,6 +172,10 @@ class Named(Struct, frozen=True):
     name: str
 
 
+class _Vhost(Named, frozen=True):
+    description: str = ""
+
+
 class Consumer(Struct, frozen=True):
     queue: Named
     consumer_tag: str
@@ -182,6 +212,12 @@ class Monitor:
     def nodes(self) -> list[Node]:
         """Return the nodes as the one that answers sees them. It waits for a silent peer until the net tick, 12 s."""
         return self._list(Node, "nodes")
+
+    def administrator_ends(self, own_vhost: str) -> int:
+        """Return when the certificate ends that `topology apply` last used, in seconds since 1970; 0 if not known."""
+        noted = next((each.description for each in self._list(_Vhost, "vhosts") if each.name == own_vhost), "")
+        seconds = noted.partition(ADMINISTRATOR_ENDS)[2]
+        return int(seconds) if seconds.isdecimal() else 0
 
     def hub_queues(self, vhost: str) -> list[QueueFlow]:
         """Return the hub's own queues. The broker gathers no figures of the others."""

@@ -165,12 +165,13 @@ METRICS: Final = (
     Metric("hubex_cpu_seconds_total", _C, ("process",), "User and system time of each process", _SUPERVISOR),
     Metric(
         "hubex_certificate_expires_seconds", _G, ("use", "name"),
-        "When a certificate ends, seconds since 1970: of clients, the router too, and of the broker (server)",
+        "When a certificate ends, seconds since 1970: of a user (client), a node (server, cluster) or an authority."
+        " For nodes and the hub's own users, the first end in the chain",
         _SUPERVISOR,
     ),
     Metric(
         "hubex_revocation_list_ends_seconds", _G, ("name",),
-        "When a revocation list of the broker ends, on the node where it does first, seconds since 1970", _SUPERVISOR,
+        "When a revocation list in force ends, on the node where it does first, seconds since 1970", _SUPERVISOR,
     ),
     Metric(
         "hubex_revocation_fetch_failed", _G, ("node",),

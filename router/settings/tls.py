@@ -173,6 +173,18 @@ def read_certificates(file: Path) -> "list[x509.Certificate]":
         raise PkiError(f"{file} holds no certificate in PEM") from None
 
 
+def file_ends(file: str, ca_file: str) -> int:
+    """Return when a certificate or one of its authorities ends, in seconds since 1970; 0 if there is none to read."""
+    if not file:
+        return 0
+    from router.settings.chains import chain_ends
+
+    try:
+        return chain_ends(read_certificates(Path(file)), read_certificates(Path(ca_file)))
+    except PkiError:
+        return 0
+
+
 def common_names(certificate: "x509.Certificate") -> Sequence[str]:
     """Return every CN of the certificate's subject, usually one."""
     from cryptography.x509.oid import NameOID

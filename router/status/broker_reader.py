@@ -23,7 +23,7 @@ from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
 from router.names import UNREADABLE, shard_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
-from router.status.certificates import own_authority
+from router.status.certificates import CertificateExpiry, own_authority
 from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
 from router.status.members import member_parts
@@ -67,6 +67,7 @@ class BrokerReader:
         self._config, self._monitor, self._replica, self._layout, self._clock = config, monitor, replica, layout, clock
         self._nodes, self._replicas = Nodes(), Replicas()
         self._inboxes: dict[str, tuple[float, set[str]]] = {}
+        self.certificates = CertificateExpiry(config, monitor, clock)
         self.revocations: dict[str, Revocations] = {}
         """By node, as of the last reading: an alert on them goes on while the broker does not answer."""
         self.disconnected: list[tuple[str, str, int]] = []
@@ -121,16 +122,17 @@ class BrokerReader:
         return self._replicas.parts(workers, self._replica, self._clock())
 
     def _read_watch(self, monitor: Monitor) -> list[Part]:
-        return watch_parts(monitor.consumers(self._config.hub.vhost), is_needed=self._layout().needs_watch)
+        consumers = monitor.consumers(self._config.hub.vhost)
+        self.certificates.take_watches(consumers)
+        return watch_parts(consumers, is_needed=self._layout().needs_watch)
 
     def _read_nodes(self, monitor: Monitor) -> list[Part]:
         nodes = monitor.nodes()
         vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
         self.revocations, self.disconnected = revocations_of(nodes), self._nodes.disconnected(nodes)
+        self.certificates.take_nodes(nodes)
         own = own_authority(self._config.broker) if self._config.broker.has_tls else ""
-        # The broker's clock says whether a list has ended.
-        ahead_seconds = monitor.clock_ahead_seconds() if self.revocations else 0
-        lists = revocation_parts(self.revocations, time.time() - ahead_seconds, own)
+        lists = revocation_parts(self.revocations, own)
         queues = (*member_parts(nodes, vhosts), *pinned_parts(nodes, vhosts))
         administrators = administrator_parts(nodes, self._config.management.user)
         return [*self._nodes.parts(nodes, self._clock()), *administrators, *queues, *lists]

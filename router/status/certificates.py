@@ -1,59 +1,71 @@
-"""When certificates expire: the router's own, those of the broker's nodes, and those of connected clients."""
+"""When certificates end. Each node and each of the hub's users reports its own, with its chain, so the answer is the
+same whichever node the balancer picks. Of a connected client, the broker shows the certificate alone."""
 
-import socket
+import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from router.broker.management import ManagementError
-from router.broker.monitor import Monitor
-from router.settings.sections import BrokerConfig, ConfigError
-from router.settings.tls import PkiError, broker_tls, common_names, read_certificates
+from router.broker.monitor import Consumer, Guard, Monitor, Node
+from router.settings.sections import BrokerConfig, Config
+from router.settings.tls import PkiError, file_ends, read_certificates
+from router.status.watches import newest_states
 
 if TYPE_CHECKING:
     from cryptography import x509
 
 FORGET_SECONDS: Final = 86_400.0
-"""After a day without a certificate a name is dropped, for instance that of a replaced node."""
-HANDSHAKE_SECONDS: Final = 5.0
-Owner = tuple[str, str]
-"""What a certificate is for (client, server) and its common name."""
+"""After a day without news a holder is dropped, for instance a replaced node."""
+Ends = dict[tuple[str, str], float]
+"""Seconds since 1970, by use (client, server, cluster, authority) and name."""
+Reports = Iterable[tuple[str, Ends]]
+"""A user or a node, and all that it holds."""
 
 
 class CertificateExpiry:
-    """Keeps the last value of what cannot be read, so that an alert on it goes on. Empty without TLS.
+    """Keeps the last report of whoever is silent, so that an alert on it goes on. Empty without TLS.
 
-    `expiries` may be called from any thread. `monitor` None: clients are left out.
+    Thread-safe. `monitor` None: only the router's own files are read.
     """
 
-    def __init__(
-        self, broker: BrokerConfig, monitor: Monitor | None = None, clock: Callable[[], float] = time.monotonic
-    ) -> None:
-        self._broker, self._monitor = broker, monitor
-        self._clock = clock
-        self._seen: dict[tuple[str, str], tuple[float, float]] = {}
+    def __init__(self, config: Config, monitor: Monitor | None, clock: Callable[[], float] = time.monotonic) -> None:
+        self._config, self._monitor, self._clock = config, monitor, clock
+        self._seen: dict[str, tuple[Ends, float]] = {}
+        self._lock = threading.Lock()
 
     def expiries(self) -> Mapping[tuple[str, str], float]:
-        """Return when each certificate expires, in epoch seconds, by (client or server, common name)."""
-        return {owner: expires for owner, (expires, _) in self._seen.items()}
+        return {owner: seconds for ends, _ in self._seen.values() for owner, seconds in ends.items()}
 
     def check(self) -> None:
-        """Read the certificates again. Behind a balancer each handshake may reach another node of the broker."""
-        if not self._broker.has_tls:
+        """Read those of the router, the clients and the administrator."""
+        if not self._config.broker.has_tls:
             return
-        found = certificates_in_use(self._broker, self._monitor)
+        self._take(_router(self._config.broker))
+        if self._monitor is not None:
+            for read in (_clients, _administrator):
+                with suppress(ManagementError):
+                    self._take(read(self._config, self._monitor))
+
+    def take_nodes(self, nodes: Iterable[Node]) -> None:
+        guards = ((node.name, node.guard()) for node in nodes)
+        self._take((name, _of_node(name, guard)) for name, guard in guards if guard and guard.certificates.server)
+
+    def take_watches(self, consumers: Iterable[Consumer]) -> None:
+        """Take the first end among the watches, from the consumers of the hub's own vhost."""
+        user, states = self._config.watch.user, newest_states(each for each in consumers if each.channel_details.user)
+        if ends := [each.certificate_ends for each in states if each.certificate_ends]:
+            self._take([(user, {("client", user): min(ends)})])
+
+    def _take(self, reports: Reports) -> None:
         now = self._clock()
-        kept = {owner: seen for owner, seen in self._seen.items() if now - seen[1] < FORGET_SECONDS}
-        # A new dictionary, because other threads read the old one.
-        self._seen = kept | {owner: (expires, now) for owner, expires in found.items()}
-
-
-def certificates_in_use(broker: BrokerConfig, monitor: Monitor | None) -> dict[Owner, float]:
-    """Return the expiry, in epoch seconds, of each certificate that can be read."""
-    # The router's own last: its file may be newer than the certificate of its connections.
-    return {**_connected(monitor), **_shown(broker), **_own(broker)}
+        found = {holder: (ends, now) for holder, ends in reports}
+        with self._lock:
+            # A new dictionary, because other threads read the old one.
+            self._seen = {holder: seen for holder, seen in self._seen.items() if now - seen[1] < FORGET_SECONDS} | found
 
 
 def own_authority(broker: BrokerConfig) -> str:
@@ -67,50 +79,49 @@ def own_authority(broker: BrokerConfig) -> str:
     return "".join(str(each.value) for each in issuer.get_attributes_for_oid(NameOID.COMMON_NAME))
 
 
-def _connected(monitor: Monitor | None) -> dict[Owner, float]:
-    """Return each user's latest expiry: older connections may still use the previous certificate."""
-    found: dict[Owner, float] = {}
-    try:
-        connections = monitor.connections() if monitor else []
-    except ManagementError:
-        return {}
-    for connection in connections:
-        # "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z"
-        _, _, until = connection.peer_cert_validity.partition(" - ")
-        try:
-            expires = datetime.fromisoformat(until).timestamp()
-        except ValueError:
-            continue
-        owner = ("client", connection.user)
-        found[owner] = max(expires, found.get(owner, 0.0))
-    return found
+def _router(broker: BrokerConfig) -> Reports:
+    with suppress(PkiError):
+        if ends := file_ends(broker.certificate_file, broker.ca_file):
+            authorities = _authorities(read_certificates(Path(broker.ca_file)), "broker.ca_file")
+            yield broker.user, {("client", broker.user): ends, **authorities}
 
 
-def _own(broker: BrokerConfig) -> dict[Owner, float]:
-    try:
-        certificate = read_certificates(Path(broker.certificate_file))[0]
-    except PkiError:
-        return {}
-    return _entry("client", certificate)
+def _clients(config: Config, monitor: Monitor) -> Reports:
+    """Yield each user's latest end: older connections may still use the previous certificate."""
+    latest: dict[str, float] = {}
+    for each in monitor.connections():
+        with suppress(ValueError):
+            # "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z"
+            ends = datetime.fromisoformat(each.peer_cert_validity.partition(" - ")[2]).timestamp()
+            latest[each.user] = max(ends, latest.get(each.user, 0.0))
+    return ((user, {("client", user): ends}) for user, ends in latest.items() if user not in config.own_users)
 
 
-def _shown(broker: BrokerConfig) -> dict[Owner, float]:
-    """Return the expiry of the certificate of the broker node that answers."""
-    try:
-        files = broker_tls(broker)
-        assert files is not None
-        with (
-            socket.create_connection((broker.host, broker.port), HANDSHAKE_SECONDS) as plain,
-            files.context().wrap_socket(plain, server_hostname=broker.host) as connection,
-        ):
-            shown = connection.getpeercert(binary_form=True)
-    except (ConfigError, OSError):
-        return {}
+def _administrator(config: Config, monitor: Monitor) -> Reports:
+    if ends := monitor.administrator_ends(config.hub.vhost):
+        yield config.management.user, {("client", config.management.user): ends}
+
+
+def _of_node(name: str, guard: Guard) -> Ends:
+    from router.settings.chains import chain_ends
+
+    trusted = list(_parsed(guard.certificates.trusted))
+    ends = _authorities([*trusted, *_parsed(guard.revocations.authorities if guard.revocations else ())], name)
+    for use, file in (("server", guard.certificates.server), ("cluster", guard.certificates.cluster)):
+        if shown := list(_parsed(file)):
+            ends[use, name] = chain_ends(shown, trusted)
+    return ends
+
+
+def _parsed(certificates: Sequence[bytes]) -> "Iterator[x509.Certificate]":
     from cryptography import x509
 
-    assert shown is not None
-    return _entry("server", x509.load_der_x509_certificate(shown))
+    for each in certificates:
+        with suppress(ValueError, x509.InvalidVersion):
+            yield x509.load_der_x509_certificate(each)
 
 
-def _entry(use: str, certificate: "x509.Certificate") -> dict[Owner, float]:
-    return {(use, ", ".join(common_names(certificate))): certificate.not_valid_after_utc.timestamp()}
+def _authorities(trusted: "Sequence[x509.Certificate]", place: str) -> Ends:
+    from router.settings.chains import authority_ends
+
+    return {("authority", f"{name} ({place})"): ends for name, ends in authority_ends(trusted, time.time()).items()}

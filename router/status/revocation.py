@@ -1,16 +1,20 @@
-"""What health and metrics say of the revocation lists, as each node of the broker has them on its disk. Pure.
+"""Puts each node's verdict on its revocation lists into words (deploy/rabbitmq/hubex/hubex_tls.erl). Pure.
 
-A node refuses every new connection of an authority's clients when their list has ended. Open connections go on.
+A node refuses every new connection of an authority's clients when no list is in force for them. Open connections go on.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
 from router.broker.monitor import Node, RevocationList, Revocations
 from router.status.health import Health, Part, PartKind
 
-REFUSED: Final = "the broker refuses new connections"
+LOCKED_OUT: Final = "no list is in force for its certificates: the broker refuses new connections"
+TURNED_AWAY: Final = "a certificate was refused, because no list covers it: add it to the sources"
+BY_ANOTHER_KEY: Final = "the list of another key answers for its certificates: give each key a source"
+NOT_TRIED: Final = "its authority is not known, or not valid: add it to ca.pem, or delete the list"
+NO_JUDGE: Final = "handshakes use lists that were not tried: install this release's advanced.config"
 
 
 def revocations_of(nodes: Sequence[Node]) -> dict[str, Revocations]:
@@ -20,52 +24,56 @@ def revocations_of(nodes: Sequence[Node]) -> dict[str, Revocations]:
 
 
 def list_ends(by_node: dict[str, Revocations]) -> dict[str, int]:
-    """Return when each list ends, in epoch seconds, on the node where it ends first. A damaged one has ended at 0."""
+    """Return when each list in force ends, in epoch seconds, on the node where it ends first."""
     ends: dict[str, int] = {}
-    for each in (each for found in by_node.values() for each in found.lists):
+    for each in (each for found in by_node.values() for each in found.lists if not each.refusal):
         ends[_name(each)] = min(each.ends, ends.get(_name(each), each.ends))
     return ends
 
 
-def revocation_parts(by_node: dict[str, Revocations], now: float, own_authority: str = "") -> Iterable[Part]:
-    """Yield a part for each list that is there or needed, and for each node without any. `now` is epoch seconds.
+def revocation_parts(by_node: dict[str, Revocations], own_authority: str = "") -> Iterator[Part]:
+    """Yield each finding once, with its nodes unless all is well on all.
 
-    `own_authority` is the CN of the issuer of the router's certificate, whose list must be there.
+    `own_authority` is the CN of the issuer of the router's certificate.
     """
-    for name, lacking in sorted(_on_no_node(by_node, own_authority).items()):
-        yield _missing(name, lacking)
-    for node in (node for node, found in by_node.items() if not found.lists):
-        yield Part(PartKind.REVOCATION_LIST, node, Health.DOWN, f"this node has none: {REFUSED}")
-    for name, ends in sorted(list_ends(by_node).items()):
-        having = {node: found for node, found in by_node.items() if name in map(_name, found.lists)}
-        when = f"{datetime.fromtimestamp(ends, UTC):%Y-%m-%d %H:%M} UTC"
-        if ends <= now:
-            nodes = ", ".join(node for node, found in having.items() if list_ends({node: found})[name] <= now)
-            why = f"ended on {when}" if ends else "cannot be read"
-            yield Part(PartKind.REVOCATION_LIST, name, Health.DOWN, f"{why} on {nodes}: {REFUSED}")
-        elif lacking := by_node.keys() - having.keys():
-            yield _missing(name, lacking)
+    saying: dict[tuple[str, Health, str], list[str]] = {}
+    for node, found in sorted(by_node.items()):
+        for finding in _findings(found, own_authority):
+            saying.setdefault(finding, []).append(node)
+    for (name, health, why), nodes in saying.items():
+        where = "" if health is Health.UP and len(nodes) == len(by_node) else f"on {', '.join(nodes)}: "
+        yield Part(PartKind.REVOCATION_LIST, name, health, where + why)
+
+
+def _findings(found: Revocations, own_authority: str) -> Iterator[tuple[str, Health, str]]:
+    failed = found.failed and f"; the last fetch failed: {found.failed}"
+    if not found.is_judge:
+        yield "all", Health.DEGRADED, NO_JUDGE
+    for name in found.locked_out:
+        yield name, Health.DOWN, LOCKED_OUT + failed
+    # A handshake may give the name in lower case.
+    for name in (each for each in found.turned_away if each.casefold() not in map(str.casefold, found.locked_out)):
+        has_list = any(each.authority == own_authority and not each.refusal for each in found.lists)
+        stops_routers = name.casefold() == own_authority.casefold() and not has_list
+        yield name, Health.DOWN if stops_routers else Health.DEGRADED, TURNED_AWAY
+    for name in found.by_another_key:
+        yield name, Health.DEGRADED, BY_ANOTHER_KEY
+    for each in found.lists:
+        if each.refusal:
+            yield _name(each), Health.DEGRADED, f"the broker does not take this file: {each.refusal}"
+        elif not each.is_tried:
+            yield _name(each), Health.DEGRADED, NOT_TRIED
         else:
-            failed = next((f"; the last fetch failed: {each.failed}" for each in having.values() if each.failed), "")
-            yield Part(PartKind.REVOCATION_LIST, name, Health.UP, f"until {when}{failed}")
+            yield _name(each), Health.UP, _extent(each) + failed
 
 
-def _on_no_node(by_node: dict[str, Revocations], own_authority: str) -> dict[str, set[str]]:
-    """Return the authorities whose list no node has, each with the nodes that need it."""
-    lists = [each for found in by_node.values() for each in found.lists]
-    files, authorities = {each.file for each in lists}, {each.authority.casefold() for each in lists}
-    needing: dict[str, set[str]] = {}
-    for node, found in by_node.items():
-        for file in found.needed.keys() - files:
-            needing.setdefault(found.needed[file] or file, set()).add(node)
-    # The nodes may trust only the root above the router's authority. A list without a name may be that authority's.
-    if own_authority and authorities and authorities.isdisjoint(("", own_authority.casefold())):
-        needing[own_authority] = set(by_node)
-    return needing
-
-
-def _missing(name: str, nodes: set[str]) -> Part:
-    return Part(PartKind.REVOCATION_LIST, name, Health.DOWN, f"is missing on {', '.join(sorted(nodes))}: {REFUSED}")
+def _extent(found: RevocationList) -> str:
+    said = f"until {datetime.fromtimestamp(found.ends, UTC):%Y-%m-%d %H:%M} UTC"
+    if found.part:
+        said += f"; partial: only for certificates that name {' or '.join(found.part)}"
+    if found.has_deltas:
+        said += "; partial: its delta lists are not read"
+    return said
 
 
 def _name(found: RevocationList) -> str:

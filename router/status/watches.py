@@ -38,6 +38,8 @@ class WatchState(Struct, frozen=True, array_like=True):
     trouble: str = ""
     """Why it cannot do its work, in English; "" if it can."""
     number: int = 0
+    certificate_ends: int = 0
+    """With its authorities, in seconds since 1970; 0 if it has none."""
 
     def tag(self) -> str:
         """Return the consumer tag. `trouble` is cut to fit."""
@@ -53,7 +55,7 @@ def watch_parts(consumers: Iterable[Consumer], *, is_needed: bool) -> list[Part]
     """Return one part for all watches, and one for each of their clocks that is wrong. `consumers` are those of the
     hub's own vhost. A hub without deadlines needs no watch, and has no part while none runs."""
     living = [each for each in consumers if each.channel_details.user]  # see `Consumer.channel_details`
-    if states := _newest_states(living):
+    if states := newest_states(living):
         wrong = {each.name.rpartition("/")[0]: each.clock_ahead_seconds for each in states if each.clock_ahead_seconds}
         return [_watch_part(states), *(clock_part(host, "watch", ahead) for host, ahead in wrong.items())]
     why = SAYS_NOTHING if any(each.queue.name == EVENTS for each in living) else NONE_RUNS
@@ -70,7 +72,7 @@ def clock_part(host: str, process: str, ahead_seconds: int) -> Part:
     return Part(PartKind.CLOCK, host, Health.DEGRADED, why)
 
 
-def _newest_states(consumers: Iterable[Consumer]) -> list[WatchState]:
+def newest_states(consumers: Iterable[Consumer]) -> list[WatchState]:
     """Return the state of each watch, the active one first."""
     states = []
     for tag in (each.consumer_tag for each in consumers if each.consumer_tag.startswith(TAG_PREFIX)):

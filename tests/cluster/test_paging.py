@@ -74,7 +74,7 @@ def follow_runbook(hub: Hub, alert: Alert, started: str = "nothing) false") -> N
 def test_a_revocation_list_that_will_end(hub: Hub, receivers: Receivers) -> None:
     assert hub.cluster.certificates is not None
     authority = hub.cluster.certificates.authority
-    (file,), signer = authority.crl_folder.iterdir(), signer_of(authority)
+    (file,), signer = authority.crl_folder.glob("*.r0"), signer_of(authority)
     write_atomically(file, made_list(signer, -144, 9))
     alert = paged(receivers, "HubRevocationListDay", "firing")
     assert "hubex CA 1" in alert["annotations"]["summary"]

@@ -1,64 +1,378 @@
-%% Tells `hubex health` which revocation lists this node has and needs.
+%% Decides which revocation lists of the node's folder are in force, hands them to each handshake (`crl_cache` in
+%% advanced.config), and tells `hubex health` of them and of the node's certificates. docs/operation.md#revocation-lists
+%%
+%% Law: this node's own TLS is the judge. A list is in force only when a handshake with it has passed; until then the one
+%% before it stays. A certificate that no list covers is refused.
 -module(hubex_tls).
--export([run/0]).
+-export([run/0, lookup/3, select/2, fresh_crl/2]).
 
-common_name({rdnSequence, Parts}) ->
-    unicode:characters_to_binary([Name || [{_, {2, 5, 4, 3}, {Type, Name}}] <- Parts, Type =:= utf8String orelse Type =:= printableString]).
+-define(ROUND_MS, 2000).
+%% So long a handshake waits for new files to be judged. The broker gives it five seconds.
+-define(WAIT_MS, 3000).
+-define(TRIAL_MS, 60000).
+%% Unchanged files are judged again, because authorities begin and end.
+-define(VERDICT_SECONDS, 60).
+-define(TURNED_AWAY_SECONDS, 600).
 
-%% Return the authority of a revocation list, and when the list ends: seconds since 1970, or 0 if it cannot be read.
-read_list(Path) ->
+%% public_key's records and identifiers: not every installation has its header files.
+-record('OTPTBSCertificate', {version, serial, signature, issuer, validity, subject, key, issuer_id, subject_id, extensions}).
+-record('TBSCertList', {version, signature, issuer, this_update, next_update, revoked, extensions}).
+-define(TBS, 'OTPTBSCertificate').
+-define(COMMON_NAME, {2, 5, 4, 3}).
+-define(BASIC_CONSTRAINTS, {2, 5, 29, 19}).
+-define(SCOPE, {2, 5, 29, 28}).
+-define(POINTS, {2, 5, 29, 31}).
+-define(AUTHORITY_KEY, {2, 5, 29, 35}).
+-define(DELTAS, {2, 5, 29, 46}).
+
+run() ->
+    Options = listener_options(),
+    Cluster = [Option || {ok, [[File]]} <- [init:get_argument(ssl_dist_optfile)], {ok, [Sides]} <- [file:consult(File)],
+                         Option <- proplists:get_value(server, Sides)],
+    Shown = fun(Key, Among) -> [base64:encode(Der) || {K, File} <- Among, K =:= Key, Der <- certificates(read(File))] end,
+    hubex_node:tell(certificates, #{server => Shown(certfile, Options), trusted => Shown(cacertfile, Options),
+                                    cluster => Shown(certfile, Cluster)}),
+    case proplists:get_value(crl_cache, Options) of
+        {Cache, {_, [{dir, Folder}]}} ->
+            {ok, Facts} = ask(Folder, infinity),
+            hubex_node:tell(revocations, Facts#{is_judge => Cache =:= ?MODULE});
+        _ ->
+            ok
+    end,
+    timer:sleep(?ROUND_MS),
+    run().
+
+listener_options() ->
+    [Option || [_ | _] <- [application:get_env(rabbit, ssl_listeners, [])], Option <- application:get_env(rabbit, ssl_options, [])].
+
+%% ---- what a handshake asks (ssl_crl_cache_api) ---------------------------------------------------
+
+%% Return the lists of one distribution point of a certificate. OTP believes the first list of the authority's name, and
+%% compares only the hosts of URLs: it would let a revoked certificate in by the list of another part, or of another key.
+lookup({'DistributionPoint', Point, _, _}, Issuer, {_, Cache}) ->
+    case of_points(names(Point), hash(Issuer), in_force(Cache)) of
+        [] -> not_available;
+        Lists -> [Der || #{der := Der} <- Lists]
+    end.
+
+%% Return the lists that claim all certificates of an authority. OTP asks when no distribution point has given an answer.
+select({rdnSequence, _} = Issuer, {_, Cache}) ->
+    Lists = whole(hash(Issuer), in_force(Cache)),
+    [judge(Folder) ! {turned_away, Issuer} || Lists =:= [], {dir, Folder} <- Cache],
+    [Der || #{der := Der} <- Lists];
+select(Names, Handle) ->
+    [Der || {directoryName, Issuer} <- Names, Der <- select(Issuer, Handle)].
+
+fresh_crl(_, List) -> List.
+
+in_force([{trial, Lists}]) -> Lists;
+in_force([{dir, Folder}]) -> ask(Folder, ?WAIT_MS), persistent_term:get(?MODULE, []).
+
+of_points(Names, Hash, Lists) ->
+    newest([List || #{issuer := Of, points := Points} = List <- Lists, Of =:= Hash, Points -- Names =/= Points]).
+
+whole(Hash, Lists) ->
+    newest([List || #{issuer := Of, part := Part} = List <- Lists, Of =:= Hash,
+                    Part =:= [] orelse lists:member({directoryName, Hash}, Part)]).
+
+%% Return the newest list of each key.
+newest(Lists) ->
+    Sorted = lists:sort([{Issued, List} || #{issued := Issued} = List <- Lists]),
+    maps:values(maps:from_list([{Keys, List} || {_, #{keys := Keys} = List} <- Sorted])).
+
+%% ---- the judge's process -------------------------------------------------------------------------
+
+%% Have the files judged as they are now, and return the facts for health.
+ask(Folder, WaitMs) ->
+    Judge = judge(Folder),
+    Alias = monitor(process, Judge, [{alias, reply_demonitor}]),
+    Judge ! {look, Alias},
+    receive
+        {Alias, Facts} -> {ok, Facts};
+        {'DOWN', Alias, _, _, _} -> failed
+    after WaitMs ->
+        demonitor(Alias, [flush]),
+        receive {Alias, Facts} -> {ok, Facts} after 0 -> late end
+    end.
+
+%% Whoever needs it first starts it: clients come before `run` does. If it fails, the lists in force stay.
+judge(Folder) ->
+    case whereis(?MODULE) of
+        undefined ->
+            Pid = spawn(fun() -> serve(Folder, #{digest => none, until => 0}, #{}) end),
+            try register(?MODULE, Pid), Pid catch error:badarg -> exit(Pid, kill), judge(Folder) end;
+        Pid ->
+            Pid
+    end.
+
+%% `TurnedAway`: the name of an authority => when a certificate of it last found no list.
+serve(Folder, Before, TurnedAway) ->
+    receive
+        {turned_away, Issuer} ->
+            serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
+        {look, First} ->
+            Askers = [First | askers()],
+            #{facts := Facts, digest := Digest} = Verdict = look(Folder, Before),
+            Since = now_seconds() - ?TURNED_AWAY_SECONDS,
+            Recent = maps:filter(fun(_, At) -> Digest =:= map_get(digest, Before) andalso At > Since end, TurnedAway),
+            Failed = [Byte || <<Byte>> <= read(filename:join(Folder, "fetch-failed")), Byte >= 32, Byte < 127],
+            Told = Facts#{turned_away => maps:keys(Recent), failed => list_to_binary(lists:sublist(Failed, 400))},
+            [Alias ! {Alias, Told} || Alias <- Askers],
+            garbage_collect(),
+            serve(Folder, Verdict, Recent)
+    end.
+
+askers() -> receive {look, Alias} -> [Alias | askers()] after 0 -> [] end.
+
+look(Folder, #{digest := Judged, until := Until} = Before) ->
+    [Files, Sources] = [[{unicode:characters_to_binary(File), read(filename:join(Folder, File))} || File <- filelib:wildcard(Names, Folder)]
+                        || Names <- ["????????.r{[0-9],[0-9][0-9],[0-9][0-9][0-9]}", "source-*"]],
+    Trusted = read(proplists:get_value(cacertfile, listener_options(), "")),
+    Digest = crypto:hash(sha256, [Trusted | [[File, Content] || {File, Content} <- Files ++ Sources]]),
+    case Digest =:= Judged andalso now_seconds() < Until of
+        true ->
+            Before;
+        false ->
+            % Or the trials would go by the authorities of five seconds ago.
+            put(trusted, Trusted) =:= Trusted orelse ssl:clear_pem_cache(),
+            {InForce, Facts} = decide(Files, certificates(Trusted), [Der || {_, Content} <- Sources, Der <- certificates(Content)]),
+            persistent_term:put(?MODULE, InForce),
+            Next = lists:min([now_seconds() + ?VERDICT_SECONDS | [Ends || #{ends := Ends} <- InForce]]),
+            #{digest => Digest, until => Next, facts => Facts}
+    end.
+
+%% ---- the verdict ---------------------------------------------------------------------------------
+
+%% Return the lists in force, and the facts for health (`Revocations` in router/broker/monitor.py).
+decide(Files, Trusted, Sources) ->
+    Known = [Each || Der <- lists:usort(Trusted ++ Sources), Each <- certificate(Der)],
+    {Authorities, Clients} = lists:partition(fun(#{der := Der, is_authority := Is}) -> Is orelse lists:member(Der, Trusted) end, Known),
+    Chains = [Chain || Each <- Authorities, Chain <- chain([Each], Authorities), lists:member(map_get(der, lists:last(Chain)), Trusted)],
+    Samples = [sample(Client, Chain) || Client <- Clients, [Issuer | _] = Chain <- Chains, has_signed(Issuer, Client)],
+    Judged = fun(File) -> List = list(File, Known), List#{refusal => refusal(List, Samples, Chains)} end,
+    {Taken, Refused} = lists:partition(fun is_taken/1, lists:map(Judged, Files)),
+    Former = [File || File <- remembered(), lists:any(fun(#{origin := New}) -> follows(New, File) end, Refused)],
+    remember(lists:usort([File || #{origin := File} <- Taken] ++ Former)),
+    InForce = Taken ++ lists:filter(fun is_taken/1, lists:map(Judged, Former)),
+    % Only the list of a client's own issuer is read, so an authority that stands above another needs none.
+    Above = [Key || [#{key := Own} | Higher] <- Chains, #{key := Key} <- Higher, Key =/= Own],
+    Sampled = [Key || #{chain := [#{key := Key} | _]} <- Samples],
+    Needs = Samples ++ [stand_in(Chain, [List || #{keys := Keys} = List <- InForce, lists:member(Key, Keys)])
+                        || [#{key := Key} | _] = Chain <- Chains, not lists:member(Key, Above ++ Sampled)],
+    Unread = lists:usort([Hash || [#{subject := Hash} | _] <- Chains]) -- [Hash || #{issuer := Hash} <- Needs],
+    {Served, Unserved} = lists:partition(fun(Need) -> trial(Need, InForce) =:= ok end, Needs),
+    Names = fun(Some) -> lists:usort([Name || #{chain := [#{name := Name} | _]} <- Some]) end,
+    {InForce, #{lists => [shown(List, Chains) || List <- InForce ++ [R || #{issuer := Of} = R <- Refused, not lists:member(Of, Unread)]],
+                authorities => [base64:encode(Der) || #{der := Der} <- Authorities, not lists:member(Der, Trusted)],
+                locked_out => Names(Unserved),
+                by_another_key => Names([Need || Need <- Served, goes_by_another_key(Need, InForce)])}}.
+
+is_taken(#{refusal := Why}) -> Why =:= <<>>.
+
+%% Return why a list is not taken, or <<>>. It is tried for the sources that name it, or else for its authority. That of an
+%% authority which only clients show cannot be tried: their handshakes judge it, and health says so.
+refusal(#{der := _, issuer := Hash, ends := Ends} = List, Samples, Chains) ->
+    Naming = [Sample || #{issuer := Of, points := Points} = Sample <- Samples, Of =:= Hash, Points -- map_get(urls, List) =/= Points],
+    Tried = Naming ++ [stand_in(Chain, [List]) || Naming =:= [], [#{subject := Of} | _] = Chain <- Chains, Of =:= Hash],
+    % An atom sorts before a binary.
+    case Ends > now_seconds() andalso lists:sort([trial(Sample, [List]) || Sample <- Tried]) of
+        false -> <<"it has ended">>;
+        [Why | _] when Why =/= ok -> Why;
+        _ -> <<>>
+    end;
+refusal(_, _, _) ->
+    <<"it cannot be read">>.
+
+%% A list that neither the certificate names nor its issuer's key has signed may not hold its revocation.
+goes_by_another_key(#{issuer := Hash, points := Points, chain := [#{key := Key} | _]}, Lists) ->
+    of_points(Points, Hash, Lists) =:= [] andalso lists:any(fun(#{keys := Keys}) -> not lists:member(Key, Keys) end, whole(Hash, Lists)).
+
+shown(#{origin := {File, _}, issuer := Hash} = List, Chains) ->
+    (maps:with([authority, ends, refusal, has_deltas], List))#{
+        file => File,
+        part => [case Name of {uniformResourceIdentifier, Url} -> list_to_binary(uri_string:quote(Url, ":/?=&%,")); _ -> <<"a directory's entry">> end
+                 || Name <- maps:get(part, List, [])],
+        is_tried => lists:any(fun([#{subject := Of} | _]) -> Of =:= Hash end, Chains)}.
+
+%% Return whether a file took the place of another: it has the same source, or else the same name.
+follows({File, Content}, {FileBefore, Before}) ->
+    case {urls(Content), urls(Before)} of
+        {[_ | _] = Urls, [_ | _] = Others} -> Urls -- Others =/= Urls;
+        _ -> File =:= FileBefore
+    end.
+
+%% The last good lists lie beside the node's data, so that they outlast a restart. A full disk costs only that.
+remembered() ->
+    case get(remembered) of
+        undefined -> try binary_to_term(read(memory_file()), [safe]) catch error:badarg -> [] end;
+        Files -> Files
+    end.
+
+remember(Files) ->
+    New = memory_file() ++ ".new",
+    put(remembered, Files) =:= Files orelse file:write_file(New, term_to_binary(Files)) =:= ok andalso file:rename(New, memory_file()).
+
+memory_file() -> application:get_env(rabbit, data_dir, application:get_env(mnesia, dir, "")) ++ "-revocation-lists".
+
+%% ---- trials --------------------------------------------------------------------------------------
+
+%% Return what revocation goes by in a source's certificate. Its dates and its number are left out, so that a source
+%% serves on when it has ended or is revoked.
+sample(#{der := Der, signed := #?TBS{issuer = Issuer, extensions = Extensions}}, Chain) ->
+    #{name => Issuer, issuer => hash(Issuer), chain => Chain,
+      points => [Name || {_, Point, _, _} <- public_key:pkix_dist_points(Der), Name <- names(Point)],
+      extensions => [{'Extension', Id, false, Value} || Id <- [?POINTS, ?AUTHORITY_KEY], Value <- extension(Id, Extensions)]}.
+
+%% Return the same for an authority without a source: a certificate that names these lists.
+stand_in([#{subject := Hash, signed := #?TBS{subject = Name}} | _] = Chain, Lists) ->
+    Urls = [Url || #{points := Points} <- Lists, {uniformResourceIdentifier, _} = Url <- Points],
+    Named = [{'DistributionPoint', {fullName, [Url]}, asn1_NOVALUE, asn1_NOVALUE} || Url <- Urls],
+    #{name => Name, issuer => Hash, chain => Chain, points => Urls, extensions => [{'Extension', ?POINTS, false, Named} || Urls =/= []]}.
+
+%% Shake hands on loopback, as the listener would with these lists. Return `ok`, or why it refuses.
+%%
+%% Nobody has a source's key here. So the client shows a likeness with a key of its own, and the trial forgives that
+%% the authority has not signed it. The connection leads nowhere.
+trial(#{name := Issuer, extensions := Extensions, chain := Chain}, Lists) ->
+    {Likeness, Key} = likeness(Issuer, Extensions),
+    {Judge, Reasons} = {self(), make_ref()},
+    Verify = fun
+        (_, {bad_cert, invalid_signature}, State) -> {valid, State};
+        (_, {bad_cert, Why} = Refusal, _) -> Judge ! {Reasons, Why}, {fail, Refusal};
+        (_, {extension, _}, State) -> {unknown, State};
+        (_, _, State) -> {valid, State}
+    end,
+    Both = [{cert, [Likeness | [Der || #{der := Der} <- Chain]]}, {key, Key}, {log_level, none}],
+    Server = [{verify, verify_peer}, {fail_if_no_peer_cert, true}, {verify_fun, {Verify, []}}, {crl_check, peer},
+              {crl_cache, {?MODULE, {internal, [{trial, Lists}]}}}
+              | [Option || {Name, _} = Option <- listener_options(), lists:member(Name, [cacertfile, depth, versions])]],
+    Result = handshake(Both ++ Server, [{verify, verify_none} | Both]),
+    case {Result, reasons(Reasons)} of
+        {ok, _} -> ok;
+        {_, []} -> <<"the handshake fails">>;
+        {_, [Why | _]} -> iolist_to_binary(io_lib:format("~0P", [Why, 8]))
+    end.
+
+reasons(Tag) ->
+    receive
+        {Tag, {revocation_status_undetermined, {bad_crls, [{Why, _} | _]}}} -> [Why | reasons(Tag)];
+        {Tag, {revocation_status_undetermined, _}} -> [revocation_status_undetermined | reasons(Tag)];
+        {Tag, Why} -> [Why | reasons(Tag)]
+    after 0 ->
+        []
+    end.
+
+%% A trial that could not be held is no verdict: it fails the judge.
+handshake(ServerOptions, ClientOptions) ->
+    {ok, Listener} = gen_tcp:listen(0, [{ip, {127, 0, 0, 1}}, {active, false}, {nodelay, true}]),
+    {ok, Port} = inet:port(Listener),
+    {ok, Calling} = gen_tcp:connect({127, 0, 0, 1}, Port, [{active, false}, {nodelay, true}], ?TRIAL_MS),
+    {ok, Called} = gen_tcp:accept(Listener, ?TRIAL_MS),
+    gen_tcp:close(Listener),
+    true = inet:peername(Called) =:= inet:sockname(Calling),
+    Client = spawn(fun() -> receive go -> ssl:connect(Calling, ClientOptions, ?TRIAL_MS), timer:sleep(?TRIAL_MS) end end),
+    ok = gen_tcp:controlling_process(Calling, Client),
+    Client ! go,
+    try ssl:handshake(Called, ServerOptions, ?TRIAL_MS) of
+        {ok, Socket} -> ssl:close(Socket, 0), ok;
+        {error, {tls_alert, _}} -> refused
+    catch
+        exit:_ -> refused
+    after
+        exit(Client, kill)
+    end.
+
+likeness(Issuer, Extensions) ->
+    Key = public_key:generate_key({namedCurve, secp256r1}),
+    {Curve, Point} = {element(4, Key), element(5, Key)},
+    {EcdsaWithSha256, EcPublicKey} = {{1, 2, 840, 10045, 4, 3, 2}, {1, 2, 840, 10045, 2, 1}},
+    Signed = #?TBS{
+        version = v3, serial = rand:uniform(1 bsl 128), signature = {'SignatureAlgorithm', EcdsaWithSha256, asn1_NOVALUE},
+        issuer = Issuer, validity = {'Validity', {utcTime, "200101000000Z"}, {generalTime, "99991231235959Z"}},
+        subject = {rdnSequence, [[{'AttributeTypeAndValue', ?COMMON_NAME, {utf8String, <<"hubex trial">>}}]]},
+        key = {'OTPSubjectPublicKeyInfo', {'PublicKeyAlgorithm', EcPublicKey, Curve}, {'ECPoint', Point}},
+        issuer_id = asn1_NOVALUE, subject_id = asn1_NOVALUE,
+        extensions = [{'Extension', ?BASIC_CONSTRAINTS, false, {'BasicConstraints', false, asn1_NOVALUE}} | Extensions]},
+    {public_key:pkix_sign(Signed, Key), {'ECPrivateKey', public_key:der_encode('ECPrivateKey', Key)}}.
+
+%% ---- reading -------------------------------------------------------------------------------------
+
+read(Path) -> case file:read_file(Path) of {ok, Content} -> Content; {error, _} -> <<>> end.
+
+certificates(Pem) -> try [Der || {'Certificate', Der, _} <- public_key:pem_decode(Pem)] catch error:_ -> [] end.
+
+%% Return a certificate as a list, which is empty if it cannot be read.
+certificate(Der) ->
     try
-        {ok, Content} = file:read_file(Path),
+        #?TBS{subject = Subject, validity = {_, Begins, Ends}} = Signed = element(2, public_key:pkix_decode_cert(Der, otp)),
+        [#{der => Der, signed => Signed, subject => hash(Subject), name => common_name(Subject), key => Signed#?TBS.key,
+           is_valid => seconds(Begins) =< now_seconds() andalso now_seconds() < seconds(Ends),
+           is_authority => lists:keymember(true, 2, extension(?BASIC_CONSTRAINTS, Signed#?TBS.extensions))}]
+    catch
+        error:_ -> []
+    end.
+
+%% Return each way from a valid authority up to a root. `Below` is the way so far, the highest first.
+chain([#{is_valid := false} | _], _) ->
+    [];
+chain([Highest | _] = Below, Authorities) ->
+    case has_signed(Highest, Highest) of
+        true -> [lists:reverse(Below)];
+        false -> [Chain || Each <- Authorities -- Below, has_signed(Each, Highest), Chain <- chain([Each | Below], Authorities)]
+    end.
+
+has_signed(#{der := Issuer, subject := Hash}, #{der := Der, signed := #?TBS{issuer = Name}}) ->
+    OnlySignature = fun(_, {bad_cert, invalid_signature} = Why, _) -> {fail, Why}; (_, _, State) -> {valid, State} end,
+    holds(fun() ->
+        Hash =:= hash(Name) andalso element(1, public_key:pkix_path_validation(Issuer, [Der], [{verify_fun, {OnlySignature, []}}])) =:= ok
+    end).
+
+%% Return the facts of a list's file. `part` is what the list confines itself to, `urls` is where it came from, and `points`
+%% is what a certificate must name to get it. `keys` has the key that signed it.
+list({_, Content} = File, Known) ->
+    try
         [Der] = case Content of
-            <<"-----BEGIN", _/binary>> -> [Each || {'CertificateList', Each, _} <- public_key:pem_decode(Content)];
-            _ -> [Content]
+            <<16#30, _/binary>> -> [Content];
+            _ -> [Each || {'CertificateList', Each, _} <- public_key:pem_decode(Content)]
         end,
         List = public_key:der_decode('CertificateList', Der),
-        NextUpdate = element(6, element(2, List)),
-        #{authority => common_name(public_key:pkix_crl_issuer(List)),
-          ends => pubkey_cert:time_str_2_gregorian_sec(NextUpdate) - calendar:datetime_to_gregorian_seconds({{1970, 1, 1}, {0, 0, 0}})}
+        #'TBSCertList'{this_update = Issued, next_update = Ends, extensions = Extensions} = element(2, List),
+        Issuer = public_key:pkix_crl_issuer(List),
+        Part = [Name || Scope <- extension(?SCOPE, Extensions),
+                        Name <- names(element(2, public_key:der_decode('IssuingDistributionPoint', Scope)))],
+        #{origin => File, der => Der, issuer => hash(Issuer), authority => common_name(Issuer), issued => seconds(Issued),
+          ends => seconds(Ends), part => Part, urls => urls(Content), points => case Part of [] -> urls(Content); _ -> Part end,
+          has_deltas => extension(?DELTAS, Extensions) =/= [],
+          keys => lists:usort([Key || #{subject := Of, der := Signer, key := Key} <- Known, Of =:= hash(Issuer),
+                                      holds(fun() -> public_key:pkix_crl_verify(Der, Signer) end)])}
     catch
-        _:_ -> #{authority => <<>>, ends => 0}
+        error:_ -> #{origin => File, issuer => none, authority => <<>>, ends => 0}
     end.
 
-%% Return the lists that the trusted authorities call for, as file => authority. Only the list of a client's own issuer is
-%% read at a handshake, so an authority that stands above another one in the file needs none.
-needed_lists(TrustedFile) ->
-    try
-        {ok, Content} = file:read_file(TrustedFile),
-        Signed = [element(2, public_key:pkix_decode_cert(Der, otp)) || {'Certificate', Der, _} <- public_key:pem_decode(Content)],
-        % Of a certificate's record: issuer and subject.
-        Names = [{public_key:short_name_hash(element(5, Each)), public_key:short_name_hash(element(7, Each)), element(7, Each)}
-                 || Each <- Signed],
-        Above = [Issuer || {Issuer, Own, _} <- Names, Issuer =/= Own],
-        maps:from_list([{list_to_binary(Own ++ ".r0"), common_name(Subject)} || {_, Own, Subject} <- Names, not lists:member(Own, Above)])
-    catch
-        _:_ -> #{}
-    end.
+%% `hubex pki fetch` writes them below the list.
+urls(Content) ->
+    [{uniformResourceIdentifier, binary_to_list(hd(binary:split(Rest, <<"\n">>)))}
+     || <<"-----BEGIN", _/binary>> <- [Content], Rest <- tl(binary:split(Content, <<"\nSource: ">>, [global]))].
 
-%% Keep what the guard shows of the lists that the TLS listeners use, and why `hubex pki fetch` last failed. A list may
-%% be large, so this has a process of its own, and reads a file only when it has changed. `Known`: file and stamp => facts.
-run() -> run(#{}).
+%% Return the names of a distribution point, in a form that can be compared.
+names({fullName, Names}) -> [case Each of {directoryName, Name} -> {directoryName, hash(Name)}; _ -> Each end || Each <- Names];
+names(asn1_NOVALUE) -> [];
+names(Relative) -> [Relative].
 
-run(Known) ->
-    Options = [Option || [_ | _] <- [application:get_env(rabbit, ssl_listeners, [])],
-                         Option <- application:get_env(rabbit, ssl_options, [])],
-    Read = case proplists:get_value(crl_cache, Options) of
-        {ssl_crl_hash_dir, {_, [{dir, Folder}]}} ->
-            % Of a file's record: size, mtime, ctime and inode.
-            Stamps = [{File, [element(At, Info) || At <- [2, 6, 7, 12]]} || File <- filelib:wildcard("????????.r[0-9]*", Folder),
-                      {ok, Info} <- [file:read_file_info(filename:join(Folder, File))]],
-            Lists = [{Stamp, case Known of #{Stamp := Same} -> Same; _ -> read_list(filename:join(Folder, File)) end}
-                     || {File, _} = Stamp <- Stamps],
-            Failed = [[Byte || <<Byte>> <= Why, Byte >= 32, Byte < 127]
-                      || {ok, Why} <- [file:read_file(filename:join(Folder, "fetch-failed"))]],
-            Shown = #{lists => [Each#{file => unicode:characters_to_binary(File)} || {{File, _}, Each} <- Lists],
-                      needed => needed_lists(proplists:get_value(cacertfile, Options)),
-                      failed => list_to_binary(lists:sublist(lists:append(Failed), 400))},
-            hubex_node:tell(revocations, Shown),
-            maps:from_list(Lists);
-        _ ->
-            #{}
-    end,
-    timer:sleep(2000),
-    run(Read).
+extension(Id, Extensions) -> [Value || is_list(Extensions), {'Extension', Each, _, Value} <- Extensions, Each =:= Id].
+
+hash(Name) -> public_key:short_name_hash(public_key:pkix_normalize_name(Name)).
+
+common_name({rdnSequence, Parts} = Name) ->
+    Texts = [Text || Part <- Parts, {_, ?COMMON_NAME, {Type, Text}} <- Part, lists:member(Type, [utf8String, printableString])],
+    case unicode:characters_to_binary(Texts) of <<_, _/binary>> = Whole -> Whole; _ -> list_to_binary(hash(Name)) end.
+
+seconds({utcTime, [Decade | _] = Text}) ->
+    seconds({generalTime, if Decade >= $5 -> "19"; true -> "20" end ++ Text});
+seconds({generalTime, Text}) ->
+    {ok, Fields, _} = io_lib:fread("~4c~2c~2c~2c~2c~2c", Text),
+    calendar:rfc3339_to_system_time(lists:flatten(io_lib:format("~s-~s-~sT~s:~s:~sZ", Fields))).
+
+holds(Test) -> try Test() catch error:_ -> false end.
+
+now_seconds() -> os:system_time(second).

@@ -1,74 +1,239 @@
-"""A revocation list ends: health names it and not the balancer, and a renewed one lets clients in again."""
+"""The broker judges its revocation lists, and health says what real handshakes then do."""
 
 import json
-from collections.abc import Callable
-from datetime import UTC, datetime, timedelta
+import socket
+import ssl
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from typing import Any
 
+import msgspec
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.x509.name import _ASN1Type
 
 from deploy.local import LocalCluster
-from deploy.pki.making import new_signer, pem
+from deploy.pki.fetching import FAILED, fetch_lists
+from deploy.pki.list_stores import update_folder
+from deploy.pki.making import Signer, issuer_hash, key_pem, pem
+from router.broker.monitor import Node
 from router.core.clients import Client
 from router.settings.files import write_atomically
-from tests.support.hub import A, Hub, wait_until
-from tests.support.revocation import distribution_point, made_list, signer_of
+from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
+from router.status.revocation import (
+    BY_ANOTHER_KEY,
+    LOCKED_OUT,
+    NOT_TRIED,
+    TURNED_AWAY,
+    revocation_parts,
+    revocations_of,
+)
+from tests.support.hub import A, Hub, started, wait_until
+from tests.support.revocation import Answer, distribution_point, ends_of, made_list, signed, signer_of
+from tests.support.waiting import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex/hubex_tls.erl", "router/status")
+long = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex/hubex_tls.erl", "router/status")
 
 
-def root_and_issuer() -> tuple[x509.Certificate, x509.Certificate]:
-    """Return a root, which needs no list, and an authority below it."""
-    now, lifetime = datetime.now(UTC), timedelta(days=9)
-    root, own = new_signer("root", now, lifetime), new_signer("Autorité des Clients", now, lifetime)
-    names = root.certificate.subject, own.certificate.subject
-    issuer = x509.CertificateBuilder(*names, own.key.public_key(), 1, now, now + lifetime)
-    issuer = issuer.add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-    return root.certificate, issuer.sign(root.key, hashes.SHA256())
+class Site:
+    """The shared broker, with further authorities and their distribution point."""
+
+    def __init__(self, cluster: LocalCluster, folder: Path, url: str, answers: dict[str, Answer]) -> None:
+        assert cluster.certificates is not None
+        self.cluster, self.folder, self.url, self.answers = cluster, folder, url, answers
+        self.authority = cluster.certificates.authority
+        self._trusted = self.authority.bundle.read_bytes()
+
+    def trust(self, *authorities: Signer) -> None:
+        write_atomically(self.authority.bundle, self._trusted + pem(*(each.certificate for each in authorities)))
+
+    def client(self, by: Signer, path: str) -> Signer:
+        return signed(by, "CN=client", self.url + path)
+
+    def fetch(self, *sources: Signer) -> None:
+        (file := self.folder / "source").write_bytes(pem(*(each.certificate for each in sources)))
+        update = partial(fetch_lists, [str(file)], self.authority.bundle, proxy="", say=print)
+        assert not update_folder(self.authority.crl_folder, update).get(FAILED)
+
+    def put(self, of: Signer, number: int, content: bytes) -> None:
+        write_atomically(self.authority.crl_folder / f"{issuer_hash(of.certificate.subject)}.r{number}", content)
+
+    def gets_in(self, client: Signer, *chain: Signer) -> bool:
+        file, host = self.folder / "client.pem", self.cluster.address
+        file.write_bytes(pem(*(each.certificate for each in (client, *chain))) + key_pem(client.key))
+        context = ssl.create_default_context(cadata=self._trusted.decode())
+        context.load_cert_chain(file)
+        with socket.create_connection((host, self.cluster.amqp_port), PATIENCE_SECONDS) as plain:
+            try:
+                with context.wrap_socket(plain, server_hostname=host) as connection:
+                    connection.sendall(PROTOCOL_HEADER)
+                    return connection.recv(1) == METHOD_FRAME
+            except (ssl.SSLError, ConnectionError):
+                return False
+
+    def wait_in(self, client: Signer, *chain: Signer) -> None:
+        wait_until("the client gets in", lambda: self.gets_in(client, *chain))
+
+    def wait_health(self, worst: str, words: str) -> None:
+        def is_said() -> bool:
+            nodes = msgspec.convert(self.cluster.nodes[0].api("nodes?columns=name,running,applications"), list[Node])
+            said = [(part.health.name, f"{part.name}: {part.why}") for part in revocation_parts(revocations_of(nodes))]
+            print(said)
+            found = max((health for health, _ in said), key=["UP", "DEGRADED", "DOWN"].index, default="")
+            return found == worst and any(words in text for _, text in said)
+
+        wait_until(f"health is {worst}: {words}", is_said)
 
 
-def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(
-    tls_cluster: LocalCluster, make_hub: Callable[..., Hub]
+@pytest.fixture
+def site(tls_cluster: LocalCluster, tmp_path: Path) -> Iterator[Site]:
+    answers: dict[str, Answer] = {}
+    with distribution_point(answers) as url:
+        made = Site(tls_cluster, tmp_path, url, answers)
+        own = set(made.authority.crl_folder.iterdir())
+        yield made
+    for file in set(made.authority.crl_folder.iterdir()) - own:
+        file.unlink()
+    made.authority.renew_lists()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def left_well(tls_cluster: LocalCluster) -> Iterator[None]:
+    yield
+    Site(tls_cluster, Path(), "", {}).wait_health("UP", "hubex CA")
+
+
+def scope(*urls: str, authorities: bool = False, reason: x509.ReasonFlags | None = None) -> x509.ExtensionType:
+    names, reasons = [x509.UniformResourceIdentifier(url) for url in urls], frozenset([reason]) if reason else None
+    return x509.IssuingDistributionPoint(names or None, None, False, authorities, reasons, False, False)
+
+
+def test_a_fetched_list_that_would_lock_everybody_out_leaves_the_last_good_one_in_force(site: Site) -> None:
+    key: Any = rsa.generate_private_key(65537, 2048)
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "Old AC", _ASN1Type.PrintableString)])
+    site.trust(authority := signed(None, name, key=key))
+    good, stolen = site.client(authority, "/a"), site.client(authority, "/a")
+    site.answers["/a"] = made_list(authority, -2, 99, revoked=[stolen])
+    site.fetch(good)
+    site.wait_in(good)
+    in_utf8 = signed(None, "CN=Old AC", key=key)
+    odd = (
+        scope(authorities=True),
+        scope(reason=x509.ReasonFlags.key_compromise),
+        scope(f"{site.url}/another-part"),
+        x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3.4"), b"\5\0"),
+    )
+    for content in (
+        made_list(in_utf8, -1, 99, revoked=[stolen]),
+        *(made_list(authority, -1, 99, each) for each in odd),
+    ):
+        site.answers["/a"] = content
+        site.fetch(good)
+        assert site.gets_in(good) and not site.gets_in(stolen)
+    site.wait_health("DEGRADED", "the broker does not take this file")
+    delta = made_list(authority, -1, 99, x509.CRLNumber(2), x509.DeltaCRLIndicator(1))
+    for content in (b"half", delta, made_list(signed(None, name), -1, 99), made_list(authority, -2, -1)):
+        site.put(authority, 0, content)
+        assert site.gets_in(good) and not site.gets_in(stolen)
+    site.answers["/a"] = made_list(authority, 0, 99, revoked=[good])
+    site.fetch(good)
+    assert not site.gets_in(good), "a list that revokes its own source is in force all the same"
+
+
+def test_a_partial_list_is_named_and_answers_for_its_own_part_only(site: Site) -> None:
+    site.trust(root := signed(None, "CN=root"))
+    authority = signed(root, "CN=Autorité en deux parts", is_authority=True)
+    good, stolen = ([site.client(authority, path) for path in ("/0", "/1")] for _ in range(2))
+    for part in (0, 1):
+        site.answers[f"/{part}"] = made_list(authority, -1, 99, scope(f"{site.url}/{part}"), revoked=[stolen[part]])
+    site.fetch(signed(authority, "CN=a source that has ended", f"{site.url}/0", hours=-1), authority)
+    site.wait_health("UP", f"partial: only for certificates that name {site.url}/0")
+    assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [True, False, False, False]
+    site.wait_health("DEGRADED", f"Autorité en deux parts: on {site.cluster.nodes[0].name}: {TURNED_AWAY}")
+    site.fetch(*good, authority)
+    assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [True, True, False, False]
+
+
+def test_each_key_of_one_name_has_its_own_list_and_a_retired_one_leaves_no_trace(site: Site) -> None:
+    site.trust(*(keys := [signed(None, "CN=rekeyed") for _ in range(2)]))
+    good, stolen = ([site.client(key, f"/{at}") for at, key in enumerate(keys)] for _ in range(2))
+    site.answers |= {f"/{at}": made_list(key, -1, 99, revoked=[stolen[at]]) for at, key in enumerate(keys)}
+    site.fetch(good[0])
+    site.wait_health("DEGRADED", BY_ANOTHER_KEY)
+    site.fetch(*good)
+    assert [site.gets_in(each) for each in (*good, *stolen)] == [True, True, False, False]
+    site.trust(keys[1])
+    site.fetch(good[1])
+    site.wait_health("UP", "rekeyed")
+    assert [site.gets_in(each) for each in (*good, *stolen)] == [False, True, False, False]
+    assert not list(site.authority.crl_folder.glob("*.r1"))
+
+
+def test_the_node_and_each_user_of_the_hub_show_the_first_end_of_their_chain(
+    site: Site, make_hub: Callable[..., Hub]
 ) -> None:
-    assert tls_cluster.certificates is not None
-    authority, node = tls_cluster.certificates.authority, tls_cluster.nodes[0].name
-    (file,), signer = authority.crl_folder.iterdir(), signer_of(authority)
-    hub = make_hub([Client(A)], on=tls_cluster, workers={"count": 1})
+    site.trust(root := signed(None, "CN=soon", hours=30))
+    files, ends, node = {}, {}, site.cluster.nodes[0]
+    for section, user, hours in (
+        ("broker", "hubex-router", 99),
+        ("watch", "hubex-watch", 12),
+        ("management", "hubex-admin", 9),
+    ):
+        issuer = signed(root, f"CN=above {user}", is_authority=True, hours=hours)
+        own, file = signed(issuer, f"CN={user}"), site.folder / f"{user}.pem"
+        write_atomically(file, pem(own.certificate, issuer.certificate) + key_pem(own.key), 0o600)
+        site.put(issuer, 0, made_list(issuer, -1, 99))
+        site.wait_in(own, issuer)
+        files[section], ends["client", user] = {"certificate_file": file}, min(ends_of(issuer), ends_of(root))
+    ends["authority", f"soon ({node.name})"] = ends_of(root)
+    ends["server", node.name] = {each.name: each.expires.timestamp() for each in site.authority.issued()}[
+        node.short_name
+    ]
+    hub = make_hub([Client(A)], on=site.cluster, workers={"count": 1}, **files)
+    (site.folder / "hubex-admin.pem").unlink()
+    with started("watch", "--config", str(hub.config)):
+        hub.start()
+        for (use, name), seconds in ends.items():
+            hub.wait_metric("hubex_certificate_expires_seconds", seconds, use=use, name=name)
+    site.wait_health("DOWN", NOT_TRIED)
+
+
+@long
+def test_the_newest_list_counts_whatever_its_number_and_outlasts_damage_and_a_restart(site: Site) -> None:
+    authority = signed(None, "CN=by hand")
+    site.trust(authority)
+    good, stolen = (signed(authority, "CN=client") for _ in range(2))
+    site.wait_health("DOWN", LOCKED_OUT)
+    for number, hours, revoked in ((1, -9, []), (3, -1, [stolen]), (4, -8, [])):
+        site.put(authority, number, made_list(authority, hours, 99, revoked=revoked))
+    assert site.gets_in(good) and not site.gets_in(stolen)
+    site.put(authority, 3, b"half")
+    site.cluster.down()
+    site.cluster.up()
+    assert site.gets_in(good) and not site.gets_in(stolen)
+
+
+@long
+def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(site: Site, make_hub: Callable[..., Hub]) -> None:
+    signer, node = signer_of(site.authority), site.cluster.nodes[0].name
+    hub = make_hub([Client(A)], on=site.cluster, workers={"count": 1})
     hub.start()
 
-    def parts() -> dict[str, tuple[str, str]]:
-        return {part["kind"]: (part["health"], part["why"]) for part in json.loads(hub.get("/health")[1])["parts"]}
+    def balancer() -> tuple[str, str]:
+        return next(
+            (p["health"], p["why"]) for p in json.loads(hub.get("/health")[1])["parts"] if p["kind"] == "balancer"
+        )
 
-    def down() -> set[str]:
-        lists = (part for part in json.loads(hub.get("/health")[1])["parts"] if part["kind"] == "revocation list")
-        return {part["name"] for part in lists if part["health"] == "DOWN"}
-
-    wait_until("the list is UP", lambda: parts().get("revocation list", "?")[0] == "UP")
-    assert hub.metric("hubex_revocation_list_ends_seconds", name=f"hubex CA 1 ({file.name})") == (
-        signer.certificate.not_valid_after_utc.timestamp()
-    )
-    strangers = file.with_name("00000000.r0")
-    try:
-        write_atomically(file, made_list(signer, -144, -1))
-        wait_until("the broker refuses", lambda: parts()["balancer"] == ("UP", "it answers; see the revocation list"))
-        health, why = parts()["revocation list"]
-        assert health == "DOWN" and why.startswith("ended on ") and node in why
-        with distribution_point({"/old": file.read_bytes(), "/new": made_list(signer, -1, 167)}) as url:
-            assert hub.hubex("pki", "fetch", f"{url}/old", "--config", str(hub.config)).returncode == 2
-            hub.wait_metric("hubex_revocation_fetch_failed", 1, node=node)
-            done = hub.hubex("pki", "fetch", f"{url}/new", "--config", str(hub.config))
-        assert done.returncode == 0 and done.stdout.startswith(f"{file.name}: new, until "), done.stderr
-        wait_until("all is well", lambda: parts()["balancer"] == ("UP", "") and parts()["revocation list"][0] == "UP")
-        hub.party(A)
-        assert hub.metric("hubex_revocation_fetch_failed") == 0
-        write_atomically(authority.bundle, pem(signer.certificate, *root_and_issuer()))
-        wait_until("the list of the clients' authority is missed", lambda: down() == {"Autorité des Clients"})
-        write_atomically(strangers, made_list(new_signer("stranger", datetime.now(UTC), timedelta(days=9)), -1, 167))
-        file.unlink()
-        hub.wait_metric("hubex_health", 2, kind="revocation list", name="hubex CA 1")
-    finally:
-        strangers.unlink(missing_ok=True)
-        done = hub.hubex("pki", "renew", "--lists", "--config", str(hub.config))
-    assert done.returncode == 0, done.stderr
-    hub.wait_metric("hubex_health", 0, kind="revocation list")  # the next test has the same broker
+    hub.wait_metric("hubex_revocation_list_ends_seconds", ends_of(signer))
+    site.answers |= {"/old": (old := made_list(signer, -144, 10 / 3600)), "/new": made_list(signer, -1, 167)}
+    site.put(signer, 0, old)
+    wait_until("the broker refuses", lambda: balancer() == ("UP", "it answers; see the revocation list"))
+    site.wait_health("DOWN", "it has ended")
+    assert hub.hubex("pki", "fetch", f"{site.url}/old", "--config", str(hub.config)).returncode == 2
+    hub.wait_metric("hubex_revocation_fetch_failed", 1, node=node)
+    done = hub.hubex("pki", "fetch", f"{site.url}/new", "--config", str(hub.config))
+    assert done.returncode == 0 and ".r0: new, until " in done.stdout, done.stderr
+    hub.wait_metric("hubex_health", 0, kind="revocation list")
+    assert hub.party(A).amqp and hub.metric("hubex_revocation_fetch_failed") == 0

@@ -34,8 +34,7 @@ def test_everything_is_exchanged_under_load_and_nothing_is_lost(tls_cluster: Loc
         kept = tmp_path / "kept.pem"
         shutil.copy(authority.file(A), kept)
         ends = {each.name: int(each.expires.timestamp()) for each in authority.issued()}
-        for use, name in (("client", "hubex-router"), ("server", tls_cluster.nodes[0].short_name)):
-            hub.wait_metric("hubex_certificate_expires_seconds", ends[name], use=use, name=name)
+        hub.wait_metric("hubex_certificate_expires_seconds", ends["hubex-router"], name="hubex-router")
         before = {each["peer_cert_issuer"] for each in _router_connections(hub)}
         assert len(before) == 1
         with Load(senders, recipient) as load:

@@ -11,27 +11,16 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.hazmat.primitives.serialization import Encoding, pkcs7
 
 from deploy.pki import fetching, making
-from deploy.pki.fetching import FAILED, fetch_lists, read_sources
+from deploy.pki.fetching import FAILED, SOURCE, fetch_lists
 from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer
-from router.settings.tls import PkiError
-from tests.support.revocation import Answer, distribution_point, made_list
+from tests.support.revocation import Answer, distribution_point, made_list, signed
 
 NOW, YEAR = datetime.now(UTC), timedelta(days=365)
 ROOT, OTHER = (making.new_signer(name, NOW, YEAR) for name in ("root", "other"))
-
-
-def signed(by: Signer, subject: str, *urls: str, is_authority: bool = False) -> Signer:
-    key, name = making.new_key(), x509.Name.from_rfc4514_string(subject)
-    builder = x509.CertificateBuilder(by.certificate.subject, name, key.public_key(), 1, NOW - YEAR, NOW + YEAR)
-    builder = builder.add_extension(x509.BasicConstraints(is_authority, None), critical=True)
-    if points := [x509.DistributionPoint([x509.UniformResourceIdentifier(url)], None, None, None) for url in urls]:
-        builder = builder.add_extension(x509.CRLDistributionPoints(points), critical=False)
-    return Signer(builder.sign(by.key, hashes.SHA256()), key)
 
 
 ISSUING = signed(ROOT, "CN=issuing,O=Santé,C=FR", is_authority=True)
@@ -45,7 +34,7 @@ class Site:
     def __init__(self, folder: Path, url: str, answers: dict[str, Answer]) -> None:
         self.folder, self.url, self.answers, self.lists = folder, url, answers, folder / "crl"
         self.lists.mkdir()
-        (self.lists / FILE).write_bytes(PRESENT)
+        (self.lists / FILE).write_bytes(pem(PRESENT))
         (folder / "ca.pem").write_bytes(making.pem(ROOT.certificate, OTHER.certificate))
         (folder / "sources").mkdir()
         self.name_sources(f"{url}/list")
@@ -55,10 +44,11 @@ class Site:
         (self.folder / "sources" / "client.pem").write_bytes(making.pem(client, ISSUING.certificate))
 
     def fetch(self) -> dict[str, bytes]:
-        """Return the folder's files afterwards."""
-        sources = read_sources([str(self.folder / "sources")], self.folder / "ca.pem")
-        update_folder(self.lists, partial(fetch_lists, sources, proxy="", say=lambda _: None))
-        return {file.name: file.read_bytes() for file in self.lists.iterdir()}
+        """Return the lists afterwards, without their URLs, and the failures."""
+        given = [str(self.folder / "sources")]
+        update_folder(self.lists, partial(fetch_lists, given, self.folder / "ca.pem", proxy="", say=lambda _: None))
+        files = (file for file in self.lists.iterdir() if not file.name.startswith(SOURCE))
+        return {file.name: file.read_bytes().partition(b"Source: ")[0] for file in files}
 
 
 @pytest.fixture
@@ -93,7 +83,7 @@ BAD: dict[str, Answer] = {
     "no revocation list": b"<html>maintenance</html>",
     "it is no revocation": PRESENT[:-9],
     "is no revocation list": PRESENT.replace(b"\x0c\x07issuing", b"\x03\x07\0ssuing"),  # a name of bits
-    "no trusted authority signed it": made_list(Signer(ISSUING.certificate, making.new_key()), -1, 167),
+    "no known authority signed it": made_list(Signer(ISSUING.certificate, making.new_key()), -1, 167),
     "another authority": made_list(OTHER, -1, 167),
     "it ended on": made_list(ISSUING, -2, -1),
     "not valid before": made_list(ISSUING, 24, 48),
@@ -110,7 +100,7 @@ BAD: dict[str, Answer] = {
 def test_a_bad_download_keeps_the_present_list_and_leaves_its_reason(site: Site, why: str) -> None:
     site.answers["/list"] = BAD[why]
     files = site.fetch()
-    assert why in files.pop(FAILED).decode() and files == {FILE: PRESENT}
+    assert why in files.pop(FAILED).decode() and files == {FILE: pem(PRESENT)}
 
 
 def test_a_server_cannot_fill_the_reason_or_steer_a_terminal_by_it(site: Site) -> None:
@@ -133,16 +123,43 @@ def test_a_server_that_never_finishes_is_given_up(site: Site, monkeypatch: pytes
     monkeypatch.setattr(fetching, "DOWNLOAD_SECONDS", 0.3)
     files = site.fetch()
     given_up.set()
-    assert files.pop(FAILED) and files == {FILE: PRESENT}
+    assert files.pop(FAILED) and files == {FILE: pem(PRESENT)}
 
 
-def test_an_authority_among_the_sources_is_not_trusted_for_being_there(site: Site) -> None:
-    stranger = making.new_signer("stranger", NOW, YEAR)
-    client = signed(stranger, "CN=client", f"{site.url}/stranger")
-    (site.folder / "sources" / "stranger.pem").write_bytes(making.pem(client.certificate, stranger.certificate))
-    site.answers |= {"/stranger": made_list(stranger, -1, 9), "/list": (new := made_list(ISSUING, -1, 167))}
+@pytest.mark.parametrize("form", ["DER", "PKCS#7 in DER", "PKCS#7 in PEM"])
+def test_sources_are_read_in_each_form_that_authorities_publish(site: Site, form: str) -> None:
+    client = signed(ISSUING, "CN=client", f"{site.url}/list")
+    for name, each in (("client.pem", client.certificate), ("ACI.cer", ISSUING.certificate)):
+        bundle = pkcs7.serialize_certificates([each], Encoding.PEM if form.endswith("PEM") else Encoding.DER)
+        (site.folder / "sources" / name).write_bytes(each.public_bytes(Encoding.DER) if form == "DER" else bundle)
+    site.answers["/list"] = new = made_list(ISSUING, -1, 167)
+    assert site.fetch() == {FILE: pem(new)}
+
+
+@pytest.mark.parametrize("mishap", ["echo x >notes", "ln -s nowhere link", ": >client.pem", "rm *", "rm -r $PWD"])
+def test_a_broken_source_is_reported_and_the_list_is_still_renewed(site: Site, mishap: str) -> None:
+    site.answers["/list"] = PRESENT
+    assert FAILED not in site.fetch()
+    subprocess.run(["sh", "-c", mishap], cwd=site.folder / "sources", check=True)
+    site.answers["/list"] = new = made_list(ISSUING, -1, 167)
     files = site.fetch()
-    assert b"no trusted authority" in files.pop(FAILED) and files == {FILE: pem(new)}, "the other list is renewed"
+    assert files.pop(FAILED) and files == {FILE: pem(new)}
+
+
+def test_a_key_in_a_source_is_not_copied(site: Site) -> None:
+    (site.folder / "sources" / "with-key").write_bytes(making.pem(ISSUING.certificate) + making.key_pem(ISSUING.key))
+    site.fetch()
+    assert not any(b"PRIVATE" in file.read_bytes() for file in site.lists.iterdir())
+
+
+def test_the_folder_is_rebuilt_without_gaps_and_keeps_a_private_authoritys_list(site: Site) -> None:
+    private = f"{making.issuer_hash(OTHER.certificate.subject)}.r"
+    (site.lists / FILE).rename(site.lists / FILE.replace(".r0", ".r2"))
+    (site.lists / FILE).write_bytes(made_list(Signer(ISSUING.certificate, making.new_key()), -1, 9))
+    (site.lists / f"{private}0").write_bytes(made_list(OTHER, -9, -1))
+    (site.lists / f"{private}1").write_bytes(kept := made_list(OTHER, -1, 9))
+    site.answers["/list"] = new = made_list(ISSUING, -1, 167)
+    assert site.fetch() == {FILE: pem(new), f"{private}0": pem(kept)}
 
 
 def test_the_next_distribution_point_is_tried_and_a_redirect_followed(site: Site) -> None:
@@ -162,8 +179,7 @@ def test_a_damaged_file_is_replaced_and_the_list_of_a_second_key_gets_its_own(si
 
 def test_without_any_distribution_point_it_says_so(site: Site) -> None:
     site.name_sources()
-    with pytest.raises(PkiError, match="no certificate names a distribution point"):
-        site.fetch()
+    assert b"no certificate names a distribution point" in site.fetch()[FAILED]
 
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl here")

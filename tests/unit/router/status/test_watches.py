@@ -4,11 +4,10 @@ import socket
 import time
 from typing import Any
 
-import msgspec
 import pytest
 
 from router.broker.management import Management, Unreachable
-from router.broker.monitor import GUARD, Channel, Consumer, Guard, Monitor, Named, RevocationList, Revocations
+from router.broker.monitor import Channel, Consumer, Monitor, Named
 from router.names import DIRECTORY, EVENTS
 from router.status.broker_reader import BrokerReader
 from router.status.health import Health, Layout, Part, PartKind
@@ -90,7 +89,7 @@ def test_each_wrong_clock_of_a_watch_is_named_by_its_host() -> None:
 
 
 class Api(Management):
-    """A broker whose clock is `behind_seconds` behind, with a revocation list that ends in ten of its minutes."""
+    """A broker whose clock is `behind_seconds` behind."""
 
     def __init__(self, behind_seconds: int) -> None:
         self._now = time.time() - behind_seconds
@@ -99,11 +98,7 @@ class Api(Management):
         return self._now
 
     def get(self, *path: str, **query: str) -> Any:
-        if path != ("nodes",):
-            raise Unreachable("only nodes are known")
-        lists = Revocations((RevocationList("1.r0", "CA", int(self._now) + 600),), "")
-        facts = msgspec.json.encode(Guard(False, frozenset(), True, {}, revocations=lists)).decode()
-        return [{"name": "n", "running": True, "applications": [{"name": GUARD, "description": facts}]}]
+        raise Unreachable("only the clock is known")
 
 
 def read(behind_seconds: int, kind: PartKind) -> Part:
@@ -117,7 +112,3 @@ def test_the_routers_clock_is_up_until_it_disagrees_with_the_brokers() -> None:
     assert read(0, PartKind.CLOCK) == Part(PartKind.CLOCK, socket.gethostname(), UP)
     wrong = read(3600, PartKind.CLOCK)
     assert (wrong.health, wrong.why) == (DEGRADED, "the router's clock is 3600 s ahead of the broker's")
-
-
-def test_a_router_whose_clock_is_ahead_does_not_call_a_valid_revocation_list_ended() -> None:
-    assert read(3600, PartKind.REVOCATION_LIST).health is UP

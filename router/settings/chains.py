@@ -1,0 +1,61 @@
+"""When certificates stop working, with their authorities. Pure. All times are in seconds since 1970."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+
+DAY_SECONDS: Final = 86_400
+Certificates = Sequence[x509.Certificate]
+
+
+def chain_ends(shown: Certificates, trusted: Certificates) -> int:
+    """Return when the first certificate of a file ends, or an authority above it if that is sooner.
+
+    A peer goes by the intermediate authorities that it is shown, and by its own roots. Of several, the latest counts.
+    """
+    first, *others = shown
+    issuers = [each for each in others if is_signed(first, each) and not is_signed(each, each)]
+    issuers = issuers or [each for each in trusted if is_signed(first, each)]
+    issuers = issuers or [each for each in others if is_signed(first, each)]
+    if not issuers or is_signed(first, first):
+        return _ends(first)
+    others, trusted = ([each for each in some if each not in issuers] for some in (others, trusted))
+    return min(_ends(first), max(chain_ends([issuer, *others], trusted) for issuer in issuers))
+
+
+def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
+    """Return when the authorities end, by name, but for those that have been replaced."""
+    ends: dict[str, int] = {}
+    for each in trusted:
+        if not any(_replaces(other, each, now) for other in trusted):
+            names = each.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+            name = str(names[0].value) if names else each.subject.rfc4514_string()
+            ends[name] = min(_ends(each), ends.get(name, _ends(each)))
+    return ends
+
+
+def is_signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+    try:
+        certificate.verify_directly_issued_by(issuer)
+    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
+        return False
+    return True
+
+
+def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
+    """Tell whether nobody needs to hear of the old one's end.
+
+    With another key, clients may depend on the old one until it ends. With another name, the new one may be a mere
+    neighbour, so the end is told for a day more.
+    """
+    if not new.not_valid_before_utc.timestamp() <= max(now, _ends(old)) < _ends(new):
+        return False
+    if new.subject == old.subject:
+        return _ends(old) <= now or new.public_key() == old.public_key()
+    return _ends(old) + DAY_SECONDS <= now and new.not_valid_before_utc > old.not_valid_before_utc
+
+
+def _ends(certificate: x509.Certificate) -> int:
+    return int(certificate.not_valid_after_utc.timestamp())
