@@ -99,10 +99,6 @@ inhibit_rules:
   # Health says why the watch does not work.
   - source_matchers: [alertname = HubUnhealthy, kind = watch]
     target_matchers: [alertname = HubClientsUnwatched]
-  # The graver word on the same thing.
-  - source_matchers: [alertname = HubUnhealthy, kind = "revocation list"]
-    target_matchers: [alertname = HubRevocationListDay]
-    equal: [name]
   # Who it is says more than how much it is.
   - source_matchers: [alertname = HubSenderRefused]
     target_matchers: [alertname = HubRefusals]

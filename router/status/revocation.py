@@ -13,7 +13,7 @@ from router.status.health import Health, Part, PartKind
 LOCKED_OUT: Final = "no list is in force for its certificates: the broker refuses new connections"
 TURNED_AWAY: Final = "a certificate was refused, because no list covers it: add it to the sources"
 BY_ANOTHER_KEY: Final = "the list of another key answers for its certificates: give each key a source"
-NOT_TRIED: Final = "its authority is not known, or not valid: add it to ca.pem, or delete the list"
+NOT_TRIED: Final = "not tried, because its authority is unknown or not valid: add that to ca.pem, or delete the list"
 NO_JUDGE: Final = "handshakes use lists that were not tried: install this release's advanced.config"
 
 

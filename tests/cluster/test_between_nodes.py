@@ -8,13 +8,18 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from deploy.local import LocalCluster
 from deploy.local.credentials import CLUSTER_SCRIPT
 from deploy.local.node import Node
+from router.broker import monitor
 from router.core.clients import Client
 from router.names import shard_queue
+from router.settings.sections import Config
+from router.settings.tls import read_certificates
+from router.status.certificates import CertificateExpiry
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
@@ -48,6 +53,24 @@ def test_a_node_takes_only_the_clusters_certificate_and_calls_no_stranger(three:
     # The clients' listener stands in for a false peer: its certificate is of another authority.
     options = "application:get_env(osiris, replication_client_ssl_options, [])"
     assert "unknown_ca" in three.ctl("eval", f'ssl:connect("{node.address}", {node.ports.amqp}, {options}).')
+
+
+@pytest.mark.needs(RABBITMQ_4)
+def test_each_node_reports_its_own_certificates_whichever_node_is_asked(three: LocalCluster) -> None:
+    three.up()
+    assert three.certificates
+    files, nodes = three.certificates, three.nodes
+    files.authority.renew(nodes[-1].short_name)
+    issued = {each.name: each.expires.timestamp() for each in files.authority.issued()}
+    shared = min(each.not_valid_after_utc for each in read_certificates(files.cluster)).timestamp()
+    wanted = {("server", n.name): issued[n.short_name] for n in nodes} | {("cluster", n.name): shared for n in nodes}
+
+    def is_shown(answer: object) -> bool:
+        watch = CertificateExpiry(Config(), None)
+        watch.take_nodes(msgspec.convert(answer, list[monitor.Node]))
+        return wanted.items() <= watch.expiries().items()
+
+    wait_until("all say the same", lambda: all(is_shown(each.api("nodes?columns=name,applications")) for each in nodes))
 
 
 @pytest.fixture

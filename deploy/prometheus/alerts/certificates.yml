@@ -1,5 +1,5 @@
-# Certificates that end: the router's own, those of the broker's nodes, those of clients that are connected. A month, a
-# week, a day before; each alert takes over from the one before it.
+# Certificates that end (docs/operation.md#certificates). A month, a week, a day before; each alert takes over from the
+# one before it.
 groups:
   - name: hub-certificates
     rules:
@@ -31,7 +31,7 @@ groups:
           summary: 'The {{ $labels.use }} certificate of {{ $labels.name }} ends within a day, or has ended'
           runbook_url: '{{ $externalLabels.runbooks }}#hubcertificateday'
       # An authority's list lasts about a week, and it publishes a new one each day. Lower these times for shorter lists.
-      # One that has ended is HubUnhealthy's too.
+      # One that has ended is HubUnhealthy's.
       - alert: HubRevocationListDays
         expr: min by (name) (hubex_revocation_list_ends_seconds) - time() < 3 * 86400 >= 86400
         for: 5m

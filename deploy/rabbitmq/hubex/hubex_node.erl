@@ -2,7 +2,7 @@
 %% when the node has booted. See ../README.md, "The hub's modules".
 %%
 %% Law: the modules call RabbitMQ's internal functions, so none may fail in silence. One that is missing, names a function
-%% that this RabbitMQ lacks, or crashes, is reported as broken. The node serves all the same.
+%% that this RabbitMQ lacks, or crashes, is reported as broken. The node serves all the same, if it has hubex_tls.
 -module(hubex_node).
 -export([start/0, run/0, tell/2, attempt/3, expect_rows/2, intercept_channels/2]).
 -export([members/0, policy/1, queue_members/0, excess_bytes/2, now_ms/0]).

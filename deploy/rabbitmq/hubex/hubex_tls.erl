@@ -6,6 +6,7 @@
 -module(hubex_tls).
 -export([run/0, lookup/3, select/2, fresh_crl/2]).
 
+-define(JUDGE, hubex_tls_judge).
 -define(ROUND_MS, 2000).
 %% So long a handshake waits for new files to be judged. The broker gives it five seconds.
 -define(WAIT_MS, 3000).
@@ -65,8 +66,9 @@ select(Names, Handle) ->
 
 fresh_crl(_, List) -> List.
 
-in_force([{trial, Lists}]) -> Lists;
-in_force([{dir, Folder}]) -> ask(Folder, ?WAIT_MS), persistent_term:get(?MODULE, []).
+%% Each handshake has a process of its own, which waits for the judge only once.
+in_force([{dir, Folder}]) -> put(?JUDGE, asked) =:= asked orelse ask(Folder, ?WAIT_MS), persistent_term:get(?MODULE, []);
+in_force([{trial, Lists}]) -> Lists.
 
 of_points(Names, Hash, Lists) ->
     newest([List || #{issuer := Of, points := Points} = List <- Lists, Of =:= Hash, Points -- Names =/= Points]).
@@ -97,10 +99,10 @@ ask(Folder, WaitMs) ->
 
 %% Whoever needs it first starts it: clients come before `run` does. If it fails, the lists in force stay.
 judge(Folder) ->
-    case whereis(?MODULE) of
+    case whereis(?JUDGE) of
         undefined ->
             Pid = spawn(fun() -> serve(Folder, #{digest => none, until => 0}, #{}) end),
-            try register(?MODULE, Pid), Pid catch error:badarg -> exit(Pid, kill), judge(Folder) end;
+            try register(?JUDGE, Pid), Pid catch error:badarg -> exit(Pid, kill), judge(Folder) end;
         Pid ->
             Pid
     end.
@@ -147,8 +149,10 @@ look(Folder, #{digest := Judged, until := Until} = Before) ->
 decide(Files, Trusted, Sources) ->
     Known = [Each || Der <- lists:usort(Trusted ++ Sources), Each <- certificate(Der)],
     {Authorities, Clients} = lists:partition(fun(#{der := Der, is_authority := Is}) -> Is orelse lists:member(Der, Trusted) end, Known),
-    Chains = [Chain || Each <- Authorities, Chain <- chain([Each], Authorities), lists:member(map_get(der, lists:last(Chain)), Trusted)],
-    Samples = [sample(Client, Chain) || Client <- Clients, [Issuer | _] = Chain <- Chains, has_signed(Issuer, Client)],
+    Chains = [Chain || Each <- Authorities, Chain <- chain([Each], Authorities), lists:member(map_get(der, lists:last(Chain)), Trusted),
+                       can_try(fun() -> stand_in(Chain, []) end)],
+    Samples = [sample(Client, Chain) || Client <- Clients, [Issuer | _] = Chain <- Chains, has_signed(Issuer, Client),
+                                        can_try(fun() -> sample(Client, Chain) end)],
     Judged = fun(File) -> List = list(File, Known), List#{refusal => refusal(List, Samples, Chains)} end,
     {Taken, Refused} = lists:partition(fun is_taken/1, lists:map(Judged, Files)),
     Former = [File || File <- remembered(), lists:any(fun(#{origin := New}) -> follows(New, File) end, Refused)],
@@ -229,6 +233,9 @@ stand_in([#{subject := Hash, signed := #?TBS{subject = Name}} | _] = Chain, List
     Named = [{'DistributionPoint', {fullName, [Url]}, asn1_NOVALUE, asn1_NOVALUE} || Url <- Urls],
     #{name => Name, issuer => Hash, chain => Chain, points => Urls, extensions => [{'Extension', ?POINTS, false, Named} || Urls =/= []]}.
 
+%% A handshake that fails even without a look at the lists says nothing of them, and must lock nobody out.
+can_try(Sample) -> holds(fun() -> trial(Sample(), unchecked) =:= ok end).
+
 %% Shake hands on loopback, as the listener would with these lists. Return `ok`, or why it refuses.
 %%
 %% Nobody has a source's key here. So the client shows a likeness with a key of its own, and the trial forgives that
@@ -237,14 +244,14 @@ trial(#{name := Issuer, extensions := Extensions, chain := Chain}, Lists) ->
     {Likeness, Key} = likeness(Issuer, Extensions),
     {Judge, Reasons} = {self(), make_ref()},
     Verify = fun
-        (_, {bad_cert, invalid_signature}, State) -> {valid, State};
+        (_, {bad_cert, Why}, State) when Why =:= invalid_signature; Why =:= name_not_permitted -> {valid, State};
         (_, {bad_cert, Why} = Refusal, _) -> Judge ! {Reasons, Why}, {fail, Refusal};
         (_, {extension, _}, State) -> {unknown, State};
         (_, _, State) -> {valid, State}
     end,
     Both = [{cert, [Likeness | [Der || #{der := Der} <- Chain]]}, {key, Key}, {log_level, none}],
-    Server = [{verify, verify_peer}, {fail_if_no_peer_cert, true}, {verify_fun, {Verify, []}}, {crl_check, peer},
-              {crl_cache, {?MODULE, {internal, [{trial, Lists}]}}}
+    Server = [{verify, verify_peer}, {fail_if_no_peer_cert, true}, {verify_fun, {Verify, []}},
+              {crl_check, is_list(Lists) andalso peer}, {crl_cache, {?MODULE, {internal, [{trial, Lists}]}}}
               | [Option || {Name, _} = Option <- listener_options(), lists:member(Name, [cacertfile, depth, versions])]],
     Result = handshake(Both ++ Server, [{verify, verify_none} | Both]),
     case {Result, reasons(Reasons)} of
@@ -262,7 +269,7 @@ reasons(Tag) ->
         []
     end.
 
-%% A trial that could not be held is no verdict: it fails the judge.
+%% A trial that runs out of time is no verdict: it fails the judge.
 handshake(ServerOptions, ClientOptions) ->
     {ok, Listener} = gen_tcp:listen(0, [{ip, {127, 0, 0, 1}}, {active, false}, {nodelay, true}]),
     {ok, Port} = inet:port(Listener),
@@ -275,7 +282,7 @@ handshake(ServerOptions, ClientOptions) ->
     Client ! go,
     try ssl:handshake(Called, ServerOptions, ?TRIAL_MS) of
         {ok, Socket} -> ssl:close(Socket, 0), ok;
-        {error, {tls_alert, _}} -> refused
+        {error, Why} when Why =/= timeout -> refused
     catch
         exit:_ -> refused
     after
@@ -364,8 +371,13 @@ extension(Id, Extensions) -> [Value || is_list(Extensions), {'Extension', Each, 
 hash(Name) -> public_key:short_name_hash(public_key:pkix_normalize_name(Name)).
 
 common_name({rdnSequence, Parts} = Name) ->
-    Texts = [Text || Part <- Parts, {_, ?COMMON_NAME, {Type, Text}} <- Part, lists:member(Type, [utf8String, printableString])],
+    Texts = [text(Value) || Part <- Parts, {_, ?COMMON_NAME, Value} <- Part],
     case unicode:characters_to_binary(Texts) of <<_, _/binary>> = Whole -> Whole; _ -> list_to_binary(hash(Name)) end.
+
+%% A handshake gives these two kinds of string in DER.
+text(<<Tag, Size, Text:Size/binary>>) when Tag =:= 12; Tag =:= 19 -> Text;
+text({Type, Text}) when Type =:= utf8String; Type =:= printableString -> Text;
+text(_) -> <<>>.
 
 seconds({utcTime, [Decade | _] = Text}) ->
     seconds({generalTime, if Decade >= $5 -> "19"; true -> "20" end ++ Text});

@@ -205,7 +205,7 @@ def test_the_newest_list_counts_whatever_its_number_and_outlasts_damage_and_a_re
     authority = signed(None, "CN=by hand")
     site.trust(authority)
     good, stolen = (signed(authority, "CN=client") for _ in range(2))
-    site.wait_health("DOWN", LOCKED_OUT)
+    site.wait_health("DOWN", f"by hand: on {site.cluster.nodes[0].name}: {LOCKED_OUT}")
     for number, hours, revoked in ((1, -9, []), (3, -1, [stolen]), (4, -8, [])):
         site.put(authority, number, made_list(authority, hours, 99, revoked=revoked))
     assert site.gets_in(good) and not site.gets_in(stolen)
