@@ -231,7 +231,10 @@ sample(#{der := Der, signed := #?TBS{issuer = Issuer, extensions = Extensions}},
 stand_in([#{subject := Hash, signed := #?TBS{subject = Name}} | _] = Chain, Lists) ->
     Urls = [Url || #{points := Points} <- Lists, {uniformResourceIdentifier, _} = Url <- Points],
     Named = [{'DistributionPoint', {fullName, [Url]}, asn1_NOVALUE, asn1_NOVALUE} || Url <- Urls],
-    #{name => Name, issuer => Hash, chain => Chain, points => Urls, extensions => [{'Extension', ?POINTS, false, Named} || Urls =/= []]}.
+    % Some releases of OTP want this extension in DER, others decoded.
+    Forms = [{'Extension', ?POINTS, false, Form} || Urls =/= [], Form <- [Named, public_key:der_encode('CRLDistributionPoints', Named)]],
+    Fits = fun(Form) -> holds(fun() -> public_key:pkix_dist_points(element(1, likeness(Name, [Form]))) =/= [] end) end,
+    #{name => Name, issuer => Hash, chain => Chain, points => Urls, extensions => lists:sublist(lists:filter(Fits, Forms), 1)}.
 
 %% A handshake that fails even without a look at the lists says nothing of them, and must lock nobody out.
 can_try(Sample) -> holds(fun() -> trial(Sample(), unchecked) =:= ok end).

@@ -156,6 +156,13 @@ def test_a_partial_list_is_named_and_answers_for_its_own_part_only(site: Site) -
     assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [True, True, False, False]
 
 
+def test_a_partial_list_without_a_source_is_tried_for_its_authority(site: Site) -> None:
+    site.trust(authority := signed(None, "CN=no source"))
+    site.put(authority, 0, made_list(authority, -1, 99, scope(f"{site.url}/0")))
+    site.wait_in(site.client(authority, "/0"))
+    assert not site.gets_in(site.client(authority, "/1"))
+
+
 def test_each_key_of_one_name_has_its_own_list_and_a_retired_one_leaves_no_trace(site: Site) -> None:
     site.trust(*(keys := [signed(None, "CN=rekeyed") for _ in range(2)]))
     good, stolen = ([site.client(key, f"/{at}") for at, key in enumerate(keys)] for _ in range(2))
