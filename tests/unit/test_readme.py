@@ -81,7 +81,7 @@ def is_dead(code: str) -> bool:
         return name not in COMMANDS or bool(part) and part not in getattr(COMMANDS[name], "commands", {part})
     if re.fullmatch(r"[\w.-]+/[\w./-]*", code) and code.partition("/")[0] in FOLDERS:
         return not (ROOT / code).exists()
-    if code in PLAYBOOK_SETTINGS:
+    if code in PLAYBOOK_SETTINGS or code.endswith(".pem"):
         return False
     # Queues are called hub.… too.
     if re.fullmatch(r"(?!hub\.)[a-z]+\.[a-z_]+", code) and code.partition(".")[0] in {
