@@ -1,6 +1,6 @@
 """deploy/ansible on three containers of Debian unstable, with systemd, SSH and RabbitMQ 4.3.
 
-The tests of the pilot are one story, and each leaves the hub UP. They need nothing of the rig for Kubernetes.
+The tests of a class share their machines, and each leaves the hub UP. They do not need the rig of Kubernetes.
 """
 
 import json
@@ -199,15 +199,29 @@ class TestPilot:
             hub.play()
         assert versions(hub) == [VERSION] * 3 and processes(hub, "rabbitmq-server") == nodes
 
-    def test_a_sick_hub_is_left_alone_until_its_repair_is_asked_for(self, hub: Machines) -> None:
-        with ledger(hub):
-            hub.on("mq3", "systemctl stop rabbitmq-server")
-            run = hub.play(f"{IMPATIENT} -e hubex_metrics_address=127.0.0.3", fails=True)
-            assert NOT_UP in run.output and run.changed == NOTHING
-            hub.on("mq3", "rm -r /var/lib/rabbitmq/mnesia/*")
-            assert "Mount its volume" in hub.play("-e hubex_repair=mq3", fails=True).output
-            hub.on("mq1", "rabbitmqctl forget_cluster_node rabbit@mq3")
-            hub.play("-e hubex_repair=mq3")
+    def test_no_run_has_printed_a_secret(self, hub: Machines) -> None:
+        assert_no_secret_was_printed(hub)
+
+
+class TestFilesOfASite:
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def hub(wheels: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
+        with fresh_machines(tmp_path_factory.mktemp("site")) as hub:
+            hub.run(f"""sh deploy/pki/pilot.sh ~ {ADDRESS}; cd
+                for client in {SENDER} {RECIPIENT}; do hubex pki issue $client --folder tls; done
+                mkdir -p site/certificates/sources
+                cp tls/*.pem tls/servers/broker.pem site/certificates
+                echo http://10.0.0.1:8000/$(ls tls/crl) >site/certificates/sources/list
+                python -m http.server --directory tls/crl &>/dev/null &""")
+            hub.set(hubex_wheel=wheels[VERSION], hubex_certificates="{{ inventory_dir }}/certificates")
+            hub.play()
+            add_clients(hub)
+            yield hub
+
+    def test_each_node_fetches_its_lists_and_none_has_an_authority(self, hub: Machines) -> None:
+        hub.on_each("systemctl is-active hubex-revocation-lists.timer; test ! -e /etc/hubex/tls/books.json")
+        assert hub.on_each("cd /etc/rabbitmq/tls/crl; ls *.r0") == [hub.run("ls ~/tls/crl")] * 3
 
     def test_a_capture_between_the_nodes_holds_no_message(self, hub: Machines) -> None:
         assert overheard(hub) == set()
@@ -220,7 +234,8 @@ class TestPilot:
         assert overheard(hub) == {"anywhere", *PORTS}
         before = processes(hub)
         assert "Stop all nodes" in hub.play("-e hubex_repair=all", fails=True).output and processes(hub) == before
-        as_client = "HUBEX_DIRECTORY__CLIENTS_CERTIFICATES=/etc/hubex/tls/clients hubex"
+        hub.run("install -D -m 644 -t ~/mq1/root/srv/clients ~/tls/clients/fr.*")
+        as_client = "HUBEX_DIRECTORY__CLIENTS_CERTIFICATES=/srv/clients hubex"
         body = encoded(message(SENDER, RECIPIENT, identifier=f"{SENDER}_waits")).decode()
         hub.on("mq1", f"echo {shlex.quote(body)} | {as_client} send - --as {SENDER}")
         hub.run(stop_all)
@@ -228,22 +243,16 @@ class TestPilot:
         assert f"{SENDER}_waits" in hub.on("mq1", f"timeout 120 env {as_client} recv --as {RECIPIENT} --count 1")
         assert overheard(hub) == set()
 
-    def test_no_run_has_printed_a_secret(self, hub: Machines) -> None:
-        assert_no_secret_was_printed(hub)
-
-
-def test_the_files_of_a_site_give_a_hub_that_fetches_its_lists(wheels: dict[str, str], tmp_path: Path) -> None:
-    with fresh_machines(tmp_path) as hub:
-        hub.run(f"""sh deploy/pki/pilot.sh ~ {ADDRESS}; cd
-            for client in {SENDER} {RECIPIENT}; do hubex pki issue $client --folder tls; done
-            mkdir -p site/certificates/sources
-            cp tls/*.pem tls/servers/broker.pem site/certificates
-            echo http://10.0.0.1:8000/$(ls tls/crl) >site/certificates/sources/list
-            python -m http.server --directory tls/crl &>/dev/null &""")
-        hub.set(hubex_wheel=wheels[VERSION], hubex_certificates="{{ inventory_dir }}/certificates")
-        hub.play()
-        add_clients(hub)
+    def test_a_sick_hub_is_left_alone_until_its_repair_is_asked_for(self, hub: Machines) -> None:
         with ledger(hub):
-            assert hub.play().changed == NOTHING
-        hub.on_each("systemctl is-active hubex-revocation-lists.timer; test ! -e /etc/hubex/tls/books.json")
+            hub.on("mq3", "systemctl stop rabbitmq-server")
+            run = hub.play(f"{IMPATIENT} -e hubex_metrics_address=127.0.0.3", fails=True)
+            assert NOT_UP in run.output and run.changed == NOTHING
+            hub.on("mq3", "rm -r /var/lib/rabbitmq/mnesia/*")
+            assert "Mount its volume" in hub.play("-e hubex_repair=mq3", fails=True).output
+            hub.on("mq1", "rabbitmqctl forget_cluster_node rabbit@mq3")
+            changed = hub.play("-e hubex_repair=mq3").changed
+        assert changed["mq1"] == changed["mq2"] == 0
+
+    def test_no_run_has_printed_a_secret(self, hub: Machines) -> None:
         assert_no_secret_was_printed(hub)
