@@ -42,6 +42,7 @@ services:
   certificates:
     <<: *hubex
     environment: {}
+    tmpfs: [/tmp] # for the key that cluster.sh throws away
     volumes:
       - ./pki:/pki:ro
       - ./kubernetes/example/clients.toml:/first-directory.toml:ro
