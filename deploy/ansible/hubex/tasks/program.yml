@@ -48,7 +48,7 @@
       umask 022
       cat >requirements.lock
       rm -rf bin lib
-      python3 -m venv .
+      python3 -P -m venv .
       bin/pip install --quiet --no-deps --only-binary :all: --require-hashes -r requirements.lock
       bin/pip install --quiet --no-deps hubex-*.whl
       bin/pip check
