@@ -173,6 +173,7 @@ def test_each_key_of_one_name_has_its_own_list_and_a_retired_one_leaves_no_trace
     assert [site.gets_in(each) for each in (*good, *stolen)] == [True, True, False, False]
     site.trust(keys[1])
     site.fetch(good[1])
+    wait_until("the node has read ca.pem", lambda: not site.gets_in(good[0]))
     site.wait_health("UP", "rekeyed")
     assert [site.gets_in(each) for each in (*good, *stolen)] == [False, True, False, False]
     assert not list(site.authority.crl_folder.glob("*.r1"))
