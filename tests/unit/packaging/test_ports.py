@@ -9,9 +9,9 @@ DEPLOY = Path(__file__).parents[3] / "deploy"
 LISTENING = {
     "kubernetes/**/*.yaml": r"(?:containerPort|targetPort|endPort): (\d+)",
     "kubernetes/components/broker/network.yaml": r"\bport: (\d{4,})",
-    "compose.yaml": r"[:\"](\d{4,5})\"[],]",
+    "compose.yaml": r"(?<!group_add: \[)[:\"](\d{4,5})\"[],]",
     "rabbitmq/*.conf": r"(?m)^(?:listeners\.\S+|\S+\.port) = (\d+)$",
-    "rabbitmq/*.erl": r'_PORT, "(\d+)"',
+    "rabbitmq/hubex/*.erl": r'_PORT, "(\d+)"',
 }
 """Files of deploy/ -> how they name a port."""
 
