@@ -111,7 +111,11 @@ judge(Folder) ->
 serve(Folder, Before, TurnedAway) ->
     receive
         {turned_away, Issuer} ->
-            serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
+            % On a busy node a handshake gives up before the first verdict. Its list may be in force by now.
+            case whole(hash(Issuer), persistent_term:get(?MODULE, [])) of
+                [] -> serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
+                _ -> serve(Folder, Before, TurnedAway)
+            end;
         {look, First} ->
             Askers = [First | askers()],
             #{facts := Facts, digest := Digest} = Verdict = look(Folder, Before),
