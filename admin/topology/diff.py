@@ -103,10 +103,18 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
         faults += budget_faults(config, content, actual)
     known = {*config.own_users, *(served.keys() - _logins_that_gain(version, before))}
     making = list(_unique_users(making))
+    new = {name for name, now in actual.vhosts.items() if all(each.name != names.ENTRANCE for each in now.exchanges)}
+
+    def is_late(operation: Operation) -> bool:
+        # RabbitMQ 4.3 refuses topic rights on an exchange that is not there yet, and the rights must follow them.
+        if isinstance(operation, operations.SetTopicRights | operations.SetRights) and operation.vhost in new:
+            return _lets_in(operation, set(config.own_users))
+        return _lets_in(operation, known)
+
     return Plan(
         lock_out=tuple(lock_out),
-        make=tuple(operation for operation in making if not _lets_in(operation, known)),
-        let_in=tuple(operation for operation in making if _lets_in(operation, known)),
+        make=tuple(operation for operation in making if not is_late(operation)),
+        let_in=tuple(operation for operation in making if is_late(operation)),
         take_away=tuple(take_away),
         faults=(*faults, *overruling),
         overruled=tuple(overruling),

@@ -10,6 +10,7 @@ if [ ! -e "$root/complete" ]; then
     printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d"
     DEBIAN_FRONTEND=noninteractive unshare --mount --root "$root" --mount-proc \
         apt-get install --yes --no-install-recommends rabbitmq-server
+    echo "127.0.0.1 localhost" >"$root/etc/hosts"
     touch "$root/complete"
 fi
 [ $# -gt 0 ] || exit 0
