@@ -11,7 +11,6 @@ from bench.chaos.router import RouterUnderTest
 from bench.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
-from router.broker.monitor import Monitor
 from router.core.assignment import shard_of
 from router.core.outcomes import Failure
 from router.names import DEAD_SHARD, shard_queue
@@ -56,10 +55,11 @@ def cut(router: RouterUnderTest) -> Iterator[None]:
         os.kill(router.relay_pid, signal.SIGCONT)
 
 
-def has_taken_back(hub: Hub) -> bool:
-    """Return whether a dispatch queue has messages, and lets no worker hold any."""
-    queues = (each for each in Monitor(hub.management).hub_queues(hub.vhost) if each.name.startswith("dispatch."))
-    return any(queue.messages_ready and not queue.messages_unacknowledged for queue in queues)
+def taken_back(hub: Hub) -> int:
+    """Return how many consumers have met `consumer_timeout`. Before RabbitMQ 4.3 only the log says so at once."""
+    if RABBITMQ_4_3.is_there():  # it moves them among the waiting ones
+        return [each["activity_status"] for each in hub.management.get("consumers", hub.vhost)].count("waiting")
+    return (hub.cluster.nodes[0].folder / "log" / "node.log").read_bytes().count(b"has timed out waiting for")
 
 
 def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
@@ -110,10 +110,10 @@ def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(make_hub: 
         load.start()
         load.wait_received(200)
         failure = Failure.CONSUMER_CANCELLED if RABBITMQ_4_3.is_there() else Failure.CHANNEL_CLOSED
-        before = broken(router, failure)
+        failed, before = broken(router, failure), taken_back(hub)
         with cut(under_test):
-            assert wait_until(lambda: has_taken_back(hub), PATIENCE_SECONDS)
-        wait_broken(router, failure, before + 1)
+            assert wait_until(lambda: taken_back(hub) > before, PATIENCE_SECONDS)
+        wait_broken(router, failure, failed + 1)
         load.wait_more(200)
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)
