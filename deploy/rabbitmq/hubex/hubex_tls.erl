@@ -14,6 +14,8 @@
 %% Unchanged files are judged again, because authorities begin and end.
 -define(VERDICT_SECONDS, 60).
 -define(TURNED_AWAY_SECONDS, 600).
+%% A second above `ssl_pem_cache_clean` in rabbitmq-env.conf.
+-define(TRUST_CACHE_SECONDS, 6).
 
 %% public_key's records and identifiers: not every installation has its header files.
 -record('OTPTBSCertificate', {version, serial, signature, issuer, validity, subject, key, issuer_id, subject_id, extensions}).
@@ -112,9 +114,9 @@ serve(Folder, Before, TurnedAway) ->
     receive
         {turned_away, Issuer} ->
             % On a busy node a handshake gives up before the first verdict. Its list may be in force by now.
-            case whole(hash(Issuer), persistent_term:get(?MODULE, [])) of
-                [] -> serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
-                _ -> serve(Folder, Before, TurnedAway)
+            case whole(hash(Issuer), persistent_term:get(?MODULE, [])) =:= [] andalso not has_new_trust() of
+                true -> serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
+                false -> serve(Folder, Before, TurnedAway)
             end;
         {look, First} ->
             Askers = [First | askers()],
@@ -127,6 +129,12 @@ serve(Folder, Before, TurnedAway) ->
             garbage_collect(),
             serve(Folder, Verdict, Recent)
     end.
+
+%% For some seconds, handshakes still trust an authority that has left ca.pem. It is no fault that it has no list.
+has_new_trust() ->
+    % Of a file's record: its ctime.
+    [] =/= [File || {cacertfile, File} <- listener_options(), {ok, Info} <- [file:read_file_info(File, [{time, posix}])],
+                    os:system_time(second) - element(7, Info) =< ?TRUST_CACHE_SECONDS].
 
 askers() -> receive {look, Alias} -> [Alias | askers()] after 0 -> [] end.
 
