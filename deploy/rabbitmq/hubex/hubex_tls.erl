@@ -114,7 +114,8 @@ serve(Folder, Before, TurnedAway) ->
     receive
         {turned_away, Issuer} ->
             % On a busy node a handshake gives up before the first verdict. Its list may be in force by now.
-            case whole(hash(Issuer), persistent_term:get(?MODULE, [])) =:= [] andalso not has_new_trust() of
+            Its = [List || #{issuer := Of} = List <- persistent_term:get(?MODULE, []), Of =:= hash(Issuer)],
+            case whole(hash(Issuer), Its) =:= [] andalso (Its =/= [] orelse not has_new_trust()) of
                 true -> serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
                 false -> serve(Folder, Before, TurnedAway)
             end;
