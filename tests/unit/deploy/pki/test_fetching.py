@@ -174,7 +174,9 @@ def test_a_damaged_file_is_replaced_and_the_list_of_a_second_key_gets_its_own(si
     (site.folder / "sources" / "rekeyed.pem").write_bytes(making.pem(rekeyed.certificate))
     (site.folder / "sources" / "urls").write_text(f"{site.url}/second\n")
     site.answers |= {"/list": PRESENT, "/second": (second := made_list(rekeyed, -48, 9))}
-    assert site.fetch() == site.fetch() == {FILE: pem(PRESENT), FILE.replace(".r0", ".r1"): pem(second)}
+    assert (found := site.fetch()) == site.fetch()
+    # Which list comes first depends on the sources' paths. The broker reads both.
+    assert (set(found), set(found.values())) == ({FILE, FILE.replace(".r0", ".r1")}, {pem(PRESENT), pem(second)})
 
 
 def test_without_any_distribution_point_it_says_so(site: Site) -> None:
