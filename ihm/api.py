@@ -101,7 +101,6 @@ async def message(request: Request) -> Response:
     found = _found(hub, party, request.path_params["id"])
     status = hub.history.status(found, party.client.id)
     answers = hub.history.answers(found, party.client.id)
-    body = hub.history.body(found, party.client.id) if party.playable else None
     return answer(
         {
             "message": found,
@@ -110,7 +109,7 @@ async def message(request: Request) -> Response:
             "cause": _cause(hub, party, status, answers) if status and found.publisher == party.client.id else "",
             "notice": _notice(hub, party, status, answers),
             "answers": answers,
-            "content": None if body is None else _content(body, hub.parties.packs[party.vhost]),
+            "content": _content_for(hub, party, found) if party.playable else None,
         }
     )
 
@@ -147,6 +146,15 @@ def _found(hub: Hub, party: Party, identifier: str) -> Message:
     if found is None:
         raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
     return found
+
+
+def _content_for(hub: Hub, party: Party, found: Message) -> dict[str, Any] | None:
+    """Return a message's content as the page wrote or read it, else as a robot did; None if neither has."""
+    if (body := hub.history.body(found, party.client.id)) is not None:
+        return _content(body, hub.parties.packs[party.vhost])
+    name, body = hub.history.robot_copy(found, party.client.id) or ("", b"")
+    vhost = hub.parties.content.vhost(name)
+    return None if vhost is None else _content(body, hub.parties.packs[name]) | {"robot_pack": vhost.pack}
 
 
 def _content(body: bytes, pack: Pack) -> dict[str, Any]:
@@ -257,9 +265,9 @@ async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) ->
 
 
 async def peers(request: Request) -> Response:
-    """Return to whom a client can write: the clients of its vhost, then those of others that it has a route to.
+    """Return to whom a client can write: the robots, the clients of its vhost, then others that it has a route to.
 
-    Those on the other side of the sandbox are left out.
+    The first is the pages' default. Those on the other side of the sandbox are left out.
     """
     party = await party_of(request)
     directory = await hub_of(request).parties.directory(party.vhost)
@@ -268,7 +276,10 @@ async def peers(request: Request) -> Response:
     )
     routes = filter(None, map(directory.route, dict.fromkeys((*directory.by_id, *everybody))))
     allowed = (route.reader.id for route in routes if party.client.may_exchange_with(route.reader))
-    return answer([client_id for client_id in allowed if client_id != party.client.id])
+    config = hub_of(request).parties.config
+    first = robot_for(config, directory, party.client)
+    others = (client_id for client_id in allowed if client_id != party.client.id)
+    return answer(sorted(others, key=lambda client_id: (client_id != first, client_id not in config.ihm.robots)))
 
 
 async def draft(request: Request) -> Response:

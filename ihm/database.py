@@ -55,10 +55,18 @@ CREATE TABLE IF NOT EXISTS recent (
 );
 CREATE UNIQUE INDEX IF NOT EXISTS recent_id ON recent (id, client, at, checksum);
 """,
+    """
+CREATE TABLE robot_copy (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    title TEXT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (id, publisher, client)
+);
+CREATE INDEX robot_copy_at ON robot_copy (at);
+""",
 )
 """Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has
 the row as this recipient sees it, because the sender may use the id for other bodies that never arrive. `recent.id` is
-the message that the event is about: the event's own id, or the one that it answers."""
+the message that the event is about: the event's own id, or the one that it answers. `robot_copy`: as a robot, in its
+own vhost, read it from this client or wrote it to this client."""
 
 RECETTE_STEPS: Final = (
     """

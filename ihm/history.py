@@ -5,12 +5,12 @@ saw asks for what changed since, so a live page, a reload and a restarted server
 
 Law: a message is known by its id and by who published it, whom the broker vouches for. An id alone is what anybody may
 write into a body: it leads to nobody else's message. A recipient sees only what has reached its inbox, and no word of
-the sender's body.
+the sender's body, unless a robot wrote that for it.
 """
 
 import asyncio
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -31,12 +31,13 @@ PAGE_ROWS: Final = 200
 CHANGED_ROWS: Final = 500
 
 _OWN: Final = "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND client = :client"
-"""Finds the client's own row of `body` or `arrival`."""
+"""Finds the client's own row of `body`, `robot_copy` or `arrival`."""
 _SEEN: Final = {
     name: f"iif(publisher = :client, {name}, (SELECT {name} FROM arrival WHERE {_OWN}))"
     for name in ("sender", "recipient", "kind", "use_case", "case_id", "about", "title", "state", "code", "reason")
 }
 """The columns as the client may see them."""
+_SEEN["title"] = f"coalesce(nullif({_SEEN['title']}, ''), (SELECT title FROM robot_copy WHERE {_OWN}), '')"
 _COLUMNS: Final = (
     "vhost, id, changed, at, {sender}, {recipient}, publisher, {kind}, {use_case}, {case_id}, {about}, {title},"
     " {state}, {code}, {reason}"
@@ -55,6 +56,7 @@ _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELEC
 """A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so it cannot replace
 another."""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
+_DATED_TABLES: Final = ("message", "body", "robot_copy", "recent")
 
 Key = tuple[str, str, str]
 """Vhost, id, publisher."""
@@ -160,6 +162,15 @@ class History:
                 " ON CONFLICT DO UPDATE SET changed = excluded.changed, title = excluded.title",
                 (*key, self._next(), message.at, *read),
             )
+
+    def keep_robot_copy(self, message: Message, client: str, content: bytes) -> None:
+        """Store what a robot read from `client` or wrote to it. Only the hub's events list the message.
+
+        Raises sqlite3.Error."""
+        with self._transaction():
+            row = *message.key, client, message.at, message.title, content
+            self._database.execute("INSERT OR REPLACE INTO robot_copy VALUES (?, ?, ?, ?, ?, ?, ?)", row)
+            self._database.execute(f"UPDATE message SET changed = ? WHERE {_ONE}", (self._next(), *message.key))
 
     def _update(self, key: Key, status: Status) -> None:
         self._database.execute(
@@ -271,15 +282,35 @@ class History:
         ).fetchone()
         return None if row is None else bytes(row[0])
 
+    def robot_copy(self, message: Message, client: str) -> tuple[str, bytes] | None:
+        """Return the robot's vhost and its copy of a message that it exchanged with this client."""
+        row = self._database.execute(
+            "SELECT vhost, content FROM robot_copy WHERE id = ? AND publisher = ? AND client = ?",
+            (redact(message.id), message.publisher, client),
+        ).fetchone()
+        return None if row is None else (row[0], bytes(row[1]))
+
     # ---- bounds ----------------------------------------------------------------------------------
+
+    def forget_contents(self, before: Mapping[str, float]) -> None:
+        """Drop the bodies and titles of these clients, each before its epoch seconds. Raises sqlite3.Error."""
+        self._database.create_function("limit_of", 1, before.get)
+        with self._transaction():
+            self._database.execute("DELETE FROM body WHERE at < limit_of(client)")
+            self._database.execute("DELETE FROM robot_copy WHERE at < limit_of(client)")
+            self._database.execute("UPDATE message SET title = '' WHERE title != '' AND at < limit_of(publisher)")
+            self._database.execute(
+                "UPDATE arrival SET title = '' WHERE title != ''"
+                " AND limit_of(client) > (SELECT min(at) FROM message WHERE id = arrival.id)"
+            )
 
     def trim(self, now: float) -> None:
         """Drop rows older than seven days, then the oldest tenth while the file exceeds 500 MB."""
         self._drop_before(now - KEPT_SECONDS)
         while self._size_bytes() > MAX_BYTES:
-            times = "(SELECT at FROM message UNION ALL SELECT at FROM body UNION ALL SELECT at FROM recent)"
+            times = " UNION ALL ".join(f"SELECT at FROM {table}" for table in _DATED_TABLES)
             row = self._database.execute(
-                f"SELECT at FROM {times} ORDER BY at LIMIT 1 OFFSET (SELECT count(*) / 10 FROM {times})"
+                f"SELECT at FROM ({times}) ORDER BY at LIMIT 1 OFFSET (SELECT count(*) / 10 FROM ({times}))"
             ).fetchone()
             if row is None:
                 return
@@ -287,9 +318,8 @@ class History:
 
     def _drop_before(self, moment: float) -> None:
         with self._transaction():
-            self._database.execute("DELETE FROM message WHERE at < ?", (moment,))
-            self._database.execute("DELETE FROM body WHERE at < ?", (moment,))
-            self._database.execute("DELETE FROM recent WHERE at < ?", (moment,))
+            for table in _DATED_TABLES:
+                self._database.execute(f"DELETE FROM {table} WHERE at < ?", (moment,))
 
     def _size_bytes(self) -> int:
         (used,) = self._database.execute(

@@ -1,7 +1,9 @@
 """The clients that guests can view or act as, read from the hub's directory."""
 
 import asyncio
+import sqlite3
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
@@ -50,6 +52,8 @@ class Parties:
         """The directory as it was last read; before that, this machine's file. Nobody is played by the file."""
         self.packs: dict[str, Pack] = {}
         """By vhost, of all that were read."""
+        self.before_use: Callable[[Version], None] = lambda _: None
+        """Gets each new version first. After an sqlite3.Error, the version is not used and is read again."""
         self._files = Packs(config.packs.folder)
         self._version: Version | None = None
         self._directories: dict[str, Directory] = {}
@@ -83,11 +87,14 @@ class Parties:
             if version != self._version:
                 for vhost in version.content.vhosts:
                     _, self.packs[vhost.name] = await asyncio.to_thread(self._files.load, vhost.pack)
+                self.before_use(version)
                 self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
                 self._version, self._directories = version, version.directories(self.config.hub.id)
                 self.content = version.content
         except (ClientError, SettingsError) as error:
             self._error = error
+        except sqlite3.Error as error:
+            self._error = ClientError(f"ihm.file cannot be written: {error}")
         self._read_at = time.monotonic()
 
     async def newest_content(self) -> Content:

@@ -5,6 +5,7 @@ import sqlite3
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from importlib.resources import files
 from pathlib import Path
 from typing import Any, Final
@@ -44,6 +45,7 @@ from ihm.specs import serving
 from ihm.specs.site import Site
 from router.broker.connection import cancel_all
 from router.broker.monitor import monitor_of
+from router.core.version import ChangeKind, Version
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from router.settings.packs import Packs
@@ -113,8 +115,9 @@ def application(config: Config) -> Starlette:
     access, history, parties = Access(config.ihm.file), History(config.ihm.file), Parties(config)
     players = Players(config.ihm.file)
     following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
-    robots = Robots(parties)
+    robots = Robots(parties, history)
     recette = Runner(Store(config.ihm.file), parties, robots, history)
+    parties.before_use = partial(_forget_former_holders, history, recette.store)
     packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
     by_name = {name: packs.load(name)[1] for name in folders}
 
@@ -161,6 +164,17 @@ def application(config: Config) -> Starlette:
         parties, history, access, mailboxes, robots, following, Overview(config, monitor_of(config)), by_name
     )
     return app
+
+
+def _forget_former_holders(history: History, store: Store, version: Version) -> None:
+    """Drop the contents that an id's next holder must not inherit, and all of clients that are real now."""
+    ended = {
+        change.name: change.at.timestamp()
+        for change in version.changes
+        if change.did is not ChangeKind.CHANGED and change.number > 1  # a new broker's first version adds everybody
+    }
+    store.forget(ended)
+    history.forget_contents(ended | {client.id: float("inf") for client in version.content.clients if not client.test})
 
 
 async def _trim_often(history: History) -> None:

@@ -14,7 +14,7 @@ let drawLatest = () => {}; // a model that comes late must not bring back what a
 
 export async function detail(place, found, page) {
   const { message, stages, answers, content, cause, notice } = found, { client, address, of, close, showCase, isChosen } = page;
-  const received = message.recipient === client.id;
+  const received = message.recipient === client.id, isPages = content && !content.robot_pack;
   let status = "", known = null;
 
   const copy = async () => {
@@ -48,10 +48,10 @@ export async function detail(place, found, page) {
         ${message.case_id ? html`<p>${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}
         ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")} ${answer.use_case} ${answer.title} <span class="quiet">${exact(1000 * answer.at)}</span></p>`)}
         <div class="row">
-          ${client.playable && received && content ? html`<form @submit=${acknowledge}><button>${text("acknowledge")}</button>
+          ${client.playable && received && isPages ? html`<form @submit=${acknowledge}><button>${text("acknowledge")}</button>
               <select name="step" aria-label=${text("step")}>${["RECU", "INTEGRE", "CONSULTE", "ERREUR"].map((step) => html`<option>${step}</option>`)}</select></form>
             <a href=${draft({ to: message.sender, case: message.case_id })}>${text("reply")}</a>` : ""}
-          ${client.playable && !received && content ? html`<a href=${draft({ again: message.id })}>${text("again")}</a>` : ""}
+          ${client.playable && !received && isPages ? html`<a href=${draft({ again: message.id })}>${text("again")}</a>` : ""}
           <button class="plain" @click=${copy}>${text("link")}</button>
           <span role="status">${status}</span>
         </div>
@@ -59,6 +59,7 @@ export async function detail(place, found, page) {
           ${tabs.map((name) => html`<button role="tab" aria-selected=${tab === name} @click=${() => { tab = name; draw(); }}>${name.length > 4 ? text(name) : name.toUpperCase()}</button>`)}
         </div>
         <div role="tabpanel" class="reading">${panel()}</div>
+        ${content?.robot_pack ? html`<p class="hint">${text("robotsCopy")} ${content.format.toUpperCase()}, ${content.robot_pack}.</p>` : ""}
       </div>`, place);
   }
   function why() {
@@ -72,7 +73,7 @@ export async function detail(place, found, page) {
   function panel() {
     if (tab === "journal") return journal(stages);
     if (!content) return html`<p class="quiet">${text(client.playable ? "bodyWithSoftware" : "statesOnly")}</p>`;
-    if (tab === "reading") return reading(client.pack, content, content.verdict[language()], () => drawLatest());
+    if (tab === "reading") return reading(content.robot_pack ?? client.pack, content, content.verdict[language()], () => drawLatest());
     const written = content.texts[tab];
     return written ? html`<pre>${tab === "json" ? pretty(written) : written}</pre>` : html`<p class="quiet">${text("bodyUnknown")}</p>`;
   }

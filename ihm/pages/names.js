@@ -6,15 +6,17 @@ const SIGNS = {
   sent: "→", delivered: "●", acknowledged: "✓", failed: "✕", retried: "↻", parked: "‖", refused: "✕", expired: "⌛",
   discarded: "–", lost: "!", unknown: "?",
 };
+const FORCES = new Map([["health", "SAMU"], ["fire", "SDIS"]]);
 export const isWrong = (state) => ["failed", "refused", "expired", "parked", "lost"].includes(state);
 export const sign = (state) => SIGNS[state] ?? "?";
 
 /** "refusé 300" */
 export const stateOf = (message) => text(message.state) + (message.code && !(message.code === 500 && message.state === "acknowledged") ? ` ${message.code}` : "");
 
-/** fr.fire.nexsis.sdis-50 → SDIS 50 */
+/** fr.fire.nexsis.sdis-50 → SDIS 50; fr.health.robot-v2 → Robot SAMU v2 */
 export function short(id) {
-  const last = id.split(".").at(-1);
+  const last = id.split(".").at(-1), force = id.split(".")[1], robot = /^robot[-_]?(.*)$/i.exec(last);
+  if (robot) return ["Robot", FORCES.get(force) ?? force, robot[1]].filter(Boolean).join("\u00a0");
   const found = /^(sdis|samu|codis)[-_]?0*(\d\w*)$/i.exec(last);
   return found ? `${found[1].toUpperCase()}\u00a0${found[2]}` : last;
 }

@@ -70,6 +70,12 @@ class Store:
     def trim(self, client: str) -> None:
         self._database.execute(_TRIM, (client, CLIENT_MAX_BYTES))
 
+    def forget(self, before: dict[str, float]) -> None:
+        """Drop the runs and books of these clients, each before its epoch seconds."""
+        with transaction(self._database) as database:
+            database.executemany("DELETE FROM recette_run WHERE client = ? AND started_at < ?", before.items())
+            database.executemany("DELETE FROM recette_book WHERE client = ? AND at < ?", before.items())
+
     def run(self, client: str, identifier: str) -> Run | None:
         return next(iter(self._runs("client = ? AND id = ?", client, identifier)), None)
 

@@ -30,6 +30,8 @@ from client.connect import (
 from client.inboxes import Inboxes, LongSilence, Received
 from client.messages import Summary, summary, use_case_of
 from client.send import kind_of, publish
+from ihm.contents import message_of
+from ihm.history import History
 from ihm.parties import Parties, Party
 from ihm.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, too_large_to_answer, vehicles_for
 from ihm.robot.turns import MOST_WAITING, Turns
@@ -92,8 +94,8 @@ def surviving(then: Callable[[str], None] = lambda _: None) -> Iterator[None]:
 class Robots:
     """The robots of one `hubex ihm`, on its event loop. `behaviours` is by client id, and ends with the process."""
 
-    def __init__(self, parties: Parties) -> None:
-        self._parties = parties
+    def __init__(self, parties: Parties, history: History) -> None:
+        self._parties, self._history = parties, history
         self.behaviours: dict[str, Behaviour] = {}
         self.script: Script = lambda *_: Claim.NONE
         self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
@@ -138,13 +140,23 @@ class Robots:
         """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError, MessageTooLarge."""
         if len(body) > self._parties.config.delivery.max_message_bytes:
             raise MessageTooLarge
+        read = summary(body)
+        self._keep_copy(robot, read.recipient, robot.client.id, body)
         for _ in range(copies):
             if why := self.trouble_of(robot.name):
                 raise BrokerRefusal(f"the robot {robot.client.id} is not connected: {why}")
-            await publish(*self._channels[robot.name], robot.client, kind_of(summary(body)), body)
+            await publish(*self._channels[robot.name], robot.client, kind_of(read), body)
 
     def copies_for(self, client_id: str) -> int:
         return 2 if self.behaviours.get(client_id) is Behaviour.TWICE else 1
+
+    def _keep_copy(self, robot: Party, guest: str, publisher: str, body: bytes) -> None:
+        """Keep a body for the pages of `guest`, unless that may be a real client (docs/data-protection.md)."""
+        # Without real peers the router lets only test clients through, also one that these pages do not know yet.
+        if not robot.client.real_peers or any(each.test and each.id == guest for each in self._parties.content.clients):
+            message = message_of(body, self._parties.packs[robot.vhost], robot.vhost, publisher)
+            with suppress(sqlite3.Error):  # on a full disk the robot still answers
+                self._history.keep_robot_copy(message, guest, body)
 
     async def _all(self) -> list[Party]:
         ihm = self._parties.config.ihm
@@ -196,6 +208,8 @@ class Robots:
 
     async def _react(self, robot: Party, received: Received) -> None:
         pack, guest = self._parties.packs[robot.vhost], received.publisher
+        if guest:
+            self._keep_copy(robot, guest, guest, received.body)
         text = judge(pack, received.body).json or b"{}"
         read, content = summary(text), use_case_of(orjson.loads(text))
         claim = self.script(robot, received, read, content)

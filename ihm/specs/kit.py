@@ -87,7 +87,8 @@ def robot_for(config: Config, directory: Directory, client: Client) -> str:
     """Return the robot to which a client should write first, or "". It is a SAMU, to which every model may go; one on
     the client's own vhost is preferred."""
     routes = filter(None, map(directory.route, config.ihm.robots))
-    usable = [route for route in routes if route.reader.is_health and client.may_exchange_with(route.reader)]
+    played = (route for route in routes if route.reader.test and route.vhost in config.ihm.vhosts)
+    usable = [route for route in played if route.reader.is_health and client.may_exchange_with(route.reader)]
     return min(usable, key=lambda route: route.vhost != directory.vhost).reader.id if usable else ""
 
 

@@ -1,27 +1,33 @@
 """The robot partner answers software, obeys its page and its API, and treats each guest by itself."""
 
 import json
+import sqlite3
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 from urllib.error import HTTPError
 
 import pytest
+from msgspec.structs import replace
 from playwright.sync_api import Browser, expect
 
 from client.messages import use_case_of
 from deploy.local import LocalCluster
 from ihm import stories
+from router.settings.config import load_config
 from tests.support.browser import look, window
 from tests.support.hub import A, B, S
-from tests.support.ihm import CLIENTS, FIRE_ROBOT, HEALTH_ROBOT, ROBOTS, Site, enter, follow, running_site
+from tests.support.ihm import CLIENTS, FIRE_ROBOT, HEALTH_ROBOT, NEW, REAL, ROBOTS, Site, enter, follow, running_site
 from tests.support.pages import Guest
 from tests.support.party import Party
+from tests.support.waiting import wait_until
 from validators.documents import judge
 
 
 @pytest.fixture(scope="module")
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with running_site(cluster, tmp_path_factory.mktemp("hub"), "robot", (*CLIENTS, *ROBOTS)) as made:
+    robots = replace(ROBOTS[0], real_peers=(REAL,)), ROBOTS[1]
+    with running_site(cluster, tmp_path_factory.mktemp("hub"), "robot", (*CLIENTS, *robots)) as made:
         yield made
 
 
@@ -103,3 +109,66 @@ def test_a_click_sends_a_story_and_the_next_one_continues_its_case(site: Site, b
             cases.append(next_of(site, site.hub.party(B), "message")[1]["caseId"])
         assert cases[0] == cases[1] and cases[0].startswith(FIRE_ROBOT)
         look(page, "robot", "light")
+
+
+def shown(guest: Guest, client: str, identifier: str) -> Any:
+    """Return what the page gets of a message; None if it is not this guest's, or not listed yet."""
+    try:
+        return json.loads(guest.ask(f"/api/c/{client}/messages/{identifier}"))
+    except HTTPError as error:
+        with error:
+            assert error.code == 404
+        return None
+
+
+def exchange(site: Site, guest: Guest, client: str, robot: str) -> list[str]:
+    """Let software and a robot send each other a case. Return both ids once the page lists them."""
+    software = site.hub.party(client)
+    sent = tell(site, software, "fire-call", robot)["distributionID"]
+    software.take("ack")
+    order = json.dumps({"story": "fire-call", "from": robot}).encode()
+    both = [sent, json.loads(guest.ask(f"/api/c/{client}/robot/send", order))["id"]]
+    wait_until("both are listed", lambda: all(shown(guest, client, each) for each in both))
+    return both
+
+
+@pytest.mark.parametrize(("client", "robot"), [(A, FIRE_ROBOT), (B, HEALTH_ROBOT)], ids=["json", "xml"])
+def test_only_a_clients_guest_sees_what_its_software_exchanges_with_a_robot(
+    site: Site, client: str, robot: str
+) -> None:
+    guest, stranger = Guest(site.invite(client)), Guest(site.invite(S, robot, operator=True))
+    for identifier in exchange(site, guest, client, robot):
+        found = shown(guest, client, identifier)
+        assert found["message"]["title"]
+        assert all(identifier in found["content"]["texts"][form] for form in ("json", "xml"))
+        assert shown(stranger, client, identifier) is shown(stranger, S, identifier) is None
+        as_robot = shown(stranger, robot, identifier)
+        assert (as_robot["content"], as_robot["message"]["title"]) == (None, "")
+
+
+def test_a_robot_keeps_nothing_of_a_real_client(site: Site) -> None:
+    tell(site, site.hub.party(REAL), "technical", HEALTH_ROBOT)
+    site.hub.party(REAL).take("ack")
+    with closing(sqlite3.connect(load_config(site.hub.config, {}).ihm.file)) as database:
+        assert database.execute("SELECT id FROM robot_copy WHERE client = ?", (REAL,)).fetchall() == []
+
+
+def test_the_default_recipient_is_a_robot_and_each_robot_has_its_name(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(A))
+        page.goto(f"{site.url}/c/{A}/ecrire")
+        expect(page.get_by_label("À qui")).to_have_value(HEALTH_ROBOT)
+        expect(page.get_by_label("À qui").locator("option")).to_contain_text(["Robot SAMU", "Robot SDIS"])
+
+
+def test_a_later_holder_of_a_client_id_sees_no_earlier_content(site: Site) -> None:
+    guest = Guest(site.invite(NEW))
+    both = exchange(site, guest, NEW, HEALTH_ROBOT)
+    assert all(shown(guest, NEW, each)["content"] for each in both)
+    site.stop("ihm")  # so that it never sees the directory without the client
+    for words in (("remove", NEW, "--force"), ("add", NEW, "--test", "--vhost", "robot")):
+        done = site.hub.hubex("clients", *words, "--config", str(site.hub.config))
+        assert done.returncode == 0, done.stderr
+    site.start("ihm")
+    for found in (shown(guest, NEW, each) for each in both):
+        assert (found["content"], found["message"]["title"]) == (None, "")

@@ -207,3 +207,25 @@ def test_a_flood_of_answers_is_bounded_and_takes_nobody_elses_answer_away(histor
         assert database.execute(*count).fetchone() == (2 + EVENTS_MAX,)
         history.trim(1000.0 + KEPT_SECONDS)
         assert database.execute(*count).fetchone() == (0,)
+
+
+def test_a_robots_copy_lists_nothing_is_the_softwares_work_and_ends_with_its_message(history: History) -> None:
+    message = written("sent", 1.0)
+    history.keep_robot_copy(message, SENDER, b"{}")
+    assert history.messages("v", SENDER) == []
+    history.take([line("sent", "received"), line("sent", "forwarded")])
+    assert history.by_software("v", SENDER).has_sent
+    assert [history.robot_copy(message, client) for client in (SENDER, RECIPIENT)] == [("v", b"{}"), None]
+    history.trim(KEPT_SECONDS + 2.0)
+    assert history.robot_copy(message, SENDER) is None
+
+
+@pytest.mark.parametrize(("gone", "stays"), [(SENDER, RECIPIENT), (RECIPIENT, SENDER)])
+def test_forgetting_takes_only_one_clients_earlier_contents(history: History, gone: str, stays: str) -> None:
+    for client in (gone, stays):
+        for name, at in (("old", 1.0), ("new", 3.0)):
+            history.keep_body(replace(written(name, at), title=name), client, b"{}")
+    history.forget_contents({gone: 2.0})
+    for client, old in ((gone, ("", None)), (stays, ("old", b"{}"))):
+        found = [(each.title, history.body(each, client)) for each in history.messages("v", client)]
+        assert found == [("new", b"{}"), old]

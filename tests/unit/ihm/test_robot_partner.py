@@ -67,8 +67,9 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     monkeypatch.setattr(partner, "VEHICLE_SECONDS", 0)
     config = SimpleNamespace(delivery=SimpleNamespace(max_message_bytes=LIMIT_BYTES))
     around: Any = SimpleNamespace(packs={"v": pack()}, config=config, directory=directory)
+    around.keep_robot_copy = lambda *_: None
     inbox: Any = Inbox(messages)
-    robots, robot = partner.Robots(around), Party(ROBOT, "v", "v3", True)
+    robots, robot = partner.Robots(around, around), Party(ROBOT, "v", "v3", True)
     robots._channels[robot.name] = around, around
     asyncio.run(serve())
     assert not inbox.unsettled
