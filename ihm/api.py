@@ -33,7 +33,7 @@ from ihm.preview import preview
 from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
 from ihm.sheet import checklist, connected_and_reading, facts
 from ihm.software import PAGE_CONNECTION_NAME
-from ihm.specs.kit import robot_for
+from ihm.specs.kit import COMMANDS, robot_for
 from router.core.envelope import reference_id
 from router.names import NO_REFERENCE
 from router.observe.audit import Audit
@@ -314,7 +314,7 @@ async def sheet(request: Request) -> Response:
     steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
     robot = robot_for(hub.parties.config, await hub.parties.directory(party.vhost), party.client)
     values = facts(hub.parties.config, party, robot)
-    return answer({"facts": values, "steps": steps, "player": hub.mailboxes.player(party)})
+    return answer({"facts": values, "steps": steps, "commands": COMMANDS, "player": hub.mailboxes.player(party)})
 
 
 async def alive(_: Request) -> Response:

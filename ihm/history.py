@@ -89,12 +89,11 @@ class Message(Struct, frozen=True):
 
 
 class Software(Struct, frozen=True):
-    """What has been delivered without the page: a message of the client, an acknowledgement of it, or anything for
-    it (`has_mail`), which its software may not have read yet."""
+    """What a client did without the page: send a message, acknowledge one, have one of its own acknowledged."""
 
     has_sent: bool
     has_acknowledged: bool
-    has_mail: bool
+    was_acknowledged: bool
 
 
 class History:
@@ -256,7 +255,7 @@ class History:
     def by_software(self, vhost: str, client: str) -> Software:
         """Return what the hub's events prove of a client's messages that the page neither wrote nor read."""
         rows = self._database.execute(
-            "SELECT DISTINCT publisher = :client, recipient = :client, kind FROM message"
+            "SELECT DISTINCT publisher = :client, state, kind FROM message"
             f" WHERE {_OF_CLIENT} AND state IN ('delivered', 'acknowledged', 'failed')"
             f" AND NOT EXISTS (SELECT 1 FROM body WHERE {_OWN})",
             {"vhost": vhost, "client": client},
@@ -264,7 +263,7 @@ class History:
         return Software(
             has_sent=any(is_own and kind not in ("Ack", "Error") for is_own, _, kind in rows),
             has_acknowledged=any(is_own and kind == "Ack" for is_own, _, kind in rows),
-            has_mail=any(is_for_it for _, is_for_it, _ in rows),
+            was_acknowledged=any(is_own and state == State.ACKNOWLEDGED for is_own, state, _ in rows),
         )
 
     def status(self, message: Message, client: str) -> Status | None:

@@ -12,7 +12,6 @@ from starlette.responses import Response
 
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import Message as Traced
-from ihm.access import Guest
 from ihm.event_stream import EventStream
 from ihm.hub import Hub
 from ihm.requests import ApiError, answer, guest_of, hub_of, number_of
@@ -87,25 +86,15 @@ def _with_command(message: Traced) -> dict[str, Any]:
 
 
 async def flows(request: Request) -> Response:
-    """Stream the map as server-sent events: `clients`, and four times a second publisher, reader, state and count.
-
-    An operator gets all clients. Any other guest gets their own, with what these sent and what was delivered to them.
-    """
-    return EventStream(request, _flows(hub_of(request), guest_of(request)))
+    """Stream the map's messages to operators as server-sent events: publisher, reader, state and count."""
+    _require_operator(request)
+    return EventStream(request, _flows(hub_of(request)))
 
 
-async def _flows(hub: Hub, guest: Guest) -> AsyncGenerator[bytes, None]:
-    def is_shown(client: str) -> bool:
-        return guest.is_operator or client in guest.clients
-
+async def _flows(hub: Hub) -> AsyncGenerator[bytes, None]:
     with hub.following.counted() as counts:
-        told, content = None, await hub.parties.newest_content()
         while True:
-            if content is not told:
-                clients = [client.id for client in content.clients if is_shown(client.id)]
-                yield b"event: clients\ndata: %b\n\n" % orjson.dumps(clients)
-            await asyncio.sleep(MAP_SECONDS)
-            shown = [[*key, count] for key, count in counts.items() if any(map(is_shown, key[:2]))]
+            shown = [[*key, count] for key, count in counts.items()]
             counts.clear()
             yield b"data: %b\n\n" % orjson.dumps(shown) if shown else b": \n\n"
-            told, content = content, hub.parties.content
+            await asyncio.sleep(MAP_SECONDS)

@@ -148,7 +148,7 @@ def application(config: Config) -> Starlette:
             Mount("/vendor", StaticFiles(directory=VENDOR)),
             *(Mount(f"/packs/{name}", StaticFiles(directory=folder)) for name, folder in folders.items()),
             *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte", "/exploitation")),
-            Route("/recette/{rest:path}", _page),
+            *(Route(path, _page) for path in ("/exploitation/messages", "/recette/{rest:path}")),
         ],
         middleware=[
             Middleware(SecurityMiddleware, config.ihm.address),

@@ -59,11 +59,10 @@ def connected_and_reading(config: Config, party: Party) -> tuple[str, int]:
 
 def checklist(by: str, readers: int, software: Software) -> list[Step]:
     """Return the first steps, each done only by the client's own software. `by` and `readers` are its connection's."""
-    reads = readers == len(names.KINDS)
     return [
         Step("connected", bool(by), by),
-        Step("reads", reads, f"{readers}/{len(names.KINDS)}"),
+        Step("reads", readers == len(names.KINDS), f"{readers}/{len(names.KINDS)}" if by else ""),
         Step("firstAccepted", software.has_sent),
-        Step("firstReceived", software.has_acknowledged or (reads and software.has_mail)),
+        Step("firstAnswered", software.was_acknowledged),
         Step("firstAcknowledged", software.has_acknowledged),
     ]

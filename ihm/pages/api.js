@@ -2,7 +2,8 @@
 
 import { text, told } from "./texts.js";
 
-const AGAIN_MS = 2000;
+const AGAIN_MS = 2000, TIMEOUT_MS = 30000;
+const pause = () => new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
 
 /** What the server refused, with its sentence in the page's language. */
 export class Refused extends Error {
@@ -19,8 +20,8 @@ async function asked(address, options) {
     try {
       answer = await fetch(address, options);
     } catch {
-      if (options) throw new Error(text("away"));
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+      if (options) throw Object.assign(new Error(text("away")), { status: 0 });
+      await pause();
     }
   }
   if (answer.ok) return answer;
@@ -39,6 +40,20 @@ export const get = async (address, options) => (await asked(address, options)).j
 export const getText = async (address) => (await asked(address)).text();
 export const post = async (address, body = "") => (await asked(address, { method: "POST", body })).json();
 export const postText = async (address, body) => (await asked(address, { method: "POST", body })).text();
+
+/** Asks again and again while the page is seen. `take` gets the last answer (null before the first), and what failed since. */
+export async function poll(address, take) {
+  for (let last = null, problem; ; await pause()) {
+    if (last && document.hidden) continue;
+    try {
+      [last, problem] = [await get(address, { signal: AbortSignal.timeout(TIMEOUT_MS) }), ""];
+    } catch (error) {
+      if (error.status === 401) return location.assign("/");
+      problem = error.status ? error.message : text("silent");
+    }
+    take(last, problem);
+  }
+}
 
 /**
  * Follows server-sent events while the page is seen: browsers allow six connections a host, and a hidden tab would hold

@@ -2,7 +2,9 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get, post, postText } from "./api.js";
+import { empty } from "./parts.js";
 import { place } from "./places.js";
+import { referenceLinks, side } from "./shell.js";
 import { language, text } from "./texts.js";
 import "./editor.js";
 
@@ -10,6 +12,7 @@ const PAUSE_MS = 250;
 
 export async function show(main) {
   main.className = "";
+  render(referenceLinks("check", (page) => `/specs/#/${page}`), side);
   const packs = await get("/packs");
   let pack = packs.at(-1), verdict = null, other = "", problem = "", timer = 0, asked = 0;
 
@@ -48,11 +51,11 @@ export async function show(main) {
   }
 
   function draw() {
-    render(html`<p>${text("checkWhat")}</p><div class="row">
+    render(html`<div class="row">
         <label>${text("pack")} <select @change=${(event) => { pack = event.target.value; check(); }}>${packs.map((name) => html`<option ?selected=${name === pack}>${name}</option>`)}</select></label>
         <label class="file">${text("file")}<input type="file" accept=".json,.xml,application/json,application/xml" @change=${(event) => open(event.target.files[0])}></label>
       </div>`, tools);
-    render(html`<div class="stack">${problem ? html`<p class="bad">${problem}</p>` : ""}${verdict ? report(verdict, editor) : html`<p class="quiet">${text("nothingYet")}</p>`}
+    render(html`<div class="stack">${problem ? html`<p class="bad">${problem}</p>` : ""}${verdict ? report(verdict, editor) : empty(text("nothingYet"), text("checkWhat"))}
         ${verdict?.valid ? html`<p class="quiet">${text("byModels")}</p><button @click=${convert}>${text("otherForm")}</button>` : ""}${other ? html`<pre>${other}</pre>` : ""}</div>`, found);
   }
   editor.addEventListener("input", soon);

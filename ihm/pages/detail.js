@@ -6,6 +6,7 @@ import { causeList, sentencesOf } from "./cause.js";
 import { causeOf, said } from "./hub.js";
 import { guided } from "./model.js";
 import { exact, duration, short, sign, stateOf } from "./names.js";
+import { copyButton } from "./parts.js";
 import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
 
@@ -14,14 +15,9 @@ let drawLatest = () => {}; // a model that comes late must not bring back what a
 
 export async function detail(place, found, page) {
   const { message, stages, answers, content, cause, notice } = found, { client, address, of, close, showCase, isChosen } = page;
-  const received = message.recipient === client.id, isPages = content && !content.robot_pack;
+  const received = message.recipient === client.id;
   let status = "", known = null;
 
-  const copy = async () => {
-    await navigator.clipboard.writeText(location.href);
-    status = text("copied");
-    draw();
-  };
   const acknowledge = async (event) => {
     event.preventDefault();
     const step = new FormData(event.target).get("step");
@@ -38,35 +34,36 @@ export async function detail(place, found, page) {
   function draw() {
     const tabs = ["reading", "json", "xml", "journal"];
     render(html`<div class="stack">
-        <div class="row"><button class="back" @click=${close}>${text("back")}</button>
-          <h1>${message.use_case || message.kind} ${message.title}</h1>
-          <span class="push ${message.state}">${sign(message.state)} ${stateOf(message)}</span></div>
+        <div class="row"><button class="narrow-only" @click=${close}>${text("back")}</button>
+          <h1>${message.use_case || "Message"} ${message.title}</h1>
+          <span class="badge ${message.state}">${sign(message.state)} ${stateOf(message)}</span>
+          <div class="row push"><span role="status">${status}</span>${content && !content.robot_pack ? actions() : ""}</div></div>
         ${why()}
-        ${notice ? html`<div class="box"><h2 class="warn">${text("overdue")}</h2><p>${causeOf(notice)}</p></div>` : ""}
-        ${way(message, stages, notice ? [] : answers)}
-        <p class="quiet code">${message.id}</p>
-        ${message.case_id ? html`<p>${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}
-        ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")} ${answer.use_case} ${answer.title} <span class="quiet">${exact(1000 * answer.at)}</span></p>`)}
-        <div class="row">
-          ${client.playable && received && isPages ? html`<form @submit=${acknowledge}><button>${text("acknowledge")}</button>
-              <select name="step" aria-label=${text("step")}>${["RECU", "INTEGRE", "CONSULTE", "ERREUR"].map((step) => html`<option>${step}</option>`)}</select></form>
-            <a href=${draft({ to: message.sender, case: message.case_id })}>${text("reply")}</a>` : ""}
-          ${client.playable && !received && isPages ? html`<a href=${draft({ again: message.id })}>${text("again")}</a>` : ""}
-          <button class="plain" @click=${copy}>${text("link")}</button>
-          <span role="status">${status}</span>
-        </div>
-        <div class="tabs" role="tablist">
+        ${notice ? html`<div class="note warn"><h2>${text("overdue")}</h2><p>${causeOf(notice)}</p></div>` : ""}
+        <div class="box stack">${way(message, stages)}<div>
+          ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")} ${answer.use_case} ${answer.title}
+            <span class="hint" title=${exact(1000 * answer.at)}>+ ${duration(1000 * (answer.at - message.at))}</span></p>`)}
+          ${message.case_id ? html`<p class="hint">${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}
+          <div class="row hint"><p class="code">${message.id}</p>
+            ${copyButton(location.origin + of(client.name, `m/${encodeURIComponent(message.id)}`), text("link"))}</div></div></div>
+        <div class="box stack"><div class="tabs" role="tablist">
           ${tabs.map((name) => html`<button role="tab" aria-selected=${tab === name} @click=${() => { tab = name; draw(); }}>${name.length > 4 ? text(name) : name.toUpperCase()}</button>`)}
-        </div>
-        <div role="tabpanel" class="reading">${panel()}</div>
-        ${content?.robot_pack ? html`<p class="hint">${text("robotsCopy")} ${content.format.toUpperCase()}, ${content.robot_pack}.</p>` : ""}
+        </div><div role="tabpanel" class="reading">${panel()}</div>
+          ${content?.robot_pack ? html`<p class="hint">${text("robotsCopy")} ${content.format.toUpperCase()}, ${content.robot_pack}.</p>` : ""}</div>
       </div>`, place);
+  }
+  function actions() {
+    if (!received) return html`<a class="button" href=${draft({ again: message.id })}>${text("again")}</a>`;
+    const steps = ["RECU", "INTEGRE", "CONSULTE", "ERREUR"].map((step) => html`<option>${step}</option>`);
+    return html`<form class="row" @submit=${acknowledge}><button>${text("acknowledge")}</button>
+        <select name="step" aria-label=${text("step")}>${steps}</select></form>
+      <a class="button" href=${draft({ to: message.sender, case: message.case_id })}>${text("reply")}</a>`;
   }
   function why() {
     const isOwn = message.publisher === client.id, isRead = answers.some((each) => each.title);
     if (!cause && !(isOwn && message.state === "failed")) return "";
     const hint = cause ? "wholeCause" : "recipientsCause";
-    return html`<div class="box why"><h2 class="bad">${text("why")}</h2>
+    return html`<div class="note bad why"><h2>${text("why")}</h2>
         ${cause ? causeList(cause, known) : html`<p>${text("recipientRefused")}</p>`}
         ${isRead ? "" : html`<p class="hint">${text(hint)}</p>`}</div>`;
   }
@@ -94,15 +91,11 @@ function pretty(written) {
   }
 }
 
-/** SDIS 50 ─▶ hub ──3 ms─▶ SAMU 50, and the answer's way back. */
-function way(message, stages, answers) {
-  const done = stages.findLast((stage) => stage.duration_ms && stage.queue), answer = answers.find((each) => each.kind === "Ack") ?? answers[0];
-  const arrived = !["refused", "lost"].includes(message.state);
-  return html`<div class="way" aria-label=${text("way")}>
-      <b>${short(message.sender)}</b><i>──▶</i> hub
-      <i>${arrived ? `──${done ? ` ${duration(done.duration_ms)} ` : ""}──▶` : `──${sign(message.state)}`}</i> <b>${short(message.recipient) || "?"}</b>
-      ${answer ? html`<i class=${message.state}>◀── ${answer.title || answer.use_case} ${duration(1000 * (answer.at - message.at))}</i>` : ""}
-    </div>`;
+/** Returns the way from sender to recipient. Its second half has the message's state, and its time in the hub. */
+function way(message, stages) {
+  const done = stages.findLast((stage) => stage.duration_ms && stage.queue), hasLeft = done && !["refused", "lost"].includes(message.state);
+  return html`<div class="way"><b>${short(message.sender)}</b><i class="quiet">▸</i><b>hub</b>
+      <i class=${message.state}>${sign(message.state)} ${hasLeft ? duration(done.duration_ms) : ""}</i><b>${short(message.recipient) || "?"}</b></div>`;
 }
 
 const journal = (stages) => html`<div class="scroll"><table>

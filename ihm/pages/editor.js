@@ -13,11 +13,12 @@ const COLOURS = HighlightStyle.define([
   { tag: tags.invalid, color: "var(--bad)" },
 ]);
 const LOOK = EditorView.theme({
-  "&": { height: "100%", backgroundColor: "var(--ground)", color: "var(--text)", fontSize: "13px" },
+  "&": { height: "100%", backgroundColor: "var(--ground)", color: "var(--text)", fontSize: "var(--small)" },
   ".cm-scroller": { fontFamily: "var(--mono)" },
   ".cm-gutters": { backgroundColor: "var(--raised)", color: "var(--quiet)", border: "0" },
   ".cm-activeLine, .cm-activeLineGutter": { backgroundColor: "transparent" },
   ".cm-content": { caretColor: "var(--text)" },
+  ".cm-line:only-child:has(> br)::before": { content: JSON.stringify(text("pasteHere")), position: "absolute", color: "var(--quiet)" },
   ".cm-cursor": { borderLeftColor: "var(--text)" },
   "&.cm-focused": { outline: "0" },
   ".cm-selectionBackground, &.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground": { backgroundColor: "var(--chosen)" },

@@ -1,15 +1,16 @@
-// A client's messages: the list, kept up to date by the stream, and beside it the message that the address names.
+// A client's messages: the list, kept up to date by the stream, and beside it the message that the address
+// names, or else the newest.
 
 import { html, nothing, render, repeat } from "/vendor/lit-html.js";
 import { follow, get, Refused } from "./api.js";
 import { detail } from "./detail.js";
 import { said } from "./hub.js";
 import { hour, isWrong, short, sign, stateOf } from "./names.js";
-import { showPlayer } from "./player.js";
-import { showSheet } from "./sheet.js";
+import { empty, loading } from "./parts.js";
+import { showPlayer } from "./shell.js";
 import { text } from "./texts.js";
 
-const ROW_PIXELS = 56;
+const ROW_PIXELS = 64;
 const SPARE_ROWS = 8; // drawn above and below what is seen
 const FILTERS = {
   all: () => true,
@@ -21,15 +22,16 @@ const FILTERS = {
 export async function show(main, { client, rest, of }) {
   const own = client.id, address = `/api/c/${encodeURIComponent(client.name)}`;
   const known = new Map(); // all messages that this page heard of, by id
-  let shown = [], filter = "all", words = "", matching = null, chosen = rest[0] ?? null, complete = false, loading = false;
+  let shown = [], filter = "all", words = "", matching = null, chosen = rest[0] ?? null, complete = false, isLoading = false;
   let state = { hub: "", player: client.player, reading: null }, lost = false, last = 0;
+  let isPinned = Boolean(chosen); // until a message is chosen or touched, the newest one is open
 
   main.className = "";
   render(html`<div class="exchanges">
-      <section class="list" aria-label=${text("exchanges")}><div class="tools"></div><div class="rows" tabindex="-1"><ul></ul></div></section>
+      <section class="list" aria-label=${text("exchanges")}><div class="tools"></div><div class="rows" tabindex="-1"><ul></ul><div></div></div></section>
       <section class="detail" aria-label=${text("reading")} aria-live="off"></section>
     </div>`, main);
-  const frame = main.firstElementChild, [tools, rows] = frame.querySelector(".list").children, list = rows.firstElementChild;
+  const frame = main.firstElementChild, [tools, rows] = frame.querySelector(".list").children, [list, noRows] = rows.children;
   const opened = frame.querySelector(".detail");
 
   // ---- which messages ----
@@ -42,11 +44,15 @@ export async function show(main, { client, rest, of }) {
     shown = [...known.values()]
       .filter((message) => !isAnswer(message) && FILTERS[filter](message, own) && (!matching || matching.has(message.id)))
       .sort((one, other) => other.at - one.at);
+    if (!isPinned && shown.length && shown[0].id !== chosen) {
+      chosen = shown[0].id;
+      showChosen();
+    }
     draw();
   }
   async function older() {
-    if (complete || loading) return;
-    loading = true;
+    if (complete || isLoading) return;
+    isLoading = true;
     const times = [...known.values()].map((message) => message.at);
     const before = times.length ? `&before=${times.reduce((one, other) => Math.min(one, other))}` : "";
     try {
@@ -55,7 +61,7 @@ export async function show(main, { client, rest, of }) {
       last ||= found.last;
       take(found.messages);
     } finally {
-      loading = false;
+      isLoading = false;
     }
   }
   async function search() {
@@ -77,32 +83,33 @@ export async function show(main, { client, rest, of }) {
     const button = (name, more = "") => html`<button aria-pressed=${filter === name} @click=${() => { filter = name; rows.scrollTop = 0; arrange(); }}>${text(name)}${more}</button>`;
     frame.classList.toggle("new", !known.size);
     render(html`
-      <input type="search" placeholder=${text("search")} aria-label=${text("search")} .value=${words} @input=${(event) => { words = event.target.value.trim(); search(); }}>
-      <div class="filters">${button("all", count ? ` ${count}` : "")}${button("received")}${button("sentOnes")}${button("wrong", wrong ? ` ${wrong}` : "")}</div>
+      <div class="row"><input type="search" placeholder=${text("search")} aria-label=${text("search")} .value=${words} @input=${(event) => { words = event.target.value.trim(); search(); }}>
+        ${client.playable ? html`<a class="button" href=${of(client.name, "robot")}>${text("robot")}</a>
+          <a class="button main" href=${of(client.name, "ecrire")}>${text("write")}</a>` : ""}</div>
+      <div class="tabs filters">${button("all", count ? ` ${count}` : "")}${button("received")}${button("sentOnes")}${button("wrong", wrong ? ` ${wrong}` : "")}</div>
       ${notice()}`, tools);
     const first = Math.max(0, Math.floor(rows.scrollTop / ROW_PIXELS) - SPARE_ROWS);
     const until = Math.min(shown.length, first + Math.ceil((rows.clientHeight || 800) / ROW_PIXELS) + 2 * SPARE_ROWS);
     list.style.paddingTop = `${first * ROW_PIXELS}px`;
     list.style.height = `${shown.length * ROW_PIXELS}px`;
     // Rows are keyed by id, so that the focus stays on the same message when a new one arrives.
-    const seen = repeat(shown.slice(first, until), (message) => message.id, row);
-    render(shown.length ? seen : html`<li class="tools quiet">${text(words ? "noMatch" : "none")}</li>`, list);
+    render(repeat(shown.slice(first, until), (message) => message.id, row), list);
+    render(known.size && !shown.length ? empty(text("noMatch"), text("widen")) : "", noRows);
     if (until > shown.length - SPARE_ROWS && !matching) older();
   }
   function notice() {
-    if (lost) return html`<p class="bad" role="status">${text("silent")}</p>`;
-    if (state.hub) return html`<p class="warn" role="status">${text("hubUnheard")}${said(state.hub)}</p>`;
-    if (!client.playable) return html`<p class="quiet">${text("statesOnly")}</p>`;
-    if (state.player === "software") return html`<p class="quiet">${text("softwareReads")}</p>`;
-    if (state.reading?.is_in_use) return html`<p class="warn" role="status">${text("inUse")}</p>`;
-    return state.reading?.why ? html`<p class="warn" role="status">${text("nobodyReads")}${state.reading.why}</p>` : "";
+    if (lost) return html`<p class="note bad" role="status">${text("silent")}</p>`;
+    if (state.hub) return html`<p class="note warn" role="status">${text("hubUnheard")}${said(state.hub)}</p>`;
+    if (!client.playable) return html`<p class="note quiet">${text("statesOnly")}</p>`;
+    if (state.player === "software") return "";
+    if (state.reading?.is_in_use) return html`<p class="note warn" role="status">${text("inUse")}</p>`;
+    return state.reading?.why ? html`<p class="note warn" role="status">${text("nobodyReads")}${state.reading.why}</p>` : "";
   }
   function row(message) {
     const mine = message.publisher === own, other = short(mine ? message.recipient : message.sender) || "?";
     return html`<li><a href=${of(client.name, `m/${encodeURIComponent(message.id)}`)} aria-current=${message.id === chosen ? "true" : nothing} title=${message.id} @click=${choose(message.id)}>
-        <span class=${message.state} aria-hidden="true">${sign(message.state)}</span>
-        <span>${mine ? "→" : "←"} <b>${other}</b> ${message.use_case}</span><span class="quiet">${hour(message.at)}</span>
-        <span class="second"><span class=${message.state}>${stateOf(message)}</span> ${message.title}</span>
+        <span>${mine ? "→" : "←"} <b>${other}</b></span><span class="hint">${hour(message.at)}</span>
+        <span class="quiet">${message.use_case || "Message"} ${message.title}</span><span class="badge ${message.state}">${sign(message.state)} ${stateOf(message)}</span>
       </a></li>`;
   }
 
@@ -113,14 +120,15 @@ export async function show(main, { client, rest, of }) {
     open(id);
   };
   function open(id, remember = true) {
-    chosen = id;
+    [chosen, isPinned] = [id ?? shown[0]?.id, Boolean(id)];
     if (remember) history.pushState(null, "", id ? of(client.name, `m/${encodeURIComponent(id)}`) : of(client.name));
     frame.classList.toggle("open", Boolean(id));
     draw();
     showChosen();
   }
   async function showChosen() {
-    if (!chosen) return known.size ? render("", opened) : showSheet(opened, { client, address, of });
+    const connect = html`<a class="button" href=${of(client.name, "demarrer")}>${text("connect")}</a>`;
+    if (!chosen) return render(known.size ? "" : empty(text("none"), text("noneAdvice"), connect), opened);
     const id = chosen;
     try {
       const found = await get(`${address}/messages/${encodeURIComponent(id)}`);
@@ -128,7 +136,7 @@ export async function show(main, { client, rest, of }) {
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       if (id !== chosen) return;
-      render(html`<button class="back" @click=${() => open(null)}>${text("back")}</button><p class="bad">${error.message}</p>`, opened);
+      render(empty(error.message, text("kept"), html`<button @click=${() => open(null)}>${text("back")}</button>`), opened);
     }
   }
   function showCase(id) {
@@ -148,6 +156,7 @@ export async function show(main, { client, rest, of }) {
     list.querySelector("a[aria-current=true]")?.focus();
   }
 
+  for (const touch of ["pointerdown", "focusin", "wheel"]) opened.addEventListener(touch, () => { isPinned = Boolean(chosen); }, { passive: true });
   rows.addEventListener("scroll", draw, { passive: true });
   addEventListener("resize", draw);
   addEventListener("popstate", () => {
@@ -155,7 +164,7 @@ export async function show(main, { client, rest, of }) {
     open(page === "m" ? decodeURIComponent(id) : null, false);
   });
   addEventListener("keydown", (event) => {
-    const typing = event.target.closest("input, textarea, select, hub-editor");
+    const typing = event.target.closest("input, select");
     if (event.key === "/" && !typing) {
       event.preventDefault();
       tools.querySelector("input").focus();
@@ -166,14 +175,15 @@ export async function show(main, { client, rest, of }) {
   });
 
   frame.classList.toggle("open", Boolean(chosen));
+  render(loading(), opened);
   await older();
-  showChosen();
+  if (isPinned || !chosen) showChosen();
   follow((seen) => `${address}/stream?after=${seen ?? last}`, {
     messages: (messages) => {
-      const before = known.size;
+      const before = chosen;
       take(messages);
-      if (chosen ? messages.some((message) => message.id === chosen || message.about === chosen) : !before) showChosen();
+      if (chosen === before && messages.some((message) => message.id === chosen || message.about === chosen)) showChosen();
     },
-    state: (now) => { state = now; showPlayer(client, now.player); draw(); },
+    state: (now) => { state = now; showPlayer(now.player); draw(); },
   }, (now) => { if (lost !== now) { lost = now; draw(); } });
 }

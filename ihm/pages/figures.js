@@ -25,7 +25,7 @@ function chart(name, minutes, now, stepSeconds, count) {
   const rect = (kind, index, under, value) => (value ? svg`<rect class=${kind} x=${x(index)} width=${width - 1}
     y=${BOTTOM - height(under) - Math.max(1, height(value))} height=${Math.max(1, height(value))}></rect>` : "");
   const compact = new Intl.NumberFormat(locale(), { notation: "compact" });
-  return html`<section id="chart-${name}"><h2>${text(`chart ${name}`)}</h2>
+  return html`<section class="box" id="chart-${name}"><h2>${text(`chart ${name}`)}</h2>
     <p><span class="forwarded">■ ${text("forwardedOnes")} ${total(0)}</span> · <span class="refused">■ ${text("refusedOnes")} ${total(1)}</span></p>
     <svg role="img" aria-label=${text(`chart ${name}`)} viewBox="0 0 400 122">
       ${[0, top / 2, top].map((level) => svg`<line x1=${LEFT} x2=${RIGHT} y1=${BOTTOM - height(level)} y2=${BOTTOM - height(level)}></line>
@@ -65,7 +65,7 @@ export function clientDays(clients, search) {
     ${cell("timeToAcknowledge", !day ? "?" : day.acknowledged ? `${waited(day.median_seconds)} / ${waited(day.p95_seconds)}` : "–")}</tr>`;
   const sorted = clients.toSorted((one, other) => short(one.id).localeCompare(short(other.id), locale(), { numeric: true }));
   const heads = ["client", "now", "connectedTime", "#sentOnes", "#received", "refusals", "timeToAcknowledge"];
-  return html`<section id="clients"><h2>${text("clientDays")}</h2><p class="quiet">${text("clientDaysWhat")}</p>
+  return html`<section class="box" id="clients"><h2>${text("clientDays")}</h2><p class="quiet">${text("clientDaysWhat")}</p>
     ${table("clientDays", heads, sorted.map(row), "noClient")}</section>`;
 }
 
@@ -73,6 +73,6 @@ export function internals({ queues, latency }) {
   const count = (value) => html`<td class="number">${number(value)}</td>`;
   const waiting = queues?.map((queue) => html`<tr><td>${queue.name} <span class="quiet">${queue.vhost}</span></td>${count(queue.messages)}${count(queue.consumers)}</tr>`);
   const times = (latency ?? []).map(([bound, messages]) => html`<tr><td>${bound === "+Inf" ? text("beyond") : `${text("within")} ${number(1000 * bound, 1)} ms`}</td>${count(messages)}</tr>`);
-  return html`${queues ? html`<details id="queues"><summary>${text("waiting")}</summary>${table("waiting", ["queue", "#messages", "#readers"], waiting, "nothingWaits")}</details>` : ""}
-    ${times.length ? html`<details><summary>${text("latency")}</summary>${table("latency", ["latency", "#messages"], times)}</details>` : ""}`;
+  return html`${queues ? html`<details class="box" id="queues"><summary>${text("waiting")}</summary>${table("waiting", ["queue", "#messages", "#readers"], waiting, "nothingWaits")}</details>` : ""}
+    ${times.length ? html`<details class="box"><summary>${text("latency")}</summary>${table("latency", ["latency", "#messages"], times)}</details>` : ""}`;
 }

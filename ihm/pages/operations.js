@@ -4,22 +4,24 @@ import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
 import { causeOf, said } from "./hub.js";
 import { exact, short, sign } from "./names.js";
+import { command, empty, loading } from "./parts.js";
 import { text } from "./texts.js";
 
-const ROWS = 10, MOST_EVENTS = 1000;
+const ROWS = 20, MOST_EVENTS = 1000;
 const STATES = ["overdue", "refused", "parked", "unreported", "lost", "failed", "retried", "expired", "discarded", "delivered", "acknowledged"];
 const PERIODS = [["600", "minutes"], ["3600", "hour"], ["21600", "sixHours"], ["86400", "day"]];
 
-/** Draws the search into an element, and runs that of the address. Returns a function that runs another one. */
-export function searching(section) {
+export const messagesAt = (wanted) => `/exploitation/messages?${new URLSearchParams(wanted)}`;
+
+export function show(main) {
   let asked = Object.fromEntries(new URLSearchParams(location.search));
   let found = null, problem = "", open = null, rows = ROWS;
 
   async function search(wanted) {
     asked = wanted;
     const given = Object.fromEntries(Object.entries(wanted).filter(([, value]) => value));
-    history.replaceState(null, "", `${location.pathname}${Object.keys(given).length ? "?" : ""}${new URLSearchParams(given)}`);
-    for (const each of section.querySelectorAll("[name]")) each.value = wanted[each.name] ?? (each.name === "since" ? PERIODS[0][0] : "");
+    history.replaceState(null, "", messagesAt(given));
+    for (const each of main.querySelectorAll("[name]")) each.value = wanted[each.name] ?? (each.name === "since" ? PERIODS[0][0] : "");
     const until = given.until ? { until: new Date(given.until) / 1000 + 60 } : {}; // to the end of that minute
     const answer = await get(`/api/operations?${new URLSearchParams({ ...given, ...until, most: MOST_EVENTS })}`).catch((error) => error);
     if (asked !== wanted) return;
@@ -40,33 +42,30 @@ export function searching(section) {
         ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
         ${message.unreported ? html`<p class="bad">${said(message.unreported)}</p>` : ""}
         ${message.stages.map((stage) => html`<p>${exact(stage.at)} ${said(stage.what)} ${said(stage.detail)} <span class="quiet code">${stage.queue ?? ""} ${stage.replica ?? ""}</span></p>`)}
-        ${message.command ? html`<p>${text("command")} <code>${message.command}</code> <button class="plain" @click=${() => navigator.clipboard.writeText(message.command)}>${text("copy")}</button></p>` : ""}
+        ${message.command ? command(message.command) : ""}
       </td></tr>` : ""}`;
 
   function draw() {
-    render(html`<h2>${text("allMessages")}</h2>
-      <form role="search" @submit=${submit}>
-        ${field("id", "clientOrId", "search")}${field("from", "from")}${field("to", "to")}${field("model", "model")}
-        ${choice("state", "state", [["", "all"], ...STATES.map((state) => [state, state])])}${choice("since", "period", PERIODS)}
-        ${field("until", "until", "datetime-local")}<button class="main">${text("find")}</button>
+    render(html`<div id="search" class="stack"><h1>${text("operations")}</h1>
+      <form class="box stack" role="search" @submit=${submit}>
+        <div class="criteria">${field("id", "clientOrId", "search")}${choice("state", "state", [["", "all"], ...STATES.map((state) => [state, state])])}
+          ${choice("since", "period", PERIODS)}<button class="main">${text("find")}</button></div>
+        <details ?open=${asked.from || asked.to || asked.model || asked.until}><summary>${text("moreFilters")}</summary>
+          <div class="criteria">${field("from", "from")}${field("to", "to")}${field("model", "model")}${field("until", "until", "datetime-local")}</div></details>
       </form>
-      ${problem ? html`<p class="warn" role="alert">${problem}</p>` : ""}
-      ${found?.notes.map((note) => html`<p class="warn">${said(note)}</p>`) ?? ""}
-      ${found && !found.messages.length ? html`<p>${text("noMatch")}</p>` : ""}
-      ${found?.messages.length ? html`<table><tr><th>${text("time")}</th><th>${text("from")} → ${text("to")}</th><th>${text("model")}</th><th>${text("state")}</th></tr>
-        ${found.messages.slice(0, rows).map(row)}</table>` : ""}
-      ${found?.messages.length > rows ? html`<button @click=${() => { rows += 5 * ROWS; draw(); }}>${text("more")} (${found.messages.length - rows})</button>` : ""}`, section);
+      ${problem ? html`<p class="note warn" role="alert">${problem}</p>` : ""}
+      ${found?.notes.map((note) => html`<p class="note warn">${said(note)}</p>`) ?? ""}
+      ${found || problem ? "" : loading()}${found?.messages.length === 0 ? empty(text("noMatch"), text("widen")) : ""}
+      ${found?.messages.length ? html`<div class="box"><table><tr><th>${text("time")}</th><th>${text("from")} → ${text("to")}</th><th>${text("model")}</th><th>${text("state")}</th></tr>
+        ${found.messages.slice(0, rows).map(row)}</table></div>` : ""}
+      ${found?.messages.length > rows ? html`<button @click=${() => { rows += ROWS; draw(); }}>${text("more")} (${found.messages.length - rows})</button>` : ""}</div>`, main);
   }
   draw();
   search(asked);
   addEventListener("keydown", (event) => {
     if (event.key === "/" && !event.target.closest("input, select")) {
       event.preventDefault();
-      section.querySelector("input").focus();
+      main.querySelector("input").focus();
     }
   });
-  return (wanted) => {
-    section.scrollIntoView();
-    search(wanted);
-  };
 }

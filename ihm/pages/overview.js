@@ -2,45 +2,30 @@
 // It asks for the figures every two seconds; when the server is silent, the last ones stay.
 
 import { html, render } from "/vendor/lit-html.js";
-import { get } from "./api.js";
+import { poll } from "./api.js";
 import { charts, clientDays, internals, number } from "./figures.js";
 import { advice, reason, sentence } from "./health.js";
 import { hour, short, span } from "./names.js";
-import { searching } from "./operations.js";
+import { messagesAt } from "./operations.js";
+import { failed } from "./parts.js";
 import { locale, text } from "./texts.js";
 
-const EVERY_MS = 2000, TIMEOUT_MS = 30000, CALLS_SHOWN = 5, NAMES_SHOWN = 6, DETAILS_SHOWN = 3;
+const CALLS_SHOWN = 5, NAMES_SHOWN = 6, DETAILS_SHOWN = 3;
+
+const search = (wanted) => location.assign(messagesAt(wanted));
 
 export async function show(main) {
-  main.className = "page overview";
-  render(html`<h1>${text("overview")}</h1><div></div><section id="search" class="stack"></section><div></div>`, main);
-  const [, above, form, below] = main.children, search = searching(form);
-  let figures = null, problem = "";
-  const draw = () => {
-    render(html`${problem ? html`<p class="bad" role="alert">${problem}</p>` : ""}
-      ${figures ? firstScreen(figures, !problem, search) : html`<p class="quiet">${text("loading")}</p>`}`, above);
-    render(figures ? html`${clientDays(figures.clients, search)}${internals(figures)}` : "", below);
-  };
-  draw();
-  while (true) {
-    const isFirst = !figures;
-    try {
-      [figures, problem] = [await get("/api/overview", { signal: AbortSignal.timeout(TIMEOUT_MS) }), ""];
-    } catch (error) {
-      if (error.status === 401) return location.assign("/");
-      problem = error.status ? error.message : text("silent");
-    }
-    draw();
-    if (isFirst && location.search) form.scrollIntoView();
-    await new Promise((resolve) => setTimeout(resolve, EVERY_MS));
-  }
+  main.className = "page overview stack";
+  await poll("/api/overview", (figures, problem) => render(!figures ? failed(problem) : html`
+    ${problem ? html`<p class="note bad" role="alert">${problem}</p>` : ""}
+    ${firstScreen(figures, !problem)}${clientDays(figures.clients, search)}${internals(figures)}`, main));
 }
 
 const isCutOff = (call) => !["not_acknowledging", "unknown"].includes(call.reason);
 // Test clients come and go: one gets a row only when something waits for it. So does a client of which nothing is known.
 const isIdle = (call) => (call.is_test || call.reason === "unknown") && !call.messages && !call.overdue;
 
-function firstScreen(figures, isFresh, search) {
+function firstScreen(figures, isFresh) {
   const { at, passing, causes, last_forwarded_at: last } = figures;
   const cut = figures.calls?.filter((call) => isCutOff(call) && !isIdle(call)) ?? [];
   const spent = figures.sender_calls.filter((call) => call.reason === "over_budget");
@@ -48,13 +33,13 @@ function firstScreen(figures, isFresh, search) {
   const except = (words, all, plural) => (all.length ? text(words) + (all.length > 1 ? counted(all.length, plural) : short(all[0].client)) : "");
   const but = passing === "all" ? except("exceptTo", cut, "rooms") + except(cut.length ? "andFrom" : "exceptFrom", spent, "senders") : "";
   const lastOne = last ? `${text("lastDelivery").replace("{}", span(at - last))} · ` : figures.minutes ? `${text("noDelivery")} · ` : "";
-  return html`<section id="verdict" class=${health}>
-      <h2 id="health" role="status">${isFresh ? text(`passing ${passing}`) + but : text("passing unknown")}</h2>
+  return html`<section id="verdict" class="note ${health}">
+      <h1 id="health" aria-live="polite">${isFresh ? text(`passing ${passing}`) + but : text("passing unknown")}</h1>
       ${causes.length ? html`<ul id="causes">${causes.map(cause)}</ul>` : ""}
       <p class="quiet">${lastOne}${text("updated")}${new Intl.DateTimeFormat(locale(), { timeStyle: "medium" }).format(1000 * at)}</p>
     </section>
-    <section id="calls"><h2>${text("toCall")}</h2>${calls(figures)}${senderCalls(figures, search)}</section>
-    ${wrong(figures, search)}
+    <section id="calls" class="box"><h2>${text("toCall")}</h2>${calls(figures)}${senderCalls(figures)}</section>
+    ${wrong(figures)}
     ${figures.minutes ? charts(figures.minutes, at) : ""}`;
 }
 
@@ -82,7 +67,7 @@ function calls({ calls: all, sender_calls: senders, causes, at }) {
 const counted = (count, name) => `${number(count)}\u00a0${text(name).split("|")[new Intl.PluralRules(locale()).select(count) === "one" ? 0 : 1]}`;
 
 /** Returns the rows of the clients that are beyond their budget or have stopped listening. */
-function senderCalls({ sender_calls: all, at }, search) {
+function senderCalls({ sender_calls: all, at }) {
   const row = (call) => html`<li class="late">
     <p>${who(call, "warn")}<br>${text("lastTime")} ${hour(call.last_at)} (${text("ago").replace("{}", span(Math.max(0, at - call.last_at)))})</p>
     <div><button class="plain" @click=${() => search({ id: call.client, state: call.reason === "over_budget" ? "refused" : "unreported", since: 86400 })}>
@@ -112,7 +97,7 @@ function callRow(call, now) {
 /** Returns a link to dial, unless the directory has more than one plain number there. */
 const telephone = (phone) => (/^\+?[\d .-]+$/.test(phone) ? html`<a href="tel:${phone.replace(/[ .-]/g, "")}">${phone}</a>` : html`<b>${phone}</b>`);
 
-function wrong({ overdue, parked, unreported, minutes, at }, search) {
+function wrong({ overdue, parked, unreported, minutes, at }) {
   const refused = minutes && minutes.reduce((all, [minute, , count]) => all + (minute > at - 3600 ? count : 0), 0);
   const figure = (state, count, since, colour) => html`<button id="count-${state}" @click=${() => search({ state, since })}>
     <b class=${count ? colour : ""}>${count === null ? "?" : number(count)}</b> ${text(`count ${state}`)}</button>`;

@@ -2,7 +2,8 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
-import { told } from "./texts.js";
+import { command, empty } from "./parts.js";
+import { text, told } from "./texts.js";
 
 const BEHAVIOURS = {
   answers: [["Il répond", "It answers"], ["Il acquitte, accepte vos demandes, puis envoie ses véhicules et leurs statuts.", "It acknowledges, accepts your requests, then sends its vehicles and their statuses."]],
@@ -36,15 +37,19 @@ export async function show(main, { client, of }) {
 
   function draw() {
     const robot = state.robots.find((each) => each.id === from);
-    if (!robot) return render(html`<h1>Robot</h1><p>${say("Ce hub n'a pas de robot sur ce vhost. Son équipe peut en nommer dans", "This hub has no robot on this vhost. Its team can name some in")} <code>ihm.robots</code>.</p>`, main);
+    const back = html`<a href=${of(client.name)}>← ${text("exchanges")}</a>`;
+    if (!robot) {
+      const advice = say("L'équipe du hub peut en nommer un dans ihm.robots.", "The hub's team can name one in ihm.robots.");
+      return render(empty(say("Pas de robot sur ce vhost", "No robot on this vhost"), advice, back), main);
+    }
     const cards = (group) => group.stories.filter((story) => robot.stories.includes(story.name));
-    render(html`<div class="stack robot">
+    render(html`<div class="stack robot">${back}
         <h1>${say("Un partenaire qui répond", "A partner that answers")}</h1>
-        <p>${say("Écrivez-lui comme à un autre centre :", "Write to it as to another control room:")}
+        <p class="quiet">${say("Écrivez-lui comme à un autre centre :", "Write to it as to another control room:")}
           ${state.robots.map((each, at) => html`${at ? " · " : ""}<code>${each.id}</code> (${each.is_health ? "SAMU" : "SDIS"})`)}</p>
-        ${robot.trouble ? html`<p class="warn">${say("Le robot n'est pas connecté :", "The robot is not connected:")} ${robot.trouble}</p>` : ""}
-        <fieldset><legend>${say("Quand vous lui écrivez", "When you write to it")}</legend>
-          ${Object.entries(BEHAVIOURS).map(([name, [title, what]]) => html`<label>
+        ${robot.trouble ? html`<p class="note warn">${say("Le robot n'est pas connecté :", "The robot is not connected:")} ${robot.trouble}</p>` : ""}
+        <fieldset class="box cards"><legend>${say("Quand vous lui écrivez", "When you write to it")}</legend>
+          ${Object.entries(BEHAVIOURS).map(([name, [title, what]]) => html`<label class="choice">
             <input type="radio" name="behaviour" .checked=${state.behaviour === name} @change=${() => behave(name)}>
             <span>${say(...title)} <span class="hint">${say(...what)}</span></span></label>`)}
         </fieldset>
@@ -54,10 +59,12 @@ export async function show(main, { client, of }) {
         ${groups.filter((group) => cards(group).length).map((group) => html`<section><h3>${told(group.title)}</h3><div class="cards">
           ${cards(group).map((story) => html`<button @click=${() => send(group, story)}><b>${told(story.title)}</b><span class="hint">${story.model} · ${told(story.what)}</span></button>`)}
         </div></section>`)}
-        <h2>${say("Depuis un script", "From a script")}</h2>
+        <details class="box stack"><summary>${say("Depuis un script", "From a script")}</summary>
         <p>${say("TOKEN est ce qui suit # dans votre invitation.", "TOKEN is what follows # in your invitation.")}</p>
-        <pre>${[["/send", `{"story": "${robot.stories[0]}"}`], ["", '{"behaviour": "silent"}']].map(([path, body]) => `curl -H "Authorization: Bearer $TOKEN" -d '${body}' ${location.origin}/api/c/${client.name}/robot${path}\n`)}</pre>
-        <p class="outcome" role="status">${wrong ? html`<span class="bad">${wrong}</span>` : sent ? html`<span class="good">✓ ${say("Envoyé :", "Sent:")}</span> <a href=${of(client.name, `m/${encodeURIComponent(sent.id)}`)}>${told(sent.story.title)}</a>` : ""}</p>
+        ${[["/send", `{"story": "${robot.stories[0]}"}`], ["", '{"behaviour": "silent"}']].map(([path, body]) =>
+          command(`curl -H "Authorization: Bearer $TOKEN" -d '${body}' ${location.origin}/api/c/${client.name}/robot${path}`))}</details>
+        <div class="outcome" role="status">${wrong ? html`<p class="note bad">${wrong}</p>` : sent ? html`<p class="note good">✓ ${say("Envoyé :", "Sent:")}
+          <a href=${of(client.name, `m/${encodeURIComponent(sent.id)}`)}>${told(sent.story.title)}</a></p>` : ""}</div>
       </div>`, main);
   }
   draw();

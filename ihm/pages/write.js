@@ -186,7 +186,7 @@ export async function show(main, { client, of }) {
         <label>${text("to")} <select @change=${(event) => readdress(event.target.value)}>${[...new Set([...peers, to])].map((id) => html`<option value=${id} .selected=${id === to} title=${id}>${short(id)}</option>`)}</select></label>
         ${peers.length ? "" : html`<span class="warn">${text("noOne")}</span>`}
         ${message?.distributionStatus ? html`<select aria-label=${text("exercise")} @change=${(event) => setStatus(event.target.value)}>${STATUSES.map((status) => html`<option .selected=${status === message.distributionStatus}>${status}</option>`)}</select>` : ""}
-        <label class="file">${text("file")}<input type="file" accept=".json,.xml" @change=${async (event) => { editor.value = await event.target.files[0].text(); edited(); }}></label>
+        <label class="file ${started ? "wide-only" : ""}">${text("file")}<input type="file" accept=".json,.xml" @change=${async (event) => { editor.value = await event.target.files[0].text(); edited(); }}></label>
         ${started ? html`<button @click=${() => { editor.value = ""; message = null; root = ""; verdict = outcome = null; typed(); }}>${text("emptyOne")}</button>` : ""}
       </div>`, tools);
     render(started ? fields() : cards(), left);

@@ -26,15 +26,20 @@ from validators import Pack
 
 SECRET: Final = ("cle.pem", "certificat.p12")
 """Files that only their owner may read."""
+COMMANDS: Final = {
+    "Python": "pip install pika && python client.py",
+    "Node": "npm install amqplib @xmldom/xmldom && node client.js",
+    "Java": "mvn -q dependency:copy-dependencies -DoutputDirectory=lib"
+    ' && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java',
+}
+"""What runs each client, in the kit's folder."""
 _FIRST: Final = ("RC-EDA", "RS-EDA")
 _SAMPLES: Final = "exemples"
 _CLIENTS: Final = """\
 3. Lancez un des trois clients, un seul à la fois. Il envoie un exemple, lit vos files et acquitte :
 
    ```sh
-   pip install pika && python client.py
-   npm install amqplib @xmldom/xmldom && node client.js
-   mvn -q dependency:copy-dependencies -DoutputDirectory=lib && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java
+   {commands}
    ```
 
    Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut pas se connecter) et
@@ -157,7 +162,7 @@ def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_aut
     else:
         yield "2. Mettez ici l'autorité du broker, `autorite.pem`, et pour Java `autorite.p12`."
     yield f"   Mot de passe des fichiers `.p12` : `{PASSWORD}`."
-    yield _CLIENTS.format(**clients.OLDEST)
+    yield _CLIENTS.format(commands="\n   ".join(COMMANDS.values()), **clients.OLDEST)
     yield "## Si le broker refuse\n"
     yield "| réponse | cause | que faire |\n|---|---|---|"
     yield (

@@ -42,6 +42,8 @@ def _file(request: Request) -> Response:
         content = site.read(name)
     except KeyError:
         raise HTTPException(404) from None
+    if name == "index.html":  # here the pages have a hub to ask who the guest is
+        content = content.replace(b" data-exported", b"")
     return Response(content, media_type=guess_type(name)[0] or "application/octet-stream")
 
 

@@ -74,7 +74,7 @@ def read_to_end(stream: HTTPResponse) -> bytes:
 
 @pytest.mark.parametrize("how", ["expired", "revoked"])
 def test_open_streams_end_with_their_invitation(site: Site, how: str) -> None:
-    config, cookie = load_config(site.hub.config, {}), Guest(site.invite(A)).cookie.partition(";")[0]
+    config, cookie = load_config(site.hub.config, {}), Guest(site.invite(A, operator=True)).cookie.partition(";")[0]
     with connect(site) as first, connect(site) as second:
         first.request("GET", f"/api/c/{A}/stream", headers={"Cookie": cookie})
         second.request("GET", "/api/map", headers={"Cookie": cookie})

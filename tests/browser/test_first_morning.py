@@ -12,7 +12,7 @@ from deploy.local import LocalCluster
 from router.core.clients import Client
 from tests.support.browser import look, window
 from tests.support.hub import FENCE
-from tests.support.ihm import HEALTH_ROBOT, ROBOTS, Site, enter, running_site
+from tests.support.ihm import HEALTH_ROBOT, ROBOTS, Site, accept, running_site
 from tests.support.kit import Install, java, node, python, running
 from tests.support.messages import inner
 
@@ -35,22 +35,20 @@ def test_from_the_invitation_to_the_robots_acknowledgement_and_a_refusal(
     site: Site, browser: Browser, install: Install, tmp_path: Path
 ) -> None:
     with window(browser, bypass_csp=True) as context:
-        page = enter(context, site.invite(EDITORS[install]))
+        page = accept(context, site.invite(EDITORS[install]))
         expect(page.locator(".facts")).to_contain_text(HEALTH_ROBOT)
         with page.expect_download() as download:
-            page.get_by_role("link", name="Télécharger le tout").click()
+            page.get_by_role("link", name="Télécharger le kit").click()
         with zipfile.ZipFile(download.value.path()) as kit:
             kit.extractall(tmp_path)
-        expect(page.get_by_role("radio", name="un logiciel")).to_be_checked()
+        expect(page.locator("header summary")).to_contain_text("un logiciel")
         command = install(tmp_path, False)
         with running(tmp_path, *command) as program:
             (sent,) = program.wait("acquitté")
+            expect(page.locator(".checks .good")).to_have_count(5)  # the last by the robot's vehicles
+            look(page, "start-all-green", "light")
+            page.get_by_role("link", name="Voir les échanges").click()
             expect(page.locator(f'.rows a[title="{sent}"]')).to_contain_text("acquitté")
-            sheet = context.new_page()
-            sheet.goto(f"{page.url}fiche")
-            expect(sheet.locator(".checks .good")).to_have_count(5)  # the last by the robot's vehicles
-            look(sheet, "sheet-all-green", "light")
-            sheet.close()
         wrong = json.loads((tmp_path / "exemples" / "RC-EDA.json").read_text())
         del inner(wrong)["createCase"]["caseId"]
         (tmp_path / "mon-message.json").write_text(json.dumps(wrong))

@@ -1,19 +1,27 @@
 """Each screen, empty and full, wide and narrow, light and dark: nothing serious for axe-core, no sideways scrolling,
 few bytes. The pictures are left in the artefacts' folder, to be looked at."""
 
+from collections.abc import Iterator
 from typing import Any, Final
 
 import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, expect
 
+from deploy.local import LocalCluster
 from tests.support.browser import look, window
 from tests.support.hub import A, B, S
-from tests.support.ihm import NEW, Site, enter, say, send_story
+from tests.support.ihm import CLIENTS, NEW, ROBOTS, Site, enter, go_to, running_site, say, send_story
 
 pytestmark = pytest.mark.covers("ihm")
 
 FIRST_PAGE_BYTES: Final = 60 * 1024
 WRITING_BYTES: Final = 220 * 1024
+
+
+@pytest.fixture(scope="module")
+def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    with running_site(cluster, tmp_path_factory.mktemp("hub"), "looks", (*CLIENTS, *ROBOTS)) as made:
+        yield made
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
@@ -32,8 +40,19 @@ def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
         look(page, "invitation", scheme)
         page = enter(context, invitation)
         page.goto(f"{site.url}/c/{NEW}/")
-        expect(page.get_by_text("Raccorder ce client")).to_be_visible()
-        look(page, "sheet", scheme)
+        page.locator("header summary").click()
+        look(page, "menu", scheme)
+        for name, address, ready in (
+            ("exchanges-empty", f"c/{NEW}/", ".empty"),
+            ("start", f"c/{NEW}/demarrer", ".checks"),
+            ("robot", f"c/{NEW}/robot", ".robot"),
+            ("recette", f"recette/{NEW}/", ".cases"),
+            ("reference", "specs/", ".all-models"),
+            ("reference-field", "specs/#/RC-EDA/caseId", ".tree"),
+        ):
+            page.goto(f"{site.url}/{address}")
+            expect(page.locator(ready).first).to_be_visible()
+            look(page, name, scheme)
         page.goto(f"{site.url}/c/{S}/ecrire")
         expect(page.get_by_text("L'alerte")).to_be_visible()
         look(page, "write-empty", scheme)
@@ -68,17 +87,18 @@ def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
         look(page, "check", scheme)
         page.goto(f"{site.url}/exploitation")
         expect(page.locator("#health")).to_contain_text("Les messages passent")
+        look(page, "overview", scheme)
+        go_to(page, "Messages")
         expect(page.locator("#search td").first).to_be_visible()
         look(page, "operations", scheme)
         page.goto(f"{site.url}/exploitation?id=nobody")
         expect(page.get_by_text("Rien ne correspond.")).to_be_visible()
         look(page, "operations-empty", scheme)
         page.goto(f"{site.url}/carte")
-        expect(page.get_by_text("Rien ne passe en ce moment.")).to_be_visible()
-        look(page, "map-empty", scheme)
-        expect(page.locator(".map circle.client")).to_have_count(len(site.hub.clients) + 1)
+        expect(page.locator(".map a")).to_have_count(len(site.hub.clients))
+        page.evaluate("() => { Element.prototype.animate = () => ({}); }")  # a dot stays until it is seen
         say(page, S, A)
-        expect(page.get_by_text("Rien ne passe en ce moment.")).to_be_hidden()
+        expect(page.locator(".map .dot").first).to_be_attached()
         look(page, "map", scheme)
 
 

@@ -21,7 +21,7 @@ from router.core.clients import Client, Format
 from router.core.overdue import Deadline, Overdue, Reason
 from tests.support.browser import SIZES, look, window
 from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
-from tests.support.ihm import Site
+from tests.support.ihm import Site, go_to
 from tests.support.pages import Guest, page
 from tests.support.policies import Policies
 
@@ -76,10 +76,11 @@ def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) 
             site.end()
 
 
-def test_only_an_operator_gets_the_figures(production: Site) -> None:
-    assert page(int(production.url.rpartition(":")[2]), "/api/overview")[0] == 401
+@pytest.mark.parametrize("address", ["/api/overview", "/api/map"])
+def test_only_an_operator_gets_the_figures(production: Site, address: str) -> None:
+    assert page(int(production.url.rpartition(":")[2]), address)[0] == 401
     with pytest.raises(urllib.error.HTTPError) as refused:
-        Guest(production.invite(A)).ask("/api/overview")
+        Guest(production.invite(A)).ask(address)
     with refused.value:
         assert refused.value.code == 404
     assert json.loads(Guest(production.invite(operator=True)).ask("/api/overview"))["minutes"] is not None
@@ -91,6 +92,7 @@ def opened_map(site: Site, guest: Guest) -> Iterator[HTTPResponse]:
     with closing(HTTPConnection(urlsplit(site.url).netloc, timeout=60)) as connection:
         connection.request("GET", "/api/map", headers={"Cookie": guest.cookie.partition(";")[0]})
         with connection.getresponse() as stream:
+            stream.readline()  # from now on it counts
             yield stream
 
 
@@ -102,19 +104,18 @@ def next_data(stream: HTTPResponse) -> Any:
     return wait_until("the map shows something", read)
 
 
-def test_an_operators_map_has_all_clients_and_a_guests_only_their_own(production: Site) -> None:
-    operator, guest = Guest(production.invite(operator=True)), Guest(production.invite(B))
+def test_the_map_is_told_each_message_with_its_state(production: Site) -> None:
+    operator = Guest(production.invite(operator=True))
     a, b, s = map(production.hub.party, (A, B, S))
-    with opened_map(production, operator) as whole, opened_map(production, guest) as own:
-        assert (sorted(next_data(whole)), next_data(own)) == (sorted([A, B, S]), [B])
-        with opened_map(production, operator) as closed:  # closing one map once froze another
-            next_data(closed)
+    with opened_map(production, operator) as whole:
+        with opened_map(production, operator):
+            pass  # closing one map once froze another
         a.send(a.message(s))
         assert next_data(whole) == [[A, S, "delivered", 1]]
         a.send(a.message(b) | {"distributionKind": "none"})
         assert next_data(whole) == [[A, "", "refused", 1]]
         s.send(s.message(b))
-        assert next_data(own) == [[S, B, "delivered", 1]]
+        assert next_data(whole) == [[S, B, "delivered", 1]]
     for party in (b, s):
         party.take("message")
 
@@ -146,7 +147,7 @@ def test_the_first_screen_names_a_client_that_has_stopped(production: Site, brow
     assert sorted(search(**{"from": "SDIS 50"})) == ["delivered", "delivered", "refused"]  # perhaps of one millisecond
     assert search(id="sdis 50", state="refused") == ["refused"]
     assert search(**{"from": "SDIS 5"}) == search(**{"from": "SDIS 50"}, until=began - 600) == []
-    with window(browser, bypass_csp=True) as context:
+    with window(browser, "ERR_FAILED", bypass_csp=True) as context:
         tab = context.new_page()
         tab.goto(production.invite(operator=True))
         tab.get_by_role("button", name="Entrer").click()
@@ -160,9 +161,19 @@ def test_the_first_screen_names_a_client_that_has_stopped(production: Site, brow
         tab.locator("#count-refused").click()
         expect(tab.locator("#search td.delivered")).to_have_count(0)
         expect(tab.locator("#search td.refused").first).to_be_visible()
+        go_to(tab, "Carte")
+        expect(tab.locator(".map a.bad", has_text=A)).to_contain_text("n'est pas connecté")
+        expect(tab.locator(".map a:is(.good, .warn)", has_text=S)).to_be_visible()
+        look(tab, "map-client-stopped", "light")
+        tab.route("**/api/overview", lambda route: route.abort())
+        expect(tab.locator(".map a.unknown")).to_have_count(len(hub.clients))
+        tab.unroute("**/api/overview")
+        go_to(tab, "État")
+        expect(tab.locator("#calls")).to_be_visible()
         script = "async ([name, all]) => all.map((await import('/pages/health.js'))[name])"
         assert tab.evaluate(script, ["reason", list(REASONS)]) == list(REASONS.values())
         assert tab.evaluate(script, ["sentence", ["new"]]) == ["Un composant du hub est en défaut (new)."]
+        tab.get_by_text("Menu").click()
         tab.get_by_role("button", name="English").click()
         expect(tab.locator("#calls")).to_contain_text("2 cases wait")
 
@@ -248,6 +259,8 @@ def test_the_page_names_a_client_that_floods_and_does_not_listen_and_finds_its_r
         for words in (f"{LOOPING.id} n'a pas été prévenu (501) : sa boîte info était pleine", "a épuisé son budget"):
             expect(tab.locator("#search")).to_contain_text(words)
         look(tab, "overview-recorded-report", "light")
+        go_to(tab, "État")
+        tab.get_by_text("Menu").click()
         tab.get_by_role("button", name="English").click()
         expect(tab.locator("#senders")).to_contain_text("SAMU 610 is beyond its budget")
 
@@ -270,7 +283,7 @@ def test_the_first_screen_names_a_broker_that_is_down_in_one_row(production: Sit
                 first_screen_shows(tab, "#verdict", "Aucun message ne passe", "Le broker (RabbitMQ) est arrêté")
                 expect(tab.locator("#causes li")).to_have_count(1)
                 expect(tab.locator("#clients")).to_contain_text(PHONE)
-                expect(tab.locator("header select")).to_contain_text("SDIS")
+                expect(tab.locator("header")).to_contain_text("Pages de l'éditeur")
             look(tab, "overview-broker-down", "light")
             tab.goto(f"{production.url}/c/{S}/")
             expect(tab.locator("main")).to_contain_text("Le broker ne répond pas")

@@ -9,7 +9,7 @@ from playwright.sync_api import Browser, Error, Locator, Page, Route, expect
 from router.settings.config import load_config
 from tests.support.browser import window
 from tests.support.hub import A, B, S
-from tests.support.ihm import NEW, REAL, Site, enter, follow, say, send_story
+from tests.support.ihm import NEW, REAL, Site, accept, enter, follow, go_to, play_by, say, send_story
 
 
 def row(page: Page, identifier: str) -> Locator:
@@ -54,7 +54,8 @@ def test_a_message_and_its_acknowledgement_by_keyboard(site: Site, browser: Brow
         expect(row(sdis, identifier).locator(".delivered").first).to_be_visible()
         samu.bring_to_front()
         expect(row(samu, identifier)).to_contain_text("RC-EDA")
-        samu.keyboard.press("ArrowDown")
+        expect(samu.locator(".detail p.code")).to_have_text(identifier)
+        samu.keyboard.press("ArrowUp")
         expect(samu).to_have_url(re.compile(re.escape(identifier)))
         follow(samu, "Acquitter")
         expect(samu.locator(".rows li .acknowledged").first).to_be_visible()
@@ -190,7 +191,7 @@ def test_a_new_row_leaves_the_focus_on_its_message(site: Site, browser: Browser)
 
 
 COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
-  () => detail.querySelector(":scope > .bad") && console.error("a refusal replaced the message")
+  () => detail.querySelector(":scope > .empty") && console.error("a refusal replaced the message")
 ).observe(detail, {childList: true})"""
 """Logs a console error, which fails the test, even if the page shows the refusal only for a moment."""
 
@@ -237,14 +238,14 @@ def test_the_kit_hands_the_inboxes_to_software_until_the_switch_takes_them_back(
     software = site.hub.party(A)
     with window(browser) as context:
         page = enter(context, site.invite(A, S))
-        expect(page.get_by_role("radio", name="la page")).to_be_checked()
+        expect(page.locator("header summary")).to_contain_text("la page")
         row(page, say(page, S, A)).click()
         expect(page.get_by_role("button", name="Acquitter")).to_be_visible()  # the page has read it
         try:
             assert context.request.get(f"{site.url}/api/c/{A}/kit").ok
-            expect(page.get_by_role("radio", name="un logiciel")).to_be_checked()
+            expect(page.locator("header summary")).to_contain_text("un logiciel")
             page.reload()
-            expect(page.locator(".list > .tools")).to_contain_text("Votre logiciel lit les boîtes")
+            expect(page.locator("header summary")).to_contain_text("un logiciel")
             taken = say(page, S, A)
             expect(row(page, taken).locator(".delivered").first).to_be_visible()
             reader = software.another_connection()
@@ -252,7 +253,7 @@ def test_the_kit_hands_the_inboxes_to_software_until_the_switch_takes_them_back(
                 reader.consume(software.inbox("message"))
                 arrived = reader.next()
                 assert arrived is not None and taken.encode() in arrived.body
-                page.get_by_role("radio", name="la page").check()
+                play_by(page, "la page")
                 expect(page.locator(".list > .tools")).to_contain_text("Un logiciel lit déjà les boîtes")
             finally:
                 reader.close()
@@ -316,7 +317,7 @@ def test_others_messages_are_not_found(site: Site, browser: Browser) -> None:
             assert {others.request.get(path).status for path in (*paths, own)} == {404}
             assert others.request.get(f"{site.url}/api/operations").status == 404
             stranger.goto(f"{site.url}/c/{S}/m/{identifier}")
-            expect(stranger.locator("main")).to_have_text("Cette page n'existe pas.")
+            expect(stranger.locator("main h2")).to_have_text("Cette page n'existe pas.")
     assert "Intoxication" not in site.written() and identifier in site.written()
 
 
@@ -324,18 +325,23 @@ def test_a_client_with_software_of_its_own_shows_states_alone(site: Site, browse
     with window(browser) as context:
         page = enter(context, site.invite(REAL))
         expect(page.locator(".list > .tools")).to_contain_text("vous voyez ses états, pas ses messages")
-        expect(page.get_by_text("Raccorder ce client")).to_be_visible()
+        page.get_by_role("link", name="Raccorder un logiciel").click()
+        expect(page.get_by_text("Jamais pour une salle en service")).to_be_visible()
         assert not page.get_by_text("Écrire").count()
         refused = context.request.post(f"{site.url}/api/c/{REAL}/messages", data="{}")
         assert refused.status == 403
 
 
-def test_the_checklist_turns_green_by_software_only(site: Site, browser: Browser) -> None:
+def test_the_start_ticks_what_software_does_and_then_gives_way_to_the_exchanges(site: Site, browser: Browser) -> None:
     with window(browser) as context:
-        page = enter(context, site.invite(NEW, S))
-        sheet = context.new_page()
-        sheet.goto(page.url)
-        sheet.get_by_role("link", name="Fiche").click()
+        link = site.invite(NEW, S)
+        sheet, page = accept(context, link), enter(context, link)
+        expect(page.locator(".detail")).to_contain_text("Aucun message encore")
+        context.grant_permissions(["clipboard-read", "clipboard-write"])
+        sheet.get_by_role("button", name="Node").click()
+        sheet.get_by_role("button", name="Copier").click()
+        expect(sheet.get_by_role("button", name="Copié")).to_be_visible()
+        assert sheet.evaluate("navigator.clipboard.readText()").endswith("node client.js")
         done = sheet.locator(".checks .good")
         expect(sheet.locator(".checks li")).to_have_count(5)
         expect(done).to_have_count(0)
@@ -345,11 +351,53 @@ def test_the_checklist_turns_green_by_software_only(site: Site, browser: Browser
         expect(page.locator(".detail .acknowledged").first).to_be_visible()
         steps = context.request.get(f"{site.url}/api/c/{NEW}/facts").json()["steps"]
         assert [step["name"] for step in steps if step["done"]] == []
-        sheet.get_by_role("radio", name="un logiciel").check()
-        expect(page.locator(".list > .tools")).to_contain_text("Votre logiciel lit les boîtes")
+        play_by(sheet, "un logiciel")
+        expect(page.locator("header summary")).to_contain_text("un logiciel")
         software = site.hub.party(NEW)
-        software.send(software.message(S))
-        expect(done).to_have_text([re.compile("connecté"), re.compile("premier message accepté")])
+        software.send(sent := software.message(S))
+        expect(done).to_have_text([re.compile("Connexion"), re.compile("message accepté")])
+        expect(sheet.locator(".checks [aria-current]")).to_contain_text("Acquittement du destinataire")
+        expect(sheet.get_by_text("Votre premier message est acquitté")).to_be_hidden()
+        page.goto(f"{site.url}/c/{S}/m/{sent['distributionID']}")
+        page.get_by_role("button", name="Acquitter").click()
+        expect(sheet.get_by_text("Votre premier message est acquitté")).to_be_visible()
+        expect(accept(context, link).locator(".detail p.code")).to_have_text(sent["distributionID"])
+
+
+def test_an_editor_has_four_places_and_old_addresses_lead_to_them(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S, A))
+        places = {"fiche": "Démarrer", "ecrire": "Échanges", "robot": "Échanges"}
+        addresses = {f"c/{A}/{old}": place for old, place in places.items()}
+        for address, place in (addresses | {"verifier": "Référence", "specs/": "Référence"}).items():
+            page.goto(f"{site.url}/{address}")
+            expect(page.locator("header > nav a")).to_have_text(["Démarrer", "Échanges", "Recette", "Référence"])
+            expect(page.locator("header > nav [aria-current]")).to_have_text(place)
+        page.goto(f"{site.url}/carte")  # the operators' alone
+        page.wait_for_url(re.compile(f"/c/{A}"))
+
+
+def test_a_page_says_that_it_loads_then_what_failed_and_comes_back(site: Site, browser: Browser) -> None:
+    with window(browser, "ERR_FAILED") as context:
+        page, held = enter(context, site.invite(S)), list[Route]()
+        page.route("**/facts", lambda route: held.append(route))
+        with page.expect_request("**/facts"):
+            go_to(page, "Démarrer")
+        expect(page.get_by_role("status")).to_have_text("Un instant…")
+        held[0].abort()
+        expect(page.get_by_role("alert")).to_contain_text(re.compile("ne répond pas.*prévenez l'équipe du hub"))
+        page.unroute("**/facts")
+        expect(page.locator(".checks")).to_be_visible()
+
+
+def test_the_newest_message_is_open_until_the_reader_touches_one(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(S))
+        for _ in range(2):
+            expect(page.locator(".detail p.code")).to_have_text(newest := say(page, S, A))
+        page.get_by_role("tab", name="JSON").click()
+        expect(row(page, say(page, S, A))).to_be_visible()
+        expect(row(page, newest)).to_have_attribute("aria-current", "true")
 
 
 SEARCH = """() => {

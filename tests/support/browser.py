@@ -56,15 +56,26 @@ SIDEWAYS: Final = """() => [document.documentElement, ...document.querySelectorA
   .filter((each) => !each.parentElement || ["auto", "scroll"].includes(getComputedStyle(each).overflowX))
   .map((each) => `${each.scrollWidth - each.clientWidth} px at ${each.tagName} ${each.className}`)"""
 """What scrolls sideways: the page, or anything in it."""
+BARS: Final = """() => [...document.querySelectorAll("body *")]
+  .filter((each) => each.matches("body > :not(main), .writing > .tools, .list .tools > :not(.note)")
+    || ["sticky", "fixed"].includes(getComputedStyle(each).position))
+  .filter((each) => !each.querySelector(".preview[open]"))
+  .reduce((pixels, each) => pixels + (each.offsetHeight ?? 0), 0) / innerHeight"""
+"""The share of a narrow screen that is not content: the frame, the tools, and whatever stays while the page scrolls."""
+IS_ONE_ROW: Final = """(header) => [header, ...header.children]
+  .every((each) => each.getBoundingClientRect().bottom <= 56 && each.getBoundingClientRect().right <= innerWidth)"""
 
 
 def look(page: Page, name: str, scheme: str) -> None:
-    """Keep a picture of the page, wide and narrow, and check it with axe-core. The window needs `bypass_csp`."""
+    """Keep a picture of the page, wide and narrow, and check its bars and axe-core. The window needs `bypass_csp`."""
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
     for size, pixels in SIZES.items():
         page.set_viewport_size(pixels)  # type: ignore[arg-type]
         page.screenshot(path=ARTEFACTS / f"{name}-{size}-{scheme}.png")
         assert page.evaluate(SIDEWAYS) == [], f"{name}, {size}"
+        if page.locator(".brand").count():  # a report has no frame
+            assert page.locator("header").evaluate(IS_ONE_ROW), f"{name}, {size}"
+            assert size == "wide" or (share := page.evaluate(BARS)) <= 1 / 5, f"{name}: bars take {share:.0%}"
         serious = [
             f"{found['id']} at {found['nodes'][0]['target']}"
             for found in Axe().run(page).response["violations"]

@@ -90,8 +90,8 @@ def running_site(
 ADDRESS = re.compile(r"/c/")
 
 
-def enter(context: BrowserContext, link: str) -> Page:
-    """An invitation, accepted by keyboard."""
+def accept(context: BrowserContext, link: str) -> Page:
+    """Accept an invitation by keyboard, and stay on the first screen."""
     page = context.new_page()
     page.goto(link)
     expect(page.get_by_role("button", name="Entrer")).to_be_visible()
@@ -99,6 +99,28 @@ def enter(context: BrowserContext, link: str) -> Page:
     page.keyboard.press("Enter")
     page.wait_for_url(ADDRESS)
     return page
+
+
+def enter(context: BrowserContext, link: str) -> Page:
+    """Accept an invitation, and go to the exchanges."""
+    page = accept(context, link)
+    if page.url.endswith("/demarrer"):
+        go_to(page, "Échanges")
+    expect(page.locator(".filters")).to_be_visible()
+    return page
+
+
+def go_to(page: Page, place: str) -> None:
+    """Follow a link of the header."""
+    page.locator("header").get_by_role("link", name=place, exact=True).click()
+
+
+def play_by(page: Page, player: str) -> None:
+    """Choose "la page" or "un logiciel" in the client's menu."""
+    page.locator("header summary").click()
+    page.get_by_role("radio", name=player).click()
+    expect(page.locator("header summary")).to_contain_text(player)
+    page.keyboard.press("Escape")
 
 
 def press_until(page: Page, key: str, name: str) -> None:

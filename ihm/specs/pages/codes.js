@@ -27,23 +27,23 @@ export function codeList(codes, key) {
 export async function show(main, here) {
   const lists = await load(`data/${here.pack.name}/codes.json`), [name, code] = here.rest, chosen = lists[name];
   if (code) asked.set(`${here.pack.name} ${name}`, code);
-  main.className = `specs ${chosen ? "" : "listing"}`;
+  main.className = chosen ? "specs" : "page stack";
   const names = Object.keys(lists).sort((one, other) => one.localeCompare(other));
   const others = chosen ? await Promise.all(here.all.filter((each) => each !== here.pack).map((each) => elsewhere(each, name, chosen))) : [];
-  render(html`
-    <aside class="scrolled"><h1>${say("codes")} ${here.pack.name}</h1>
-      ${name && !chosen ? missing(name, names, (each) => to(here, "codes", each)) : ""}
-      <ul class="names codes-names">${names.map((each) => html`<li><a href=${to(here, "codes", each)} aria-current=${each === name ? "page" : "false"}><b>${broken(each)}</b> <span>${lists[each].codes.length}</span></a></li>`)}</ul></aside>
-    ${chosen ? html`
+  render(!chosen ? html`
+      <h1>${say("codes")} ${here.pack.name}</h1>
+      ${name ? missing(name, names, (each) => to(here, "codes", each)) : ""}
+      <ul class="names codes-names">${names.map((each) => html`<li><a href=${to(here, "codes", each)}><b>${broken(each)}</b> <span>${lists[each].codes.length}</span></a></li>`)}</ul>`
+    : html`
       <section class="scrolled stack">
-        <p class="back"><a href=${to(here, "codes")}>← ${say("codes")}</a></p>
+        <p><a href=${to(here, "codes")}>← ${say("codes")}</a></p>
         <h1>${name}</h1><p class="quiet">${say(chosen.is_closed ? "closed" : "opened")}</p>
         ${codeList(chosen.codes, `${here.pack.name} ${name}`)}
       </section>
       <aside class="scrolled stack">
         <div><h2>${say("usedBy")}</h2><ul>${chosen.fields.map(([model, path]) => html`<li><a href=${to(here, model, path)}>${model} <code>${broken(path)}</code></a></li>`)}</ul></div>
         <div><h2>${say("elsewhere")}</h2><ul>${others}</ul></div>
-      </aside>` : ""}`, main);
+      </aside>`, main);
 }
 
 /** What another pack has for the same fields. */

@@ -4,7 +4,6 @@ import { html, nothing, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
 import { details } from "./field.js";
 import { missing } from "./missing.js";
-import { groups } from "./models.js";
 import { printed } from "./print.js";
 import { label, say } from "./words.js";
 
@@ -69,9 +68,8 @@ export async function show(main, here) {
   function draw() {
     const file = `${data}/${model.name}`;
     render(html`
-      <aside class="scrolled">${groups(here, model.name)}</aside>
       <section class="scrolled" aria-label=${model.name}>
-        <p class="back"><a href=${to(here, "")}>${say("back")}</a></p>
+        <p><a href=${to(here, "")}>${say("back")}</a></p>
         <h1>${model.name} ${label(model)} ${model.since === here.all[0].name ? "" : html`<span class="quiet">${say("since")} ${model.since}</span>`}</h1>
         ${here.rest[0] && !chosen ? missing(here.rest[0], [...by.keys()], (path) => to(here, model.name, path)) : ""}
         <div class="row choices">

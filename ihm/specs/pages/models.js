@@ -6,11 +6,11 @@ import { label, say } from "./words.js";
 
 const GROUPS = ["shared", "health", "around"];
 
-/** The models as lists of links, one a group; `chosen` is the name of the one that is shown. */
-export const groups = (here, chosen) => GROUPS.map((name) => html`<div>
+/** Returns the models as lists of links, one a group. */
+const groups = (here) => GROUPS.map((name) => html`<div class="box">
   <h2>${say(name)}</h2>
   <ul class="names">${here.pack.models.filter((model) => model.group === name).map((model) => html`
-    <li><a href=${to(here, model.name)} aria-current=${model.name === chosen ? "page" : "false"} title=${label(model)}><b>${model.name}</b> <span>${label(model)}</span></a></li>`)}
+    <li><a href=${to(here, model.name)} title=${label(model)}><b>${model.name}</b> <span>${label(model)}</span></a></li>`)}
   </ul></div>`);
 
 export function show(main, here) {
@@ -18,12 +18,12 @@ export function show(main, here) {
   main.className = "page stack";
   render(html`
     <h1>${say("models")} ${here.pack.name} <span class="quiet">${here.pack.version}</span></h1>
-    <p>${say("intro")}</p>
-    <div class="all-models">${groups(here, "")}</div>
+    <p class="quiet">${say("intro")}</p>
+    <div class="all-models">${groups(here)}</div>
     <p class="row">
-      <a download href="${data}/messages.schema.json">${say("allSchema")}</a>
-      <a download href="${data}/messages-xsd.zip">${say("allXsd")}</a>
-      <a download href="${data}/codes.csv">${say("codesTable")}</a>
-      <a download href="${data}/asyncapi.json">AsyncAPI</a>
+      <a class="button" download href="${data}/messages.schema.json">${say("allSchema")}</a>
+      <a class="button" download href="${data}/messages-xsd.zip">${say("allXsd")}</a>
+      <a class="button" download href="${data}/codes.csv">${say("codesTable")}</a>
+      <a class="button" download href="${data}/asyncapi.json">AsyncAPI</a>
     </p>`, main);
 }

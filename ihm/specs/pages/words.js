@@ -1,12 +1,11 @@
 // The sentences of these pages, French first. Labels of fields and codes come from the models.
 
 import { html } from "./vendor/lit-html.js";
-import { language } from "./pages/texts.js";
+import { language, text } from "./pages/texts.js";
 
 const WORDS = {
-  specs: ["Spécifications", "Specifications"], models: ["Modèles", "Models"], codes: ["Codes", "Codes"],
-  comparer: ["Comparer", "Compare"], protocole: ["Protocole", "Protocol"], pack: ["Version des modèles", "Version of the models"],
-  other: ["English", "Français"], search: ["Chercher un champ ou un code ( / )", "Search a field or a code ( / )"],
+  pack: ["Version des modèles", "Version of the models"],
+  search: ["Champ ou code ( / )", "Field or code ( / )"],
   results: ["résultats", "results"], nothing: ["Rien ne correspond.", "Nothing matches."], more: ["de plus : précisez", "more: say more"],
   shared: ["15–18 : entre forces", "15–18: between forces"], health: ["15–15 : entre acteurs de santé", "15–15: between health actors"],
   around: ["Autour de chaque message", "Around each message"], since: ["depuis", "since"], chooseModel: ["Modèles", "Models"],
@@ -37,7 +36,7 @@ const WORDS = {
   silent: ["Un fichier manque, ou le serveur ne répond pas.", "A file is missing, or the server does not answer."], back: ["← Modèles", "← Models"], page: ["modèles", "models"],
 };
 
-export const say = (name) => WORDS[name]?.[language() === "en" ? 1 : 0] ?? name;
+export const say = (name) => WORDS[name]?.[language() === "en" ? 1 : 0] ?? text(name);
 /** The label of a field or model. */
 export const label = (both) => both[language()];
 

@@ -133,7 +133,7 @@ def test_only_what_the_page_did_not_do_counts_for_software(history: History, by_
         history.keep_body(written("sent", 1.0), client, b"{}")
         history.keep_body(written("ack", 2.0, RECIPIENT), client, b"{}")
     assert history.by_software("v", SENDER) == Software(not by_page, False, not by_page)
-    assert history.by_software("v", RECIPIENT) == Software(False, not by_page, not by_page)
+    assert history.by_software("v", RECIPIENT) == Software(False, not by_page, False)
 
 
 def test_a_page_misses_no_change_after_another_process_has_written(history: History, tmp_path: Path) -> None:

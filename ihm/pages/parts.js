@@ -1,0 +1,30 @@
+// What several screens show in the same way: empty, loading and failed states, and things to copy.
+
+import { html } from "../vendor/lit-html.js";
+import { text } from "./texts.js";
+
+const COPIED_MS = 1500;
+
+/** Returns what stands where there is nothing to show: why, what to do, and the buttons for it. */
+export const empty = (title, advice, actions = "") => html`<div class="empty stack">
+    <h2>${title}</h2><p class="quiet">${advice}</p><div class="row">${actions}</div></div>`;
+
+export const loading = () => html`<p class="loading quiet" role="status">${text("loading")}</p>`;
+
+export const failed = (why) => html`<div role="alert">
+    ${empty(why, text("failedAdvice"), html`<button @click=${() => location.reload()}>${text("retry")}</button>`)}</div>`;
+
+export function copyButton(words, label = text("copy")) {
+  const copy = async ({ target }) => {
+    try {
+      await navigator.clipboard.writeText(words);
+      target.textContent = text("copied");
+    } catch { // browsers have no clipboard for a page without TLS
+      prompt(label, words);
+    }
+    setTimeout(() => { target.textContent = label; }, COPIED_MS);
+  };
+  return html`<button class="plain" aria-live="polite" .textContent=${label} @click=${copy}></button>`;
+}
+
+export const command = (lines) => html`<div class="command"><pre>${lines}</pre>${copyButton(lines)}</div>`;
