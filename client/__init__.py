@@ -1,4 +1,4 @@
-"""The example client: what an editor's software does with the hub, in plain aiormq.
+"""How hubex's own commands and pages act as a client of the hub. Editors copy `examples/` instead.
 
 Read `connect`, `send`, `inboxes` and `acknowledge`, in this order. None of them needs a terminal:
 

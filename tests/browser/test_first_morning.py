@@ -29,7 +29,7 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
         yield made
 
 
-@pytest.mark.covers("ihm/specs/clients", "ihm/specs/kit.py", "ihm/robot", "ihm/mailboxes.py", "ihm/sheet.py")
+@pytest.mark.covers("examples", "ihm/specs/kit.py", "ihm/robot", "ihm/mailboxes.py", "ihm/sheet.py")
 @pytest.mark.parametrize("install", EDITORS)
 def test_from_the_invitation_to_the_robots_acknowledgement_and_a_refusal(
     site: Site, browser: Browser, install: Install, tmp_path: Path

@@ -54,7 +54,7 @@ def written(hub: Hub, client_id: str, *options: str) -> Path:
     return target
 
 
-LONG: Final = pytest.mark.covers("ihm/specs/clients")
+LONG: Final = pytest.mark.covers("examples")
 
 
 @pytest.mark.parametrize("install", [python, pytest.param(node, marks=LONG), pytest.param(java, marks=LONG)])

@@ -77,7 +77,7 @@ def test_the_image_copies_what_there_is_and_runs_as_nobody_special() -> None:
     lines = (ROOT / "Dockerfile").read_text().splitlines()
     ignored = (ROOT / ".dockerignore").read_text().splitlines()
     copied = {line[1:] for line in ignored if line.startswith("!")}
-    assert ignored[0] == "*" and {"router", "validators", "schemas", "bench", "deploy", "ihm"} <= copied
+    assert ignored[0] == "*" and {"router", "validators", "schemas", "bench", "deploy", "ihm", "examples"} <= copied
     assert [name for name in copied if not (ROOT / name).exists()] == []
     assert [line for line in lines if line.startswith("USER ")] == ["USER 10001"]
     assert lines[-2:] == ['ENTRYPOINT ["hubex"]', 'CMD ["run"]']

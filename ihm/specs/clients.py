@@ -1,9 +1,8 @@
-"""A whole client of the hub in three languages, with the libraries that editors use. `@NAME@` in them is a fact of one
-client (`facts`)."""
+"""Fills in the clients of `examples/`. `@NAME@` in them is a fact of one client (`facts`)."""
 
 import re
 from collections.abc import Mapping
-from pathlib import Path
+from importlib.resources import files
 from typing import Final
 
 from client.acknowledge import RECEIVED
@@ -19,7 +18,7 @@ _FACT: Final = re.compile("@([A-Z_]+)@")
 
 def template(name: str) -> str:
     """Return a client's source, with the versions of its libraries filled in."""
-    source = (Path(__file__).parent / name).read_text("utf-8")
+    source = (files("examples") / name).read_text("utf-8")
     return _FACT.sub(lambda found: OLDEST.get(found[1], found[0]), source)
 
 
