@@ -100,13 +100,12 @@ def add(
         follow(settings, done, [id], tell)
         if any(each.id == id and each.blocked for each in done.version.content.clients):
             say(f"{id} is blocked: it cannot connect until `hubex clients unblock {id}`")
-        directories = [each for each in done.version.directories(settings.hub.id).values() if id in each.by_id]
-        packs = {directory.vhost: pack_of(settings, directory) for directory in directories}
         if kit is not None:
-            write_kit(settings, directories, id, done.version.content.clients, packs, kit)
+            write_kit(settings, done.version, id, kit)
             return
+        directories = [each for each in done.version.directories(settings.hub.id).values() if id in each.by_id]
         for directory in directories:
-            pack = packs[directory.vhost]
+            pack = pack_of(settings, directory)
             say("\n" + sheet_with_sample(settings, directory, id, pack, str(uuid4()), _now()))
         say("")
         for name in (each.vhost for each in directories if not each.by_id[id].receives_on(each.vhost)):

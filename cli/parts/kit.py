@@ -1,6 +1,5 @@
 """`hubex clients add --kit`: the editor's kit in a folder."""
 
-from collections.abc import Mapping, Sequence
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
@@ -11,28 +10,25 @@ from cli.parts.terminal import say
 from ihm.players import Player, Players
 from ihm.specs.fields import Models
 from ihm.specs.kit import SECRET, kit
-from router.core.clients import Client, clients_of_login
-from router.core.directory import Directory
+from router.core.clients import clients_of_login
+from router.core.version import Version
+from router.process.rules import rules_of
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
-from validators import Pack
+from router.settings.packs import Packs
 
 _PRIVATE: Final = 0o600
 _PUBLIC: Final = 0o644
 
 
-def write_kit(
-    config: Config,
-    directories: Sequence[Directory],
-    client_id: str,
-    clients: Sequence[Client],
-    packs: Mapping[str, Pack],
-    target: Path,
-) -> None:
-    """Write a client's kit into `target`, in one folder per vhost if it has several. `clients` are the hub's.
+def write_kit(config: Config, version: Version, client_id: str, target: Path) -> None:
+    """Write a client's kit into `target`, in one folder per vhost if it has several.
 
     From then on software plays the client, and not the pages. Raises PkiError, OSError or SettingsError.
     """
+    clients, packs = version.content.clients, Packs(config.packs.folder)
+    all_rules = rules_of(config, version, {each.name: packs.load(each.pack)[1] for each in version.content.vhosts})
+    directories = [rules.directory for rules in all_rules.values() if client_id in rules.directory.by_id]
     # The login that gives its holder the least beside this client.
     served = {login: clients_of_login(login, clients) for login in directories[0].by_id[client_id].users}
     login = min(served, key=lambda each: len(served[each]))
@@ -48,9 +44,9 @@ def write_kit(
             players.set(client_id, Player.SOFTWARE)
     for directory in directories:
         folder = target if len(directories) == 1 else target / directory.vhost.replace("/", "_")
-        pack = packs[directory.vhost]
-        models = Models(pack_folder(pack.name, config.packs.folder))
-        for name, content in kit(config, directory, directory.by_id[client_id], models, pack, identity).items():
+        rules = all_rules[directory.vhost]
+        models = Models(pack_folder(rules.pack.name, config.packs.folder))
+        for name, content in kit(config, rules, directory.by_id[client_id], models, identity).items():
             file = folder / name
             file.parent.mkdir(parents=True, exist_ok=True)
             file.touch(_PRIVATE if name in SECRET else _PUBLIC)

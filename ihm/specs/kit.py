@@ -11,6 +11,7 @@ from uuid import uuid4
 
 import orjson
 
+from admin.route import decision_about
 from client.acknowledge import answer_to
 from client.messages import MessageIdentity, new_id, summary
 from deploy.pki.stores import PASSWORD, key_store, split, trust_store
@@ -19,10 +20,13 @@ from ihm.specs.asyncapi import ACK_MODEL, sendable
 from ihm.specs.examples import whole
 from ihm.specs.fields import Models
 from router.core.clients import Client, Format, Naming
+from router.core.decisions import Forward, Relay, Rules
 from router.core.directory import Directory
+from router.core.vhosts import IN_ALL_PERIMETERS
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from validators import Pack
+from validators.manifest import UseCase
 
 SECRET: Final = ("cle.pem", "certificat.p12")
 """Files that only their owner may read."""
@@ -46,7 +50,8 @@ _CLIENTS: Final = """\
    xmldom {XMLDOM} ; amqp-client {AMQP_CLIENT} et gson {GSON}.
 4. Vous devez lire `envoyé`, puis `acquitté`. Un message refusé donne `non remis`, avec sa cause.
 5. Envoyez vos messages : `python client.py mon-message.json`. Le client leur donne un identifiant et des dates.
-   `exemples/` en a un de chaque modèle.
+   `exemples/` en a un de chaque modèle que le hub accepte de vous. S'il manque, vous ne pouvez envoyer d'exercice à
+   personne : voyez l'exploitant.
 
 ## Les cinq règles
 
@@ -59,24 +64,27 @@ Il garde les messages en clair et ne se vide pas seul.
 | 2. Lire les trois files | ne fait `basic.ack` qu'une fois le message dans `recus/` |
 | 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/` |
 | 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
-| 5. Montrer les erreurs | écrit `non remis` (500 : `réception non prouvée`), le code et la cause |
+| 5. Montrer les erreurs | écrit `non remis`, puis une faute par ligne |
+
+`en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans acquittement`.
+Pendant une alarme du broker, le client écrit `envoi suspendu`, lit toujours ses files, et reprend seul.
 """
 
 
-def kit(
-    config: Config, directory: Directory, client: Client, models: Models, pack: Pack, identity: bytes
-) -> dict[str, bytes]:
+def kit(config: Config, rules: Rules, client: Client, models: Models, identity: bytes) -> dict[str, bytes]:
     """Return the files of a client's kit by name. Raises PkiError, or OSError if the authorities are unreadable.
 
     `identity` is the client's certificate and key in PEM, or b"" if another authority issues them.
     """
+    directory = rules.directory
     robot = robot_for(config, directory, client)
-    samples = dict(_samples(directory, client, robot, models, pack))
-    carried = (name for model in filter(directory.carries, _FIRST) for name in samples if name.startswith(f"{model}."))
-    first = next(carried, next(iter(samples)))
+    samples = dict(_samples(rules, client, robot, models))
+    names = {model: f"{_SAMPLES}/{model}.{client.wire_format}" for model in samples}
+    acknowledged = (model for model in (*_FIRST, *samples) if model in samples and model not in IN_ALL_PERIMETERS)
+    sample = next((names[model] for model in acknowledged), "mon-message.json")
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     has_steps = "step" in models.by_name[ACK_MODEL]
-    sample, max_bytes = f"{_SAMPLES}/{first}", config.delivery.max_message_bytes
+    max_bytes = rules.max_message_bytes
     facts = clients.facts(client, directory.vhost, address, sample, has_steps=has_steps, max_bytes=max_bytes)
     authorities = Path(config.broker.ca_file).read_bytes() if config.broker.ca_file else b""
     return {
@@ -84,7 +92,7 @@ def kit(
         **(_identity(client, identity) if identity else {}),
         **({"autorite.pem": authorities, "autorite.p12": trust_store(authorities)} if authorities else {}),
         **{name: clients.filled(name, facts).encode() for name in clients.NAMES},
-        **{f"{_SAMPLES}/{name}": body for name, body in samples.items()},
+        **{names[model]: body for model, body in samples.items()},
     }
 
 
@@ -110,26 +118,31 @@ def _identity(client: Client, content: bytes) -> dict[str, bytes]:
     return {"certificat.pem": certificate, "cle.pem": key, "certificat.p12": key_store(content, client.id)}
 
 
-def _samples(
-    directory: Directory, client: Client, robot: str, models: Models, pack: Pack
-) -> Iterator[tuple[str, bytes]]:
-    """Yield a sample of each model that the client may send.
+def _samples(rules: Rules, client: Client, robot: str, models: Models) -> Iterator[tuple[str, bytes]]:
+    """Yield each model that the hub would deliver for the client, with a sample.
 
-    It goes to the robot; without one, to the client itself, or from another force to a health client.
+    It goes to the robot; failing that, to the client itself, or from another force to a health client.
     """
-    health = (other.id for other in directory.clients if other.is_health and client.may_exchange_with(other))
-    recipient = robot or (client.id if client.is_health else next(health, "fr.health.hub.samu050"))
-    for case in sendable(models, client):
-        fresh = MessageIdentity(new_id(client.id, str(uuid4())), client.id, datetime.now().astimezone())
+    directory, now = rules.directory, datetime.now().astimezone()
+    others = [client.id] if client.is_health else [other.id for other in directory.clients if other.is_health]
+    for case in (each for each in sendable(models, client) if directory.carries(each.model)):
+        for recipient in filter(None, (robot, *others)):
+            body = _sample(models, case, client, recipient, rules.pack, now)
+            decision = decision_about(rules, client, body, now)
+            if isinstance(decision, Forward) or (isinstance(decision, Relay) and not decision.left_out):
+                yield case.model, body
+                break
+
+
+def _sample(models: Models, case: UseCase, client: Client, recipient: str, pack: Pack, now: datetime) -> bytes:
+    if case.model == ACK_MODEL:
+        body = answer_to(summary(whole(models, case, recipient, client.id)), client.id, pack)
+    else:
+        fresh = MessageIdentity(new_id(client.id, str(uuid4())), client.id, now)
         body = whole(models, case, client.id, recipient, fresh)
-        is_answer = case.model == ACK_MODEL
-        yield _written(case.model, answer_to(summary(body), client.id, pack) if is_answer else body, client, pack)
-
-
-def _written(name: str, body: bytes, client: Client, pack: Pack) -> tuple[str, bytes]:
     if client.wire_format is Format.XML:
-        return f"{name}.xml", pack.xml.write_message(body)
-    return f"{name}.json", orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE)
+        return pack.xml.write_message(body)
+    return orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE)
 
 
 # ---- the order of steps --------------------------------------------------------------------------

@@ -19,7 +19,7 @@ from ihm.specs.fields import Models
 from ihm.specs.kit import kit, zipped
 from ihm.specs.site import Site
 from router.core.clients import Client, clients_of_login
-from router.core.directory import Directory
+from router.core.decisions import Rules
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
@@ -50,10 +50,12 @@ def _file(request: Request) -> Response:
 async def _kit(request: Request) -> Response:
     """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the client."""
     party, hub = await party_of(request), hub_of(request)
-    directory = await hub.parties.directory(party.vhost)
+    rules = await hub.parties.rules(party.vhost)
+    if rules is None:
+        raise HTTPException(404)
     try:
         identity = await asyncio.to_thread(_identity, hub.parties.config, party, hub.parties.content.clients)
-        content = await asyncio.to_thread(_zipped_kit, hub, party, directory, identity)
+        content = await asyncio.to_thread(_zipped_kit, hub, party, rules, identity)
     except (OSError, PkiError) as error:
         raise ApiError(
             500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}"
@@ -79,10 +81,10 @@ def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
     return next((file.read_bytes() for file in files if file.is_file()), b"")
 
 
-def _zipped_kit(hub: Hub, party: Party, directory: Directory, identity: bytes) -> bytes:
-    config, pack = hub.parties.config, hub.parties.packs[party.vhost]
-    models = Models(pack_folder(pack.name, config.packs.folder))
-    return zipped(kit(config, directory, party.client, models, pack, identity))
+def _zipped_kit(hub: Hub, party: Party, rules: Rules, identity: bytes) -> bytes:
+    config = hub.parties.config
+    models = Models(pack_folder(rules.pack.name, config.packs.folder))
+    return zipped(kit(config, rules, party.client, models, identity))
 
 
 ROUTES: Final = [
