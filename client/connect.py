@@ -3,7 +3,7 @@ people."""
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Coroutine, Iterable
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from contextlib import asynccontextmanager
 from typing import Any, Final
 
@@ -25,7 +25,7 @@ from aiormq.exceptions import (
 from msgspec import Struct
 from yarl import URL
 
-from router.amqp.reader import OFFERED_FRAME_BYTES, Inbound
+from router.amqp.reader import OFFERED_FRAME_BYTES, Blocked, Event, Inbound
 from router.broker.connection import amqp_url, is_cancelled, tls_reason
 from router.broker.directory_reader import last_version
 from router.broker.transport import FrameTransport
@@ -167,13 +167,19 @@ def _login(config: Config, vhost: str, user: str, password: str, name: str, tls:
 
 
 @asynccontextmanager
-async def connected(login: Login) -> AsyncIterator[AbstractConnection]:
+async def connected(login: Login, say: Callable[[str], None] = lambda _: None) -> AsyncIterator[AbstractConnection]:
     """Open a connection for the duration of the block. Raises BrokerRefusal if it cannot be opened.
 
-    Get the properties of its messages with `router.broker.transport.raw_properties`.
+    Get the properties of its messages with `router.broker.transport.raw_properties`. `say` gets a line when an
+    alarm of the broker blocks it.
     """
+
+    def tell_alarm(events: list[Event]) -> None:
+        if Blocked(True) in events:
+            say("the broker has an alarm and takes no message: waiting for its end")
+
     inbound = Inbound(OFFERED_FRAME_BYTES, 0)
-    transport = FrameTransport(inbound, _ignore, _ignore, _ignore)
+    transport = FrameTransport(inbound, tell_alarm, _ignore, _ignore)
     connection = aiormq.Connection(login.url, transport_factory=transport, context=next_context(login.tls))
     async with refusals(login), asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
         try:

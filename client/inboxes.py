@@ -50,6 +50,8 @@ class Received(Struct, frozen=True):
     arrived_at: float = 0.0
     """Epoch seconds."""
     publisher: str = ""
+    is_notice: bool = False
+    """Whether it is a report about a message that may still arrive."""
 
 
 class InboxInUse(ClientError):
@@ -186,7 +188,7 @@ class Inboxes:
 def _received(message: DeliveredMessage, queue: str, kind: str, arrived_at: float) -> Received:
     delivery = message.delivery
     assert isinstance(delivery, Basic.Deliver) and delivery.delivery_tag is not None
-    marked, publisher = _said_by_the_hub(raw_properties(message))
+    marked, is_notice, publisher = _said_by_the_hub(raw_properties(message))
     return Received(
         queue=queue,
         kind=kind,
@@ -197,13 +199,15 @@ def _received(message: DeliveredMessage, queue: str, kind: str, arrived_at: floa
         tag=delivery.delivery_tag,
         arrived_at=arrived_at,
         publisher=publisher,
+        is_notice=is_notice,
     )
 
 
-def _said_by_the_hub(raw: bytes) -> tuple[bool, str]:
-    """Return whether the hub marked the message as a possible duplicate, and who published it."""
+def _said_by_the_hub(raw: bytes) -> tuple[bool, bool, str]:
+    """Return whether the hub marked the message as a possible duplicate and as not final, and who published it."""
     try:
         properties = parse(raw)
     except MalformedProperties:
-        return False, ""
-    return properties.value(names.HEADER_POSSIBLE_DUPLICATE) is True, properties.text(names.HEADER_CLIENT)
+        return False, False, ""
+    marked = properties.value(names.HEADER_POSSIBLE_DUPLICATE) is True
+    return marked, properties.value(names.HEADER_NOT_FINAL) is True, properties.text(names.HEADER_CLIENT)

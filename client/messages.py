@@ -1,7 +1,6 @@
 """Message bodies as a client reads, changes and prints them. Pure, but for the sample's file.
 
-Reading never fails: a field that cannot be read is empty. An XML body is searched and never parsed, so that no entity
-in it is expanded.
+Reading never fails: a field that cannot be read is empty. No entity of an XML body is expanded.
 """
 
 import codecs
@@ -12,9 +11,11 @@ from importlib.resources import files
 from typing import Any, Final
 
 import orjson
+from lxml import etree
 from msgspec import Struct
 
 from router.names import KIND_OF_DISTRIBUTION
+from validators.xml.lexical import token
 
 JSON_TYPE: Final = "application/json"
 XML_TYPE: Final = "application/xml"
@@ -48,22 +49,12 @@ USE_CASES: Final[Mapping[str, str]] = {
 }
 """The root element of a use case -> its model, so that a client needs no schemas to name a message."""
 
-_XML_FIELDS: Final = (
-    "distributionID",
-    "senderID",
-    "explicitAddressValue",
-    "distributionStatus",
-    "distributionKind",
-    "dateTimeSent",
-    "dateTimeExpires",
-)
-_XML_FIELD: Final = {
-    name: re.compile(rf"(<(?:[\w.-]{{1,64}}:)?{name}(?:\s[^<>]{{0,1024}})?>)([^<]{{0,1024}})(</)".encode())
-    for name in _XML_FIELDS
+_RECIPIENT: Final = "descriptor/explicitAddress/explicitAddressValue"
+_XML_MESSAGE: Final = "content/contentObject/contentXML/embeddedXMLContent/message"
+_ABOUT: Final = {
+    "reference": ("step", "distributionID"),
+    "error": ("errorCode/statusCode", "errorCode/statusString", "referencedDistributionID"),
 }
-_XML_USE_CASE: Final = re.compile(
-    rf"<(?:[\w.-]{{1,64}}:)?({'|'.join(sorted(USE_CASES, key=len, reverse=True))})[\s>]".encode()
-)
 
 
 class Summary(Struct, frozen=True):
@@ -104,26 +95,24 @@ def strip_bom(body: bytes) -> bytes:
 def summary(body: bytes) -> Summary:
     """Extract the ids, addresses and use case of a JSON or XML body."""
     body = strip_bom(body)
-    if body.lstrip()[:1] == b"<":
-        return _xml_summary(body)
+    is_xml = body.lstrip()[:1] == b"<"
+    content_type = XML_TYPE if is_xml else JSON_TYPE
     try:
-        envelope = orjson.loads(body)
+        envelope = _readable_xml(body) if is_xml else orjson.loads(body)
     except ValueError:
-        return Summary(JSON_TYPE)
-    if not isinstance(envelope, dict):
-        return Summary(JSON_TYPE)
-    message = _message(envelope)
-    root = next((key for key in message if key in USE_CASES), "")
-    content = message.get(root)
+        return Summary(content_type)
+    message = _find(envelope, _XML_MESSAGE) if is_xml else _message(envelope)
+    root = next((name for name in USE_CASES if _find(message, name) is not None), "")
+    about = (_value(message, f"{root}/{path}") for path in _ABOUT.get(root, ()))
     return Summary(
-        JSON_TYPE,
+        content_type,
         distribution_id=_text(envelope, "distributionID"),
         sender=_text(envelope, "senderID"),
-        recipient=_text(envelope, "descriptor", "explicitAddress", "explicitAddressValue"),
+        recipient=_text(envelope, _RECIPIENT),
         status=_text(envelope, "distributionStatus"),
         distribution_kind=_text(envelope, "distributionKind"),
         use_case=USE_CASES.get(root, ""),
-        about=_about(root, content if isinstance(content, dict) else {}),
+        about=" ".join(str(fact) for fact in about if isinstance(fact, str | int | float)),
     )
 
 
@@ -132,51 +121,43 @@ def use_case_of(envelope: dict[str, Any]) -> dict[str, Any]:
     return next(({root: body} for root, body in _message(envelope).items() if root in USE_CASES), {})
 
 
-def _about(root: str, content: dict[str, Any]) -> str:
-    if root == "reference":
-        facts: tuple[object, ...] = (content.get("step"), content.get("distributionID"))
-    elif root == "error":
-        code = content.get("errorCode")
-        code = code if isinstance(code, dict) else {}
-        facts = (code.get("statusCode"), code.get("statusString"), content.get("referencedDistributionID"))
-    else:
-        return ""
-    return " ".join(str(fact) for fact in facts if isinstance(fact, str | int | float))
+def _readable_xml(body: bytes) -> etree._Element:
+    """Parse what can be read of an XML body, which may be sent to see the hub's refusal. Raises ValueError."""
+    return _parse_xml(body.decode("utf-8", "replace").lstrip().encode(), recover=True)
 
 
-def _xml_summary(body: bytes) -> Summary:
-    found = {name: _xml_text(body, name) for name in _XML_FIELDS}
-    use_case = _XML_USE_CASE.search(body)
-    return Summary(
-        XML_TYPE,
-        distribution_id=found["distributionID"],
-        sender=found["senderID"],
-        recipient=found["explicitAddressValue"],
-        status=found["distributionStatus"],
-        distribution_kind=found["distributionKind"],
-        use_case=USE_CASES[use_case[1].decode()] if use_case else "",
-    )
+def _parse_xml(body: bytes, *, recover: bool = False) -> etree._Element:
+    parser = etree.XMLParser(encoding="utf-8", resolve_entities=False, strip_cdata=False, recover=recover)
+    try:
+        return etree.fromstring(body, parser)
+    except etree.XMLSyntaxError:
+        raise ValueError("not XML") from None
 
 
-def _xml_text(body: bytes, name: str) -> str:
-    match = _XML_FIELD[name].search(body)
-    return match[2].decode("utf-8", "replace").strip() if match else ""
+def _find(node: Any, path: str) -> Any:
+    """Return the JSON value or the first XML element at a path, or None."""
+    for name in path.split("/"):
+        if isinstance(node, etree._Element):
+            node = node.find(f"{{*}}{name}")
+        else:
+            node = node.get(name) if isinstance(node, dict) else None
+    return node
 
 
-def _text(table: Any, *path: str) -> str:
-    for name in path:
-        if not isinstance(table, dict):
-            return ""
-        table = table.get(name)
-    return table if isinstance(table, str) else ""
+def _value(node: Any, path: str) -> object:
+    found = _find(node, path)
+    return token(found.text or "") if isinstance(found, etree._Element) else found
 
 
-def _message(envelope: dict[str, Any]) -> dict[str, Any]:
-    """Return the message of the first content element, or {}."""
-    content = envelope.get("content")
-    inner: Any = content[0] if isinstance(content, list) and content else None
-    for name in ("jsonContent", "embeddedJsonContent", "message"):
-        inner = inner.get(name) if isinstance(inner, dict) else None
+def _text(node: Any, path: str) -> str:
+    return found if isinstance(found := _value(node, path), str) else ""
+
+
+def _message(envelope: object) -> dict[str, Any]:
+    """Return the message of a JSON envelope's first content element, or {}."""
+    content = _find(envelope, "content")
+    first = content[0] if isinstance(content, list) and content else None
+    inner = _find(first, "jsonContent/embeddedJsonContent/message")
     return inner if isinstance(inner, dict) else {}
 
 
@@ -274,8 +255,7 @@ def _replace_known(table: dict[str, Any], **values: Any) -> None:
 
 
 def _set_recipient(envelope: dict[str, Any], recipient: str) -> None:
-    descriptor = envelope.get("descriptor")
-    address = descriptor.get("explicitAddress") if isinstance(descriptor, dict) else None
+    address = _find(envelope, "descriptor/explicitAddress")
     if not isinstance(address, dict):
         raise ValueError("no descriptor.explicitAddress to put the recipient in")
     address["explicitAddressValue"] = recipient
@@ -284,13 +264,13 @@ def _set_recipient(envelope: dict[str, Any], recipient: str) -> None:
 def _readdressed_xml(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     fields = {} if fresh is None else _fresh_fields(fresh)
     if recipient:
-        fields["explicitAddressValue"] = recipient
-    for name, text in fields.items():
-        escaped = text.replace("&", "&amp;").replace("<", "&lt;").encode()
-        body, found = _XML_FIELD[name].subn(lambda m, t=escaped: m[1] + t + m[3], body, count=1)  # type: ignore[misc]
-        if not found:
-            raise ValueError(f"no {name} in the envelope")
-    return body
+        fields[_RECIPIENT] = recipient
+    envelope = _parse_xml(body)
+    for path, text in fields.items():
+        if (element := _find(envelope, path)) is None:
+            raise ValueError(f"no {path} in the envelope")
+        element.text = text
+    return etree.tostring(envelope.getroottree(), encoding="UTF-8", xml_declaration=True)
 
 
 def sample_case() -> bytes:

@@ -7,6 +7,7 @@ reports are never answered.
 
 import asyncio
 from collections.abc import Callable
+from contextlib import nullcontext
 from datetime import datetime
 from typing import Final
 
@@ -58,17 +59,20 @@ async def receive(
         nonlocal settled
         async with (
             connected(login) as connection,
+            # Apart: under an alarm the broker no longer reads a connection that publishes.
+            connected(login, say) if ack else nullcontext(connection) as answering,
             Inboxes(connection, login, await as_in_force(config, client)) as inboxes,
         ):
             async with refusals(login):
-                channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)
+                channel = await answering.channel(timeout=RPC_TIMEOUT_SECONDS)
             retries.connected()
             while not count or settled < count:
                 async with asyncio.timeout_at(deadline):
                     received = await inboxes.next()
                 show(format_received(received, datetime.now().astimezone(), body))
                 if pack is not None and received.kind == names.MESSAGE:
-                    show(await _answer(channel, login, client, received, pack))
+                    async with asyncio.timeout_at(deadline):
+                        show(await _answer(channel, login, client, received, pack))
                 await inboxes.done(received)
                 settled += 1
 
@@ -99,6 +103,7 @@ def format_received(received: Received, now: datetime, body: bool) -> str:
         read.distribution_id or names.NO_REFERENCE,
         f"from {read.sender}" if read.sender else "",
         f"({read.about})" if read.about else "",
+        "OVERDUE: telephone, it may still arrive" if received.is_notice else "",
         "POSSIBLE DUPLICATE" if received.marked else "",
         "redelivered" if received.redelivered else "",
     )

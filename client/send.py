@@ -4,10 +4,10 @@ import asyncio
 import time
 from collections.abc import Callable
 from datetime import datetime
-from typing import Final
+from typing import Any, Final
 from uuid import uuid4
 
-from aiormq.abc import AbstractChannel
+from aiormq.abc import AbstractChannel, AbstractConnection
 from msgspec import Struct
 from pamqp.commands import Basic
 
@@ -23,6 +23,7 @@ from client.connect import (
 from client.messages import MessageIdentity, Summary, new_id, readdress, summary
 from client.reconnect import Retries
 from router import names
+from router.broker.connection import cancel_all
 from router.core.clients import Client, Naming
 from router.settings.config import Config
 
@@ -77,7 +78,7 @@ def kind_of(read: Summary, asked: str = "") -> str:
 
 
 async def publish(channel: AbstractChannel, login: Login, client: Client, kind: str, body: bytes) -> Sent:
-    """Publish a message and wait for its confirm.
+    """Publish a message and wait for its confirm, for as long as the broker has an alarm.
 
     Raises BrokerRefusal. Unless the refusal is final, the message may have been stored anyway.
     """
@@ -86,16 +87,38 @@ async def publish(channel: AbstractChannel, login: Login, client: Client, kind: 
     properties = Basic.Properties(content_type=read.content_type, delivery_mode=_PERSISTENT)
     started = time.perf_counter()
     try:
-        async with refusals(login), asyncio.timeout(CONFIRM_TIMEOUT_SECONDS):
-            await channel.basic_publish(
+        async with refusals(login):
+            confirm = channel.basic_publish(
                 body, exchange=names.ENTRANCE, routing_key=key, mandatory=True, properties=properties
             )
+            await _wait_for_confirm(asyncio.create_task(confirm), channel.connection)
     except BrokerRefusal as refusal:
         if refusal.code != _ACCESS_REFUSED:
             raise
         text = f"the broker does not let {login.user!r} publish with the key {key!r}"
         raise BrokerRefusal(text, refusal.code) from refusal
     return Sent(read.distribution_id, read.recipient, key, (time.perf_counter() - started) * 1000)
+
+
+async def _wait_for_confirm(confirm: asyncio.Task[Any], connection: AbstractConnection) -> None:
+    """Raise TimeoutError if the confirm is late, but not under an alarm: a new connection would be blocked too."""
+    try:
+        while not confirm.done():
+            await asyncio.wait({confirm}, timeout=CONFIRM_TIMEOUT_SECONDS)
+            if not confirm.done() and not await _is_blocked(connection):
+                raise TimeoutError
+        confirm.result()
+    finally:
+        await cancel_all(confirm)
+
+
+async def _is_blocked(connection: AbstractConnection) -> bool:
+    try:
+        async with asyncio.timeout(0):  # aiormq tells it only by making `ready` wait
+            await connection.ready()
+    except TimeoutError:
+        return not connection.is_closed
+    return False
 
 
 async def send(
@@ -120,7 +143,7 @@ async def send(
     login = client_login(config, client, directory.vhost, connection_name)
 
     async def once() -> Sent:
-        async with connected(login) as connection:
+        async with connected(login, say) as connection:
             async with refusals(login):
                 channel = await connection.channel()
             retries.connected()

@@ -6,18 +6,22 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
 from admin.topology.writer import Writer
+from client import send as sending
 from client.messages import sample_case, summary
 from client.receive import receive
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format, Naming
 from router.settings.config import load_config
+from tests.support.alarm import alarm
 from tests.support.amqp import Properties
 from tests.support.hub import A2, CHECKOUT, FENCE, HUBEX, A, Hub, S, started, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
@@ -115,12 +119,30 @@ def test_acknowledgements_and_error_reports_are_not_acknowledged(hub: Hub) -> No
     assert "acknowledged" not in got.stdout
 
 
-def test_the_mark_is_shown(hub: Hub) -> None:
+def test_recv_shows_the_marks_of_a_duplicate_and_of_an_overdue_notice(hub: Hub) -> None:
     inbox = hub.party(A).inbox("message")
-    properties = Properties(delivery_mode=2, headers={"x-hub-possible-duplicate": True})
+    properties = Properties(delivery_mode=2, headers={"x-hub-possible-duplicate": True, "x-hub-not-final": True})
     hub.admin.publish("hub.inbox", inbox, encoded(message(S, A)), properties)
     assert hub.admin.confirm()
-    assert "POSSIBLE DUPLICATE" in recv(hub, A, "--count", "1").stdout
+    assert "OVERDUE: telephone, it may still arrive  POSSIBLE DUPLICATE" in recv(hub, A, "--count", "1").stdout
+
+
+def test_send_and_recv_wait_for_the_end_of_an_alarm_without_a_copy(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sending, "CONFIRM_TIMEOUT_SECONDS", 2.0)
+    monkeypatch.setattr("client.inboxes.RPC_TIMEOUT_SECONDS", 2.0)
+    config, body, said = load_config(hub.config, {}), encoded(message(A2, S)), list[str]()
+    for _ in range(2):
+        hub.party(S).send(message(S, A))
+    wait_until("both are in the inbox", lambda: hub.admin.depth(hub.party(A).inbox("message")) == 2)
+    with ThreadPoolExecutor() as pool, alarm(hub.cluster, "disk"):
+        read = pool.submit(asyncio.run, receive(config, A, print, ack=True, count=2, say=said.append))
+        sent = pool.submit(asyncio.run, sending.send(config, A2, body, say=said.append))
+        wait_until("both have told of the alarm", lambda: len(said) >= 2)
+        time.sleep(4)  # longer than their timeouts, and nothing may happen
+        assert all("alarm" in line for line in said), said
+    assert read.result() == 2 and sent.result().recipient == S
+    hub.party(S).receives(body)
+    hub.party(S).take_many("ack", 2)
 
 
 @pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)

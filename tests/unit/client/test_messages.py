@@ -4,6 +4,7 @@ from pathlib import Path
 
 import orjson
 import pytest
+from msgspec.structs import replace
 
 import schemas
 from client.messages import (
@@ -17,6 +18,8 @@ from client.messages import (
     sample_case,
     summary,
 )
+from tests.support.delivered import delivered
+from tests.unit.validators.support import pack
 from validators.dates import parse_date_time
 
 PARIS = timezone(timedelta(hours=1))
@@ -30,7 +33,9 @@ XML = b"""<?xml version="1.0"?>
   <descriptor xlink:type="resource"><language>fr-FR</language><explicitAddress>
   <explicitAddressScheme>hubex</explicitAddressScheme><explicitAddressValue>fr.health.c</explicitAddressValue>
   </explicitAddress></descriptor>
-  <content><reference><distributionID>fr.health.c_9</distributionID></reference></content>
+  <content><contentObject><contentXML><embeddedXMLContent><message>
+  <reference><distributionID>fr.health.c_9</distributionID></reference>
+  </message></embeddedXMLContent></contentXML></contentObject></content>
 </edxlDistribution>"""
 
 
@@ -81,6 +86,23 @@ def test_a_byte_order_mark_is_no_part_of_the_text(body: bytes, encoding: str) ->
     marked = body.decode().encode(encoding)
     assert marked != body and summary(marked) == summary(body)
     assert readdress(marked, FRESH, "fr.health.d") == readdress(body, FRESH, "fr.health.d")
+
+
+def test_each_form_that_the_hub_delivers_is_read_and_readdressed_as_the_hub_reads_it() -> None:
+    for name, content_type, body, text in delivered():
+        read, expected = summary(body), summary(text)
+        assert read.distribution_id == orjson.loads(text)["distributionID"], name
+        assert read.about.split() == expected.about.split(), name
+        assert read == replace(expected, content_type=content_type, about=read.about), name
+        if content_type == XML_TYPE:
+            new = summary(pack().xml.read_message(readdress(body, FRESH, "z")).json)
+            assert (new.distribution_id, new.sender, new.recipient) == ("fr.health.a_1", "fr.health.a", "z"), name
+
+
+def test_broken_xml_is_read_as_far_as_it_goes_and_no_entity_is_expanded() -> None:
+    assert summary(XML[:-40] + b"\xe9").kind == "ack"
+    assert summary(b'<!DOCTYPE a [<!ENTITY b "c">]><a><senderID>&b;</senderID></a>').sender == ""
+    assert summary(b"<").kind is None
 
 
 def test_xml_is_scanned_in_linear_time() -> None:

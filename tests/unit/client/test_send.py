@@ -61,7 +61,7 @@ class Broker:
         self.closed, self.answers, self.bodies = list(closed), list(answers), list[bytes]()
 
     @asynccontextmanager
-    async def connected(self, _: object) -> AsyncIterator[Any]:
+    async def connected(self, *_: object) -> AsyncIterator[Any]:
         async def channel() -> None: ...
 
         if self.closed:

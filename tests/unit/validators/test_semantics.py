@@ -1,57 +1,14 @@
 """Each entry of docs/validation.md: the reference's verdict, and ours."""
 
 import json
+import re
 
 import pytest
 
+from tests.unit.validators.forms import ENTRIES, TAKEN, accepted, noreq
 from tests.unit.validators.reference import reference
-from tests.unit.validators.support import PACK_FOLDER, accept, dumped, envelope_of, header, own_bodies, pack
+from tests.unit.validators.support import PACK_FOLDER, accept, pack
 from validators import ContentFaults
-
-TAKEN = ""
-
-
-def whole(message: str, encoding: str = "utf-8") -> bytes:
-    """A message whose `message` object is this JSON text; `HEADER` stands for the header's fields."""
-    text = message.replace("HEADER", json.dumps(header())[1:-1])
-    return dumped(envelope_of("@")).decode().replace('"@"', text).encode(encoding)
-
-
-def noreq(fields: str) -> bytes:
-    return whole(f'{{"technicalNoreq": {{{fields}}}}}')
-
-
-DEEP = "[" * 1_100 + "]" * 1_100
-REFERENCE_BODY = json.dumps(own_bodies()["reference"])
-
-# entry, body, whether the reference takes it, our rule
-ENTRIES = [
-    (1, whole('{"customContent": {"x": NaN}}'), True, "json"),
-    (1, whole('{"customContent": {"x": -Infinity}}'), True, "json"),
-    (2, whole('{"customContent": {"x": 1e999}}'), True, "json"),
-    (3, noreq(r'"optionalStringField": "\ud800"'), True, "json"),
-    (4, b"\xef\xbb\xbf" + noreq(""), True, "json"),
-    (5, whole(f'{{"customContent": {{"x": {DEEP}}}}}'), False, "json"),
-    (6, whole('{"technicalNoreq": {}}', "utf-16"), True, "utf8"),
-    (7, whole('{"technicalNoreq": {}, "reference": {}}'), False, "use_case"),
-    (7, whole(f'{{HEADER, "technicalNoreq": {{}}, "reference": {REFERENCE_BODY}}}'), False, "use_case"),
-    (8, noreq('"integerField": "x", "integerField": 1'), True, TAKEN),
-    (8, noreq('"integerField": 1, "integerField": "x"'), False, "type"),
-    (8, b'{"senderID": "fr.health.x",' + noreq("")[1:], True, "repeated"),
-    (8, whole('{"technicalNoreq": {}, "\\u0074echnicalNoreq": {}}'), True, "repeated"),
-    (26, whole('{"technicalNoreq": {}}, "Message": {"reference": {}}'), True, "repeated"),
-    (26, whole('{"technicalNoreq": {}, "cu\u017ftomContent": {}}'), True, "repeated"),
-    (9, noreq('"integerField": 1.0'), True, TAKEN),
-    (9, noreq('"integerField": 1e2'), True, TAKEN),
-    (9, noreq('"integerField": 1.5'), False, "type"),
-    (10, noreq('"integerField": 18446744073709551616'), True, TAKEN),
-    (11, noreq('"datetimeField": "2016-12-31T23:59:60+00:00"'), False, "format"),
-    (11, noreq('"datetimeField": "0000-01-01T00:00:00+00:00"'), False, "format"),
-    (11, noreq('"datetimeField": "2024-01-01T24:00:00+00:00"'), False, "format"),
-    (12, noreq(r'"phoneNumberField": "0600\n"'), False, "pattern"),
-    (13, whole('{"technicalNoreq": {}, "beside": [{}]}'), True, TAKEN),
-    (14, whole('{"technicalNoreq": {}, "messageId": 1, "sender": null}'), True, TAKEN),
-]
 
 
 def reference_takes(body: bytes) -> bool:
@@ -96,3 +53,9 @@ def test_the_accept_path_is_stricter_where_the_table_says() -> None:
             assert pack().check(content) == ("TECHNICAL_NOREQ",)
         except ContentFaults as refused:
             raise AssertionError(refused.faults) from None
+
+
+def test_every_entry_that_the_hub_takes_has_a_form_for_the_clients() -> None:
+    text = (PACK_FOLDER.parents[1] / "docs" / "validation.md").read_text("utf-8")
+    taken = set(re.findall(r"^\| (\d+) \|[^|]*\|[^|]*\|[^|]*taken", text, re.MULTILINE))
+    assert "30" in taken and taken <= {name.split()[0] for name, _ in accepted()}

@@ -3,6 +3,7 @@
 import re
 import time
 import timeit
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -14,34 +15,21 @@ from hypothesis import strategies as st
 
 import validators
 from ihm.specs.xsd import is_valid
-from tests.unit.validators.support import OWN, case_of, dumped, own_bodies, pack, wrapped
+from tests.unit.validators import forms
+from tests.unit.validators.forms import ALIAS, NOREQ, PARTS, bare, in_message, own
+from tests.unit.validators.support import case_of, dumped, own_bodies, pack, wrapped
 from tests.unit.validators.xml.support import xml_faults
 from validators import ContentFaults, Fault
 
 MESSAGE = "$.content[0].jsonContent.embeddedJsonContent.message"
-NOREQ = "urn:emergency:eda:1.9:technicalNoreq"
-
-
-def bare(inside: str, namespace: str = NOREQ) -> bytes:
-    return f'<technicalNoreq xmlns="{namespace}">{inside}</technicalNoreq>'.encode()
 
 
 def read(body: bytes) -> Any:
     return orjson.loads(pack().xml.read_case(body).json)["technicalNoreq"]
 
 
-def own() -> bytes:
-    return (OWN / "xml" / "rc-eda.xml").read_bytes()
-
-
 def rules(body: bytes) -> list[tuple[str, str]]:
     return [(fault.path.removeprefix(MESSAGE), fault.rule) for fault in xml_faults(body)]
-
-
-def whole(root: str, inside: str) -> bytes:
-    """A whole message of a use case written by hand."""
-    body = pack().xml.write_message(dumped(wrapped("technicalNoreq", {}))).decode()
-    return body.replace(f'<technicalNoreq xmlns="{NOREQ}"></technicalNoreq>', inside.replace("ROOT", root)).encode()
 
 
 def refused_at_once(body: bytes) -> str:
@@ -65,16 +53,14 @@ def test_integers_are_those_of_xml_schema(text: str) -> None:
     assert not is_valid(pack(), body)
 
 
-@pytest.mark.parametrize(
-    ("text", "value"), [(" 7\n", 7), ("+7", 7), ("007", 7), ("-0", 0), (str(2**31 - 1), 2**31 - 1)]
-)
+@pytest.mark.parametrize(("text", "value"), forms.INTEGERS)
 def test_integers_that_are_read(text: str, value: float) -> None:
     body = bare(f"<integerField>{text}</integerField>")
     assert rules(body) == [] and is_valid(pack(), body)
     assert read(body) == {"integerField": value}
 
 
-@pytest.mark.parametrize(("text", "value"), [("1.50", 1.5), (".5", 0.5), ("5.", 5), ("9" * 30, 1e30), (" -2 ", -2)])
+@pytest.mark.parametrize(("text", "value"), forms.NUMBERS)
 def test_numbers_that_are_read(text: str, value: float) -> None:
     body = bare(f"<numberField>{text}</numberField>")
     assert rules(body) == [] and is_valid(pack(), body)
@@ -96,7 +82,7 @@ def test_a_number_beyond_a_double_is_refused(text: str) -> None:
     assert is_valid(pack(), body)
 
 
-@pytest.mark.parametrize(("text", "value"), [("1", True), ("0", False), (" true ", True), ("false", False)])
+@pytest.mark.parametrize(("text", "value"), forms.BOOLEANS)
 def test_booleans_are_those_of_xml_schema(text: str, value: bool) -> None:
     body = bare(f"<booleanField>{text}</booleanField>")
     assert read(body) == {"booleanField": value} and is_valid(pack(), body)
@@ -115,16 +101,7 @@ def test_a_time_without_its_offset_is_refused() -> None:
 
 
 # 28
-@pytest.mark.parametrize(
-    ("text", "told"),
-    [
-        ("2024-03-12T08:11:02.5+01:00", "2024-03-12T08:11:02+01:00"),
-        ("2024-03-12T07:11:02Z", "2024-03-12T07:11:02+00:00"),
-        ("\n 2024-03-12T07:11:02.123456789Z\t", "2024-03-12T07:11:02+00:00"),
-        ("2024-03-12T07:11:02.1234Z", "2024-03-12T07:11:02+00:00"),
-        ("2024-03-12T07:11:02-00:00", "2024-03-12T07:11:02-00:00"),
-    ],
-)
+@pytest.mark.parametrize(("text", "told"), forms.DATE_TIMES)
 def test_a_date_time_of_xml_is_told_in_the_models_form(text: str, told: str) -> None:
     body = own().replace(b"2024-03-12T08:11:02+01:00", text.encode())
     assert rules(body) == [] and is_valid(pack(), body)
@@ -132,9 +109,6 @@ def test_a_date_time_of_xml_is_told_in_the_models_form(text: str, told: str) -> 
 
 
 # 18
-ALIAS = b"urn:emergency:cisu:3.0"
-
-
 @pytest.mark.parametrize("case", [ALIAS, b"urn:emergency:eda:1.9:createCase"])
 def test_an_earlier_namespace_is_read_with_a_warning(case: bytes) -> None:
     body = own().replace(b'"urn:emergency:eda:1.9:createCase"', b'"%s"' % case)
@@ -159,14 +133,14 @@ def test_an_earlier_namespace_is_read_with_a_warning(case: bytes) -> None:
     ],
 )
 def test_what_json_leaves_open_in_message_is_closed_in_xml(inside: str) -> None:
-    body = whole("technicalNoreq", inside)
+    body = in_message(inside)
     assert [rule for _, rule in rules(body)] == ["unknown"]
     assert not is_valid(pack(), body)
 
 
 # 20
 def test_an_open_class_takes_texts_and_elements() -> None:
-    body = whole("customContent", "<customContent><a>x</a><b><c/></b><a>1</a></customContent>")
+    body = in_message("<customContent><a>x</a><b><c/></b><a>1</a></customContent>")
     assert rules(body) == [] and is_valid(pack(), body)
     message = orjson.loads(pack().xml.read_message(body).json)["content"][0]["jsonContent"]["embeddedJsonContent"][
         "message"
@@ -175,32 +149,19 @@ def test_an_open_class_takes_texts_and_elements() -> None:
 
 
 # 21
-@pytest.mark.parametrize("inside", ['<a id="1"/>', "<a>x<b/></a>", '<a><b xmlns="urn:x"/></a>'])
+@pytest.mark.parametrize("inside", forms.FREE_CONTENTS)
 def test_what_json_could_not_say_is_left_out_of_free_content(inside: str) -> None:
-    body = whole("customContent", f"<customContent>{inside}</customContent>")
+    body = in_message(f"<customContent>{inside}</customContent>")
     assert rules(body) == []
     assert [warning.rule for warning in pack().xml.read_message(body).warnings] == ["left_out"]
 
 
 # 29
-PARTS = [
-    ("</distributionKind>", "behind", '<extension xmlns="urn:oasis:names:tc:emergency:edxl:extension:1.0"/>'),
-    ("<language>", "before", "<combinedConfidentiality>Unclassified</combinedConfidentiality>"),
-    ("</language>", "behind", "<senderRole><x/></senderRole><recipientRole/><keyword/><keyword/>"),
-    ("</explicitAddress>", "behind", "<targetAreas/><urgency>Immediate</urgency><incidentID>1</incidentID><link/>"),
-    ("</contentObject>", "behind", "<link/>"),
-    ("<contentXML>", "before", "<contentDescriptor><contentDescription>x</contentDescription></contentDescriptor>"),
-    ("</contentXML>", "behind", "<other><x/></other>"),
-    ("<embeddedXMLContent>", "before", "<keyXMLContent><x/></keyXMLContent>"),
-    ("</content>", "behind", "<other><x/></other>"),
-]
-
-
 @pytest.mark.parametrize(("place", "side", "part"), PARTS, ids=[part[:20] for _, _, part in PARTS])
 def test_a_part_of_edxl_that_json_has_no_place_for_is_left_out(place: str, side: str, part: str) -> None:
     text = own().decode()
     assert text.count(place) == 1
-    body = text.replace(place, place + part if side == "behind" else part + place).encode()
+    body = forms.with_part(place, side, part)
     reading = pack().xml.read_message(body)
     assert pack().all_faults(reading) == () and {warning.rule for warning in reading.warnings} == {"left_out"}
     assert reading.json == pack().xml.read_message(own()).json
@@ -209,7 +170,7 @@ def test_a_part_of_edxl_that_json_has_no_place_for_is_left_out(place: str, side:
     assert pack().all_faults(pack().xml.read_message(misplaced)) != ()
 
 
-@pytest.mark.parametrize("name", ["title", "role", "label"])
+@pytest.mark.parametrize("name", forms.LINK_TEXTS)
 def test_a_links_texts_are_left_out_too(name: str) -> None:
     body = own().replace(b"<descriptor ", b'<descriptor xlink:%s="x" ' % name.encode())
     reading = pack().xml.read_message(body)
@@ -218,8 +179,8 @@ def test_a_links_texts_are_left_out_too(name: str) -> None:
 
 # 30
 def test_blanks_around_a_text_of_the_envelope_are_no_part_of_it() -> None:
-    body = re.sub(rb"<(\w+)>([^<>\s]+)</\1>", rb"<\1>\n  \2\t</\1>", own().partition(b"<content ")[0])
-    reading = pack().xml.read_message(body + b"<content " + own().partition(b"<content ")[2])
+    body = forms.indented(own().decode()).encode()
+    reading = pack().xml.read_message(body)
     assert body.count(b"\t</") == 9 and pack().all_faults(reading) == ()
     assert reading.json == pack().xml.read_message(own()).json
 
@@ -257,7 +218,7 @@ def test_comments_and_instructions_are_not_read() -> None:
     assert rules(body) == [] and is_valid(pack(), body)
     assert read(body) == {"optionalStringField": " d "}
     inside = "\n<!-- a --> <customContent>\n<!-- nothing yet --> </customContent><?b?> \n"
-    assert rules(whole("customContent", inside)) == []
+    assert rules(in_message(inside)) == []
 
 
 # 27
@@ -265,33 +226,16 @@ def test_comments_and_instructions_are_not_read() -> None:
 def test_a_text_does_not_go_on_behind_a_comment(text: str) -> None:
     body = bare(f"<arrayField>x</arrayField><arrayField>{text}</arrayField>")
     assert rules(body) == [("$.technicalNoreq.arrayField[1]", "torn")] and is_valid(pack(), body)
-    body = whole("customContent", f"<customContent><a><b>{text}</b></a></customContent>")
+    body = in_message(f"<customContent><a><b>{text}</b></a></customContent>")
     assert rules(body) == [(".customContent.a.b", "torn")]
 
 
-@pytest.mark.parametrize(
-    ("text", "told"),
-    [
-        ("<![CDATA[a]]>", "a"),
-        (" <![CDATA[ <x> ]]>", "  <x> "),
-        ("<![CDATA[a]]]]><![CDATA[>]]> b", "a]]> b"),
-    ],
-)
+@pytest.mark.parametrize(("text", "told"), forms.SECTIONS)
 def test_a_text_of_a_use_case_may_have_sections_of_characters(text: str, told: str) -> None:
     assert read(bare(f"<optionalStringField>{text}</optionalStringField>")) == {"optionalStringField": told}
 
 
-@pytest.mark.parametrize(
-    ("sender", "found"),
-    [
-        ("<![CDATA[fr.fire.nexsis.sdis-24]]>", []),
-        ("fr.fire.nexsis.sdis-24<!-- a -->", []),
-        ("fr.fire.nexsis.<!-- a -->sdis-24", ["torn"]),
-        ("fr.fire.nexsis.sdis-2<![CDATA[4]]>", ["torn"]),
-        ("<![CDATA[fr.fire.nexsis.sdis-2]]>4", ["torn"]),
-        ("<![CDATA[fr.fire.nexsis.sdis-2]]><![CDATA[4]]>", ["torn"]),
-    ],
-)
+@pytest.mark.parametrize(("sender", "found"), forms.SENDERS)
 def test_every_reader_sees_the_same_sender(sender: str, found: list[str]) -> None:
     body = own().replace(b"<senderID>fr.fire.nexsis.sdis-24<", f"<senderID>{sender}<".encode())
     assert rules(body) == [("$.senderID", rule) for rule in found]
@@ -304,17 +248,11 @@ def test_blanks_of_a_text_are_its_own() -> None:
 
 
 # 24
-@pytest.mark.parametrize("encoding", ["UTF-8", "utf-8", "utf8", "US-ASCII"])
+@pytest.mark.parametrize("encoding", forms.ENCODINGS)
 def test_utf8_is_read(encoding: str) -> None:
     declared = f'<?xml version="1.0" encoding="{encoding}"?>'.encode()
     assert rules(declared + bare("")) == []
     assert rules(b"\xef\xbb\xbf" + declared + bare("<optionalStringField>é</optionalStringField>")) == []
-
-
-def test_utf8_that_declares_utf16_is_read() -> None:
-    for declared in (b"utf-16", b"UTF-16"):
-        body = b'<?xml version="1.0" encoding="%s"?>' % declared + own().partition(b"?>")[2]
-        assert rules(body) == [] and pack().xml.read_message(body).json == pack().xml.read_message(own()).json
 
 
 def test_no_other_encoding_is_read() -> None:
@@ -396,7 +334,7 @@ def test_a_list_is_not_interrupted() -> None:
 
 def test_two_use_cases_are_refused() -> None:
     case = f'<technicalNoreq xmlns="{NOREQ}"/>'
-    body = whole("", case + '<customContent xmlns="urn:emergency:eda:1.9"/>')
+    body = in_message(case + '<customContent xmlns="urn:emergency:eda:1.9"/>')
     assert "use_case" in [rule for _, rule in rules(body)]
 
 
@@ -430,3 +368,10 @@ def test_attributes_cost_no_more_than_their_number() -> None:
     )
     assert many_seconds < 300 * few_seconds, "30 times as many: 30 times the cost if linear, 900 times if quadratic"
     assert xml_faults(body)[-1].rule == "more"
+
+
+@pytest.mark.parametrize("spell", forms.XML_SPELLINGS.values(), ids=forms.XML_SPELLINGS)
+def test_each_spelling_is_read_as_the_same_message(spell: Callable[[str], str]) -> None:
+    body = spell(own().decode()).encode()
+    assert body != own() and rules(body) == []
+    assert pack().xml.read_message(body).json == pack().xml.read_message(own()).json
