@@ -8,6 +8,7 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.gson.Gson;
+import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonParseException;
 import com.google.gson.JsonParser;
@@ -22,7 +23,9 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.PrintStream;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
+import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -32,12 +35,15 @@ import java.security.KeyStore;
 import java.security.MessageDigest;
 import java.time.OffsetDateTime;
 import java.time.format.DateTimeFormatter;
+import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import javax.net.ssl.KeyManagerFactory;
@@ -66,62 +72,44 @@ public class Client {
     static final AtomicLong SEQUENCE = new AtomicLong();
     static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
 
-    /** Un message JSON ou XML. Un chemin est "senderID" dans l'enveloppe, "message/sentAt" dans le contenu. */
-    static class Message {
-        Node xml;
-        JsonElement json;
-
-        /** Lève SAXException ou JsonParseException si le corps est illisible. */
-        Message(byte[] body) throws Exception {
-            String text = new String(body, UTF_8);
-            if (text.replace('\uFEFF', ' ').stripLeading().startsWith("<")) {
-                DocumentBuilderFactory parser = DocumentBuilderFactory.newDefaultNSInstance();
-                parser.setFeature("http://apache.org/xml/features/disallow-doctype-decl", true);
-                xml = parser.newDocumentBuilder().parse(new ByteArrayInputStream(body)).getDocumentElement();
-            } else {
-                json = JsonParser.parseString(text);
-            }
-        }
-
-        List<String> steps(String path) {
-            String above = xml != null ? "content/contentObject/contentXML/embeddedXMLContent/" : "content/jsonContent/embeddedJsonContent/";
-            return List.of((path.startsWith("message/") ? above + path : path).split("/"));
-        }
-
-        Node inXml(List<String> steps) {
-            Node node = xml;
-            for (String name : steps) {
-                node = node == null ? null : node.getFirstChild();
-                while (node != null && !name.equals(node.getLocalName())) node = node.getNextSibling(); // quel que soit le préfixe
-            }
-            return node;
-        }
-
-        JsonElement inJson(List<String> steps) {
-            JsonElement node = json;
-            for (String name : steps) {
-                node = node != null && node.isJsonObject() ? node.getAsJsonObject().get(name) : null;
-                if (node != null && node.isJsonArray() && node.getAsJsonArray().size() > 0) node = node.getAsJsonArray().get(0);
-            }
-            return node;
-        }
-
-        /** Rend la valeur en texte, ou "" si le champ manque. */
-        String get(String path) {
+    /** Un message JSON ou XML, ou une de ses parties. Un chemin s'écrit "errorCode/statusCode". */
+    record Message(Node xml, JsonElement json) {
+        /** Rend toutes les parties qui ont ce chemin, quels que soient leurs préfixes XML. */
+        List<Message> all(String path) {
+            String[] steps = path.split("/", 2);
+            List<Message> parts = new ArrayList<>();
             if (xml != null) {
-                Node node = inXml(steps(path));
-                return node == null ? "" : node.getTextContent();
+                for (Node child = xml.getFirstChild(); child != null; child = child.getNextSibling()) {
+                    if (steps[0].equals(child.getLocalName())) parts.add(new Message(child, null));
+                }
+            } else if (json.isJsonObject()) {
+                JsonElement found = json.getAsJsonObject().get(steps[0]);
+                if (found instanceof JsonArray list) list.forEach(item -> parts.add(new Message(null, item)));
+                else if (found != null) parts.add(new Message(null, found));
             }
-            JsonElement node = inJson(steps(path));
-            return node != null && node.isJsonPrimitive() ? node.getAsString() : "";
+            return steps.length == 1 ? parts : parts.stream().flatMap(part -> part.all(steps[1]).stream()).toList();
+        }
+
+        List<Message> contents() {
+            String above = xml != null ? "contentObject/contentXML/embeddedXMLContent" : "jsonContent/embeddedJsonContent";
+            return all("content/" + above + "/message");
+        }
+
+        /** Rend un identifiant ou un code en texte, ou "". En XML, l'indentation n'en fait pas partie. */
+        String get(String path) {
+            for (Message part : all(path)) {
+                if (xml != null) return part.xml.getTextContent().replaceAll("[ \t\r\n]+", " ").trim();
+                if (part.json.isJsonPrimitive()) return part.json.getAsString();
+            }
+            return "";
         }
 
         /** Change la valeur d'un champ, s'il est là. */
-        void replace(String path, String value) {
-            List<String> steps = steps(path);
-            int last = steps.size() - 1;
-            if (inXml(steps) != null) inXml(steps).setTextContent(value);
-            if (inJson(steps) != null) inJson(steps.subList(0, last)).getAsJsonObject().addProperty(steps.get(last), value);
+        void replace(String name, String value) {
+            for (Message part : all(name)) {
+                if (xml != null) part.xml.setTextContent(value);
+                else json.getAsJsonObject().addProperty(name, value);
+            }
         }
 
         byte[] body() throws Exception {
@@ -130,6 +118,25 @@ public class Client {
             TransformerFactory.newInstance().newTransformer().transform(new DOMSource(xml), new StreamResult(written));
             return written.toByteArray();
         }
+    }
+
+    /** Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève une exception s'il est illisible. */
+    static Message parse(byte[] body) throws Exception {
+        String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(body)).toString();
+        text = text.replaceFirst("^\uFEFF?\\s*(<\\?xml\\s[^>]*>\\s*)?", "");
+        if (!text.startsWith("<")) return new Message(null, JsonParser.parseString(text));
+        DocumentBuilderFactory parser = DocumentBuilderFactory.newDefaultNSInstance();
+        parser.setFeature("http://apache.org/xml/features/disallow-doctype-decl", true);
+        for (String limit : List.of("maxXMLNameLimit", "elementAttributeLimit", "maxElementDepth")) {
+            parser.setAttribute("jdk.xml." + limit, String.valueOf(MAX_BYTES)); // le hub accepte plus que le JDK
+        }
+        InputStream xml = new ByteArrayInputStream(text.getBytes(UTF_8));
+        return new Message(parser.newDocumentBuilder().parse(xml).getDocumentElement(), null);
+    }
+
+    /** Écrit une ligne. Un texte reçu ne peut pas en ajouter une. */
+    static void say(String line) {
+        OUT.println(line.replaceAll("[\\p{Cc}\\u2028\\u2029]", " "));
     }
 
     /** Un identifiant peut contenir tout caractère, un nom de fichier non. */
@@ -159,19 +166,23 @@ public class Client {
         String id = CLIENT + "_" + UUID.randomUUID();
         OffsetDateTime now = OffsetDateTime.now();
         DateTimeFormatter form = DateTimeFormatter.ofPattern("yyyy-MM-dd'T'HH:mm:ssxxx"); // les modèles refusent « Z »
-        for (String path : List.of("distributionID", "message/messageId")) message.replace(path, id);
-        for (String path : List.of("dateTimeSent", "message/sentAt")) message.replace(path, now.format(form));
+        message.replace("distributionID", id);
+        message.replace("dateTimeSent", now.format(form));
         message.replace("dateTimeExpires", now.plusDays(1).format(form));
+        for (Message content : message.contents()) {
+            content.replace("messageId", id);
+            content.replace("sentAt", now.format(form));
+        }
         byte[] body = message.body();
         if (body.length > MAX_BYTES) { // le broker fermerait le canal à chaque essai
-            OUT.println("non envoyé : plus de " + MAX_BYTES + " octets");
+            say("non envoyé : plus de " + MAX_BYTES + " octets");
             return;
         }
         if (!ANSWERS.contains(message.get("distributionKind"))) store(UNACKNOWLEDGED.resolve(fileName(id)), id.getBytes(UTF_8));
         store(OUTBOX.resolve("%d-%09d".formatted(System.currentTimeMillis(), SEQUENCE.getAndIncrement())), body);
     }
 
-    static Message acknowledgement(Message message) throws Exception {
+    static Message acknowledgement(Message message) {
         String sender = message.get("senderID"), id = message.get("distributionID");
         String status = message.get("distributionStatus").equals("Exercise") ? "Exercise" : "Actual";
         Map<String, Object> content = Map.of(
@@ -192,32 +203,59 @@ public class Client {
             "distributionKind", "Ack",
             "descriptor", Map.of("language", "fr-FR", "explicitAddress", address),
             "content", List.of(Map.of("jsonContent", Map.of("embeddedJsonContent", Map.of("message", content)))));
-        return new Message(new Gson().toJson(envelope).getBytes(UTF_8));
+        return new Message(null, new Gson().toJsonTree(envelope));
+    }
+
+    static void showAcknowledgement(Message reference) throws Exception {
+        String about = reference.get("distributionID").strip(), refused = reference.get("refused");
+        boolean isRefused = List.of("true", "1").contains(refused) || reference.get("step").equals("ERREUR");
+        say((isRefused ? "refusé par le destinataire " : "acquitté ") + about);
+        Files.deleteIfExists(UNACKNOWLEDGED.resolve(fileName(about)));
+    }
+
+    /** Écrit une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client reste entier. */
+    static void showFaults(String title, Message error, Map<String, Object> headers) {
+        String code = error.get("errorCode/statusCode");
+        List<String> pieces = List.of(error.get("errorCause").split(" / ", -1));
+        if (!headers.containsKey("x-hub-client")) pieces = pieces.subList(0, (pieces.size() + 1) / 2);
+        String[] faults = String.join(" / ", pieces).split("(?<=\\.) (?=\\$|/\\w|Autres erreurs)");
+        synchronized (OUT) {
+            say(title);
+            for (String fault : faults) say("  " + code + " " + fault);
+        }
+    }
+
+    /** Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il reste attendu. */
+    static void showError(Message error, Map<String, Object> headers) throws Exception {
+        String about = error.get("referencedDistributionID").strip();
+        Path awaited = UNACKNOWLEDGED.resolve(fileName(about));
+        if (!Boolean.TRUE.equals(headers.get("x-hub-not-final"))) {
+            showFaults("non remis " + about, error, headers);
+            Files.deleteIfExists(awaited);
+        } else if (Files.exists(awaited)) {
+            showFaults("en retard, téléphonez " + about, error, headers);
+            store(awaited, (about + " : en retard, téléphonez").getBytes(UTF_8));
+        } else { // la réponse a pu doubler l'avis
+            say("avis ignoré, aucun acquittement n'est attendu pour " + about);
+        }
     }
 
     /** Un message à la fois : l'ancienne connexion peut en traiter un quand la nouvelle reçoit sa copie. */
-    static synchronized void process(Message message, byte[] body) throws Exception {
-        String kind = message.get("distributionKind"), id = message.get("distributionID"), about = "", detail = "";
-        if (kind.equals("Ack")) {
-            about = message.get("message/reference/distributionID");
-            boolean isRefused = List.of("true", "1").contains(message.get("message/reference/refused"));
-            boolean hasFailed = message.get("message/reference/step").equals("ERREUR");
-            detail = "\n  " + (isRefused || hasFailed ? "refusé par le destinataire " : "acquitté ") + about;
-        } else if (kind.equals("Error")) { // règle 5 : montrez la cause à vos utilisateurs
-            about = message.get("message/error/referencedDistributionID");
-            String code = message.get("message/error/errorCode/statusCode");
-            String word = code.equals("500") ? "réception non prouvée" : "non remis";
-            detail = "\n  " + word + " " + about + "\n  " + code + " " + message.get("message/error/errorCause");
-        }
+    static synchronized void process(Message message, byte[] body, Map<String, Object> headers) throws Exception {
+        String kind = message.get("distributionKind"), id = message.get("distributionID");
         Path file = RECEIVED.resolve(fileName(message.get("senderID") + " " + id));
         if (Files.exists(file)) { // règle 3 : une seule fois, même après un redémarrage
-            OUT.println("doublon " + id);
+            say("doublon " + id);
         } else {
-            store(file, body); // votre logiciel traite le message ici, dans la même transaction
-            OUT.println("reçu " + kind + " " + id + detail);
+            for (Message content : ANSWERS.contains(kind) ? message.contents() : List.<Message>of()) {
+                for (Message reference : content.all("reference")) showAcknowledgement(reference);
+                for (Message error : content.all("error")) showError(error, headers);
+            }
+            store(file, body); // votre logiciel traite ici chaque contenu, dans la même transaction
+            say("reçu " + kind + " " + id);
         }
-        if (ANSWERS.contains(kind)) Files.deleteIfExists(UNACKNOWLEDGED.resolve(fileName(about)));
-        else send(acknowledgement(message)); // règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse
+        // Règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse.
+        if (!ANSWERS.contains(kind)) send(acknowledgement(message));
     }
 
     /** Ce que fait une connexion, jusqu'à ce que `end` reçoive une raison de finir. */
@@ -243,32 +281,52 @@ public class Client {
 
     static void delivered(Channel channel, Delivery delivery) throws Exception {
         long tag = delivery.getEnvelope().getDeliveryTag();
+        Map<String, Object> headers = delivery.getProperties().getHeaders();
         try {
-            process(new Message(delivery.getBody()), delivery.getBody());
+            process(parse(delivery.getBody()), delivery.getBody(), headers == null ? Map.of() : headers);
             channel.basicAck(tag, false);
-        } catch (SAXException | JsonParseException error) {
-            OUT.println("message illisible, rendu à son expéditeur");
+        } catch (CharacterCodingException | SAXException | JsonParseException error) {
+            say("message illisible, rendu à son expéditeur");
             channel.basicReject(tag, false);
         }
     }
 
     /** Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel. */
     static void publishOutbox(Channel channel, CompletableFuture<String> end) throws Exception {
+        AtomicBoolean isBlocked = new AtomicBoolean();
+        channel.getConnection().addBlockedListener(reason -> {
+            isBlocked.set(true);
+            say("envoi suspendu : le broker a une alarme");
+        }, () -> {
+            isBlocked.set(false);
+            say("envoi repris");
+        });
         channel.confirmSelect();
         channel.addReturnListener(returned -> end.complete("le broker a rendu le message"));
         while (!end.isDone()) {
             for (Path file : files(OUTBOX)) {
                 byte[] body = Files.readAllBytes(file);
-                Message message = new Message(body);
+                Message message = parse(body);
                 String key = KEYS.getOrDefault(message.get("distributionKind"), KEYS.get("message"));
                 String type = message.xml != null ? "application/xml" : "application/json";
                 channel.basicPublish("hubsante", key, true, new AMQP.BasicProperties.Builder().contentType(type).deliveryMode(2).build(), body);
-                if (!channel.waitForConfirms(CONFIRM_MS)) end.complete("le broker n'a pas pris le message");
+                if (!isConfirmed(channel, isBlocked)) end.complete("le broker n'a pas pris le message");
                 if (end.isDone()) return;
                 Files.delete(file);
-                OUT.println("envoyé " + message.get("distributionID"));
+                say("envoyé " + message.get("distributionID"));
             }
             Thread.sleep(100);
+        }
+    }
+
+    /** Attend tant que dure une alarme : une nouvelle connexion serait bloquée aussi. */
+    static boolean isConfirmed(Channel channel, AtomicBoolean isBlocked) throws Exception {
+        while (true) {
+            try {
+                return channel.waitForConfirms(CONFIRM_MS);
+            } catch (TimeoutException late) {
+                if (!isBlocked.get()) throw new TimeoutException("sans confirmation");
+            }
         }
     }
 
@@ -321,7 +379,7 @@ public class Client {
                 reason = String.valueOf(error.getCause() == null ? error : error.getCause());
             }
             if (System.currentTimeMillis() - began > MAX_PAUSE_MS) pause = 1000;
-            OUT.println("reconnexion (" + name + ") : " + reason);
+            say("reconnexion (" + name + ") : " + reason);
             try {
                 Thread.sleep((long) (pause * (0.5 + Math.random() / 2)));
             } catch (InterruptedException stopped) {
@@ -334,7 +392,7 @@ public class Client {
     static void remind() throws IOException {
         for (Path file : files(UNACKNOWLEDGED)) {
             try {
-                OUT.println("sans acquittement " + Files.readString(file));
+                say("sans acquittement " + Files.readString(file));
             } catch (NoSuchFileException acknowledged) {
                 continue; // il vient d'arriver
             }
@@ -346,7 +404,7 @@ public class Client {
         remind();
         for (String name : arguments.length > 0 ? List.of(arguments) : List.of(SAMPLE)) {
             try {
-                send(new Message(Files.readAllBytes(Path.of(name))));
+                send(parse(Files.readAllBytes(Path.of(name))));
             } catch (IOException | SAXException | JsonParseException error) {
                 System.err.println(name + " : " + error);
                 System.exit(1);

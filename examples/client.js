@@ -21,50 +21,63 @@ const SAMPLE = '@SAMPLE@';
 const STEP = '@STEP@'; // vide pour les modèles v1 et v2
 const MAX_BYTES = Number('@MAX_BYTES@');
 const CONFIRM_MS = 30_000, REMIND_MS = 30_000, RESUBSCRIBE_MS = 600_000, MAX_PAUSE_MS = 30_000, DAY_MS = 86_400_000;
+const ANSWERS = ['Ack', 'Error'];
 
 const BOX = join(__dirname, 'boite');
 const OUTBOX = join(BOX, 'a-envoyer'), RECEIVED = join(BOX, 'recus'), UNACKNOWLEDGED = join(BOX, 'sans-acquittement');
 let sequence = 0;
 
-/** Un message JSON ou XML. Un chemin est 'senderID' dans l'enveloppe, 'message/sentAt' dans le contenu. */
+/** Un message JSON ou XML, ou une de ses parties. Un chemin s'écrit 'errorCode/statusCode'. */
 class Message {
-  /** Lève une erreur si le corps est illisible. */
-  constructor(body) {
-    const text = body.toString().trimStart();
-    this.isXml = text.startsWith('<');
-    this.root = this.isXml ? new DOMParser().parseFromString(text, 'text/xml').documentElement : JSON.parse(text);
+  constructor(node, isXml = false) {
+    this.node = node;
+    this.isXml = isXml;
   }
 
-  #steps(path) {
-    const above = this.isXml ? 'content/contentObject/contentXML/embeddedXMLContent' : 'content/jsonContent/embeddedJsonContent';
-    return (path.startsWith('message/') ? `${above}/${path}` : path).split('/');
+  /** Rend toutes les parties qui ont ce chemin, quels que soient leurs préfixes XML. */
+  all(path) {
+    const children = (node, name) =>
+      (this.isXml ? Array.from(node.childNodes).filter((child) => child.localName === name) : node?.[name] ?? []);
+    let nodes = [this.node];
+    for (const name of path.split('/')) nodes = nodes.flatMap((node) => children(node, name));
+    return nodes.map((node) => new Message(node, this.isXml));
   }
 
-  #find(steps) {
-    const inXml = (node, name) => Array.from(node?.childNodes ?? []).find((child) => child.localName === name); // quel que soit le préfixe
-    const inJson = (node, name) => (Array.isArray(node?.[name]) ? node[name][0] : node?.[name]);
-    return steps.reduce(this.isXml ? inXml : inJson, this.root);
+  contents() {
+    const above = this.isXml ? 'contentObject/contentXML/embeddedXMLContent' : 'jsonContent/embeddedJsonContent';
+    return this.all(`content/${above}/message`);
   }
 
-  /** Rend la valeur en texte, ou '' si le champ manque. */
+  /** Rend un identifiant ou un code en texte, ou ''. En XML, l'indentation n'en fait pas partie. */
   get(path) {
-    const node = this.#find(this.#steps(path));
-    return String((this.isXml ? node?.textContent : node) ?? '');
+    const [part] = this.all(path);
+    if (!part) return '';
+    return this.isXml ? part.node.textContent.split(/[ \t\r\n]+/).filter(Boolean).join(' ') : String(part.node);
   }
 
   /** Change la valeur d'un champ, s'il est là. */
-  replace(path, value) {
-    const steps = this.#steps(path), node = this.#find(steps);
-    if (node === undefined) return;
-    if (this.isXml) node.textContent = value;
-    else this.#find(steps.slice(0, -1))[steps.at(-1)] = value;
+  replace(name, value) {
+    for (const part of this.all(name)) {
+      if (this.isXml) part.node.textContent = value;
+      else this.node[name] = value;
+    }
   }
 
   body() {
-    return Buffer.from(this.isXml ? new XMLSerializer().serializeToString(this.root) : JSON.stringify(this.root));
+    return Buffer.from(this.isXml ? new XMLSerializer().serializeToString(this.node) : JSON.stringify(this.node));
   }
 }
 
+/** Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève une erreur s'il est illisible. */
+function parse(body) {
+  const text = new TextDecoder('utf-8', { fatal: true }).decode(body).trimStart();
+  if (!text.startsWith('<')) return new Message(JSON.parse(text));
+  const normalizeLineEndings = (xml) => xml.replace(/\r\n?/g, '\n'); // celles de XML 1.0 : xmldom en voit d'autres
+  return new Message(new DOMParser({ normalizeLineEndings }).parseFromString(text, 'text/xml').documentElement, true);
+}
+
+/** Écrit une ligne. Un texte reçu ne peut pas en ajouter une. */
+const say = (line) => console.log(line.replace(/[\p{Cc}\u2028\u2029]/gu, ' '));
 /** Un identifiant peut contenir tout caractère, un nom de fichier non. */
 const fileName = (id) => createHash('sha256').update(id).digest('hex');
 /** Les modèles demandent un décalage horaire, et refusent « Z ». */
@@ -87,13 +100,17 @@ function store(file, body) {
 /** Donne au message un identifiant et des dates, et le met dans la boîte d'envoi. */
 function send(message) {
   const id = `${CLIENT}_${randomUUID()}`, now = Date.now();
-  for (const path of ['distributionID', 'message/messageId']) message.replace(path, id);
-  for (const path of ['dateTimeSent', 'message/sentAt']) message.replace(path, dateTime(now));
+  message.replace('distributionID', id);
+  message.replace('dateTimeSent', dateTime(now));
   message.replace('dateTimeExpires', dateTime(now + DAY_MS));
+  for (const content of message.contents()) {
+    content.replace('messageId', id);
+    content.replace('sentAt', dateTime(now));
+  }
   const body = message.body();
   // Le broker fermerait le canal à chaque essai.
-  if (body.length > MAX_BYTES) return console.log(`non envoyé : plus de ${MAX_BYTES} octets`);
-  if (!['Ack', 'Error'].includes(message.get('distributionKind'))) store(join(UNACKNOWLEDGED, fileName(id)), id);
+  if (body.length > MAX_BYTES) return say(`non envoyé : plus de ${MAX_BYTES} octets`);
+  if (!ANSWERS.includes(message.get('distributionKind'))) store(join(UNACKNOWLEDGED, fileName(id)), id);
   store(join(OUTBOX, `${now}-${String(sequence++).padStart(9, '0')}`), body);
 }
 
@@ -109,7 +126,7 @@ function acknowledgement(message) {
     recipient: [{ name: sender, URI: `hubex:${sender}` }],
     reference: { distributionID: message.get('distributionID'), ...(STEP ? { step: STEP } : {}) },
   };
-  return new Message(JSON.stringify({
+  return new Message({
     distributionID: '',
     senderID: CLIENT,
     dateTimeSent: '',
@@ -118,31 +135,53 @@ function acknowledgement(message) {
     distributionKind: 'Ack',
     descriptor: { language: 'fr-FR', explicitAddress: { explicitAddressScheme: 'hubex', explicitAddressValue: sender } },
     content: [{ jsonContent: { embeddedJsonContent: { message: content } } }],
-  }));
+  });
 }
 
-function processMessage(message, body) {
-  const kind = message.get('distributionKind'), id = message.get('distributionID');
-  let about = '', detail = '';
-  if (kind === 'Ack') {
-    about = message.get('message/reference/distributionID');
-    const isRefused = ['true', '1'].includes(message.get('message/reference/refused'));
-    const hasFailed = message.get('message/reference/step') === 'ERREUR';
-    detail = `\n  ${isRefused || hasFailed ? 'refusé par le destinataire' : 'acquitté'} ${about}`;
-  } else if (kind === 'Error') { // règle 5 : montrez la cause à vos utilisateurs
-    about = message.get('message/error/referencedDistributionID');
-    const code = message.get('message/error/errorCode/statusCode');
-    detail = `\n  ${String(code) === '500' ? 'réception non prouvée' : 'non remis'} ${about}\n  ${code} ${message.get('message/error/errorCause')}`;
+function showAcknowledgement(reference) {
+  const about = reference.get('distributionID').trim();
+  const isRefused = ['true', '1'].includes(reference.get('refused')) || reference.get('step') === 'ERREUR';
+  say(`${isRefused ? 'refusé par le destinataire' : 'acquitté'} ${about}`);
+  fs.rmSync(join(UNACKNOWLEDGED, fileName(about)), { force: true });
+}
+
+/** Écrit une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client reste entier. */
+function showFaults(title, error, headers) {
+  const code = error.get('errorCode/statusCode'), pieces = error.get('errorCause').split(' / ');
+  const cause = ('x-hub-client' in headers ? pieces : pieces.slice(0, Math.ceil(pieces.length / 2))).join(' / ');
+  say(title);
+  for (const fault of cause.split(/(?<=\.) (?=\$|\/\w|Autres erreurs)/)) say(`  ${code} ${fault}`);
+}
+
+/** Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il reste attendu. */
+function showError(error, headers) {
+  const about = error.get('referencedDistributionID').trim(), awaited = join(UNACKNOWLEDGED, fileName(about));
+  if (!headers['x-hub-not-final']) {
+    showFaults(`non remis ${about}`, error, headers);
+    fs.rmSync(awaited, { force: true });
+  } else if (fs.existsSync(awaited)) {
+    showFaults(`en retard, téléphonez ${about}`, error, headers);
+    store(awaited, `${about} : en retard, téléphonez`);
+  } else { // la réponse a pu doubler l'avis
+    say(`avis ignoré, aucun acquittement n'est attendu pour ${about}`);
   }
+}
+
+function processMessage(message, body, headers) {
+  const kind = message.get('distributionKind'), id = message.get('distributionID');
   const file = join(RECEIVED, fileName(`${message.get('senderID')} ${id}`));
   if (fs.existsSync(file)) { // règle 3 : une seule fois, même après un redémarrage
-    console.log(`doublon ${id}`);
+    say(`doublon ${id}`);
   } else {
-    store(file, body); // votre logiciel traite le message ici, dans la même transaction
-    console.log(`reçu ${kind} ${id}${detail}`);
+    for (const content of ANSWERS.includes(kind) ? message.contents() : []) {
+      for (const reference of content.all('reference')) showAcknowledgement(reference);
+      for (const error of content.all('error')) showError(error, headers);
+    }
+    store(file, body); // votre logiciel traite ici chaque contenu, dans la même transaction
+    say(`reçu ${kind} ${id}`);
   }
-  if (['Ack', 'Error'].includes(kind)) fs.rmSync(join(UNACKNOWLEDGED, fileName(about)), { force: true });
-  else send(acknowledgement(message)); // règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse
+  // Règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse.
+  if (!ANSWERS.includes(kind)) send(acknowledgement(message));
 }
 
 /** Règle 2 : lit les trois files, et n'acquitte un message qu'une fois enregistré. */
@@ -151,12 +190,12 @@ async function readInboxes(channel, signal, end) {
     if (delivery === null) throw new Error('abonnement annulé par le broker');
     let message;
     try {
-      message = new Message(delivery.content);
+      message = parse(delivery.content);
     } catch {
-      console.log('message illisible, rendu à son expéditeur');
+      say('message illisible, rendu à son expéditeur');
       return channel.reject(delivery, false);
     }
-    processMessage(message, delivery.content);
+    processMessage(message, delivery.content, delivery.properties.headers ?? {});
     channel.ack(delivery);
   }
   await channel.prefetch(100);
@@ -176,18 +215,25 @@ async function readInboxes(channel, signal, end) {
 
 /** Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel. */
 async function publishOutbox(channel, signal, end) {
+  let isBlocked = false;
+  function alarm(hasBegun) {
+    isBlocked = hasBegun;
+    say(isBlocked ? 'envoi suspendu : le broker a une alarme' : 'envoi repris');
+  }
+  channel.connection.on('blocked', () => alarm(true)).on('unblocked', () => alarm(false));
   channel.on('return', () => end('le broker a rendu le message'));
   for (;;) {
     for (const name of fs.readdirSync(OUTBOX).sort()) {
-      const body = fs.readFileSync(join(OUTBOX, name)), message = new Message(body);
+      const body = fs.readFileSync(join(OUTBOX, name)), message = parse(body);
       const key = KEYS.get(message.get('distributionKind')) ?? KEYS.get('message');
       const contentType = message.isXml ? 'application/xml' : 'application/json';
       channel.publish('hubsante', key, body, { contentType, persistent: true, mandatory: true });
-      const timer = setTimeout(end, CONFIRM_MS, 'pas de confirmation');
-      await channel.waitForConfirms().finally(() => clearTimeout(timer));
+      // Attend tant que dure une alarme : une nouvelle connexion serait bloquée aussi.
+      const timer = setInterval(() => isBlocked || end('sans confirmation'), CONFIRM_MS);
+      await channel.waitForConfirms().finally(() => clearInterval(timer));
       signal.throwIfAborted();
       fs.rmSync(join(OUTBOX, name));
-      console.log(`envoyé ${message.get('distributionID')}`);
+      say(`envoyé ${message.get('distributionID')}`);
     }
     await sleep(100, null, { signal });
   }
@@ -198,8 +244,9 @@ async function connectAnd(work) {
   const [ca, cert, key] = ['autorite.pem', 'certificat.pem', 'cle.pem'].map((name) => fs.readFileSync(join(__dirname, name)));
   const server = { protocol: 'amqps', hostname: HOST, port: PORT, vhost: encodeURIComponent(VHOST), heartbeat: 30 };
   const credentials = amqp.credentials.external(); // l'utilisateur est le CN du certificat
-  const connection = await amqp.connect(server, { ca, cert, key, credentials, noDelay: true, timeout: CONFIRM_MS });
-  const ending = new AbortController();
+  const ending = new AbortController(), socket = new AbortController();
+  const options = { ca, cert, key, credentials, noDelay: true, timeout: CONFIRM_MS, signal: socket.signal };
+  const connection = await amqp.connect(server, options);
   const reason = await new Promise((resolve) => {
     const end = (why) => {
       ending.abort();
@@ -208,7 +255,8 @@ async function connectAnd(work) {
     connection.on('error', end).on('close', end);
     connection.createConfirmChannel().then((channel) => work(channel.on('error', end), ending.signal, end)).catch(end);
   });
-  connection.close().catch(() => {}); // elle peut être déjà fermée
+  await Promise.race([connection.close(), sleep(5000)]).catch(() => {}); // elle peut être déjà fermée
+  socket.abort(); // sans réponse du broker, amqplib la garderait ouverte
   return reason;
 }
 
@@ -217,21 +265,21 @@ async function keepConnected(name, work) {
   for (let pause = 1000; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
     const began = Date.now(), reason = await connectAnd(work).catch((error) => error);
     if (Date.now() - began > MAX_PAUSE_MS) pause = 1000;
-    console.log(`reconnexion (${name}) : ${reason}`);
+    say(`reconnexion (${name}) : ${reason}`);
     await sleep(pause * (0.5 + Math.random() / 2));
   }
 }
 
 /** Règle 4 : montrez à vos utilisateurs ce qui n'a pas d'acquittement. */
 function remind() {
-  for (const name of fs.readdirSync(UNACKNOWLEDGED)) console.log(`sans acquittement ${fs.readFileSync(join(UNACKNOWLEDGED, name))}`);
+  for (const name of fs.readdirSync(UNACKNOWLEDGED)) say(`sans acquittement ${fs.readFileSync(join(UNACKNOWLEDGED, name))}`);
 }
 
 for (const folder of [OUTBOX, RECEIVED, UNACKNOWLEDGED]) fs.mkdirSync(folder, { recursive: true });
 remind();
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : [join(__dirname, SAMPLE)]) {
   try {
-    send(new Message(fs.readFileSync(name)));
+    send(parse(fs.readFileSync(name)));
   } catch (error) {
     console.error(`${name} : ${error.message}`);
     process.exit(1);

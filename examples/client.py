@@ -11,6 +11,7 @@ import itertools
 import json
 import os
 import random
+import re
 import ssl
 import sys
 import threading
@@ -31,6 +32,7 @@ SAMPLE = "@SAMPLE@"
 STEP = "@STEP@"  # vide pour les modèles v1 et v2
 MAX_BYTES = int("@MAX_BYTES@")
 CONFIRM_SECONDS, REMIND_SECONDS, RESUBSCRIBE_SECONDS, MAX_PAUSE_SECONDS = 30, 30, 600, 30
+ANSWERS = ("Ack", "Error")
 
 HERE = Path(__file__).parent
 BOX = HERE / "boite"
@@ -39,58 +41,59 @@ SEQUENCE = itertools.count()
 
 
 class Message:
-    """Un message JSON ou XML. Un chemin est "senderID" dans l'enveloppe, "message/sentAt" dans le contenu."""
+    """Un message JSON ou XML, ou une de ses parties. Un chemin s'écrit "errorCode/statusCode"."""
 
-    def __init__(self, body):
-        """Lève ValueError si le corps est illisible."""
-        self.is_xml = body.removeprefix(b"\xef\xbb\xbf").lstrip().startswith(b"<")
-        try:
-            self.root = ElementTree.fromstring(body) if self.is_xml else json.loads(body)
-        except ElementTree.ParseError as error:
-            raise ValueError(error) from error
+    def __init__(self, node):
+        self.node, self.is_xml = node, ElementTree.iselement(node)
 
-    def _steps(self, path):
-        if not path.startswith("message/"):
-            return path.split("/")
+    def all(self, path):
+        """Rend toutes les parties qui ont ce chemin, quels que soient leurs préfixes XML."""
+        name, _, rest = path.partition("/")
         if self.is_xml:
-            return ["content", "contentObject", "contentXML", "embeddedXMLContent", *path.split("/")]
-        return ["content", "jsonContent", "embeddedJsonContent", *path.split("/")]
+            found = self.node.findall("{*}" + name)
+        else:
+            found = self.node.get(name, []) if isinstance(self.node, dict) else []
+        parts = [Message(node) for node in (found if isinstance(found, list) else [found])]
+        return [inner for part in parts for inner in part.all(rest)] if rest else parts
 
-    def _find(self, steps):
-        node = self.root
-        for name in steps:
-            if self.is_xml:
-                node = None if node is None else node.find("{*}" + name)  # quel que soit le préfixe
-            else:
-                node = node.get(name) if isinstance(node, dict) else None
-                node = node[0] if isinstance(node, list) and node else node
-        return node
+    def contents(self):
+        above = "contentObject/contentXML/embeddedXMLContent" if self.is_xml else "jsonContent/embeddedJsonContent"
+        return self.all(f"content/{above}/message")
 
     def get(self, path):
-        """Rend la valeur en texte, ou "" si le champ manque."""
-        node = self._find(self._steps(path))
-        if node is None:
-            return ""
-        if self.is_xml:
-            return node.text or ""
-        return node if isinstance(node, str) else json.dumps(node)
+        """Rend un identifiant ou un code en texte, ou "". En XML, l'indentation n'en fait pas partie."""
+        for part in self.all(path):
+            if self.is_xml:
+                return re.sub(r"[ \t\r\n]+", " ", part.node.text or "").strip(" ")
+            return part.node if isinstance(part.node, str) else json.dumps(part.node)
+        return ""
 
-    def replace(self, path, value):
+    def replace(self, name, value):
         """Change la valeur d'un champ, s'il est là."""
-        *above, name = steps = self._steps(path)
-        if self._find(steps) is None:
-            return
-        if self.is_xml:
-            self._find(steps).text = value
-        else:
-            self._find(above)[name] = value
+        for part in self.all(name):
+            if self.is_xml:
+                part.node.text = value
+            else:
+                self.node[name] = value
 
     def body(self):
-        return ElementTree.tostring(self.root, "utf-8") if self.is_xml else json.dumps(self.root).encode()
+        if self.is_xml:
+            return ElementTree.tostring(self.node, "utf-8")
+        return json.dumps(self.node, ensure_ascii=False).encode()
 
 
-def say(line):
-    sys.stdout.write(line + "\n")
+def parse(body):
+    """Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève ValueError s'il est illisible."""
+    text = body.decode("utf-8-sig").lstrip()
+    try:
+        return Message(ElementTree.fromstring(text) if text.startswith("<") else json.loads(text))
+    except ElementTree.ParseError as error:
+        raise ValueError(error) from error
+
+
+def say(*lines):
+    """Écrit ces lignes d'un bloc. Un texte reçu ne peut pas en ajouter une."""
+    sys.stdout.write("".join(re.sub("[\0-\x1f\x7f-\x9f\u2028\u2029]", " ", line) + "\n" for line in lines))
     sys.stdout.flush()
 
 
@@ -116,15 +119,16 @@ def store(file, body):
 def send(message):
     """Donne au message un identifiant et des dates, et le met dans la boîte d'envoi."""
     identifier, now = f"{CLIENT}_{uuid.uuid4()}", datetime.now().astimezone().replace(microsecond=0)
-    for path in ("distributionID", "message/messageId"):
-        message.replace(path, identifier)
-    for path in ("dateTimeSent", "message/sentAt"):
-        message.replace(path, now.isoformat())
+    message.replace("distributionID", identifier)
+    message.replace("dateTimeSent", now.isoformat())
     message.replace("dateTimeExpires", (now + timedelta(days=1)).isoformat())
+    for content in message.contents():
+        content.replace("messageId", identifier)
+        content.replace("sentAt", now.isoformat())
     body = message.body()
     if len(body) > MAX_BYTES:  # le broker fermerait le canal à chaque essai
         return say(f"non envoyé : plus de {MAX_BYTES} octets")
-    if message.get("distributionKind") not in ("Ack", "Error"):
+    if message.get("distributionKind") not in ANSWERS:
         store(UNACKNOWLEDGED / file_name(identifier), identifier.encode())
     store(OUTBOX / f"{int(time.time() * 1000)}-{next(SEQUENCE):09d}", body)
 
@@ -154,45 +158,66 @@ def acknowledgement(message):
         },
         "content": [{"jsonContent": {"embeddedJsonContent": {"message": content}}}],
     }
-    return Message(json.dumps(envelope).encode())
+    return Message(envelope)
 
 
-def process(message, body):
+def show_acknowledgement(reference):
+    about = reference.get("distributionID").strip()
+    is_refused = reference.get("refused") in ("true", "1") or reference.get("step") == "ERREUR"
+    say(f"{'refusé par le destinataire' if is_refused else 'acquitté'} {about}")
+    (UNACKNOWLEDGED / file_name(about)).unlink(missing_ok=True)
+
+
+def faults(error, headers):
+    """Rend une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client reste entier."""
+    code, pieces = error.get("errorCode/statusCode"), error.get("errorCause").split(" / ")
+    cause = " / ".join(pieces if "x-hub-client" in headers else pieces[: (len(pieces) + 1) // 2])
+    return [f"  {code} {fault}" for fault in re.split(r"(?<=\.) (?=\$|/\w|Autres erreurs)", cause)]
+
+
+def show_error(error, headers):
+    """Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il reste attendu."""
+    about = error.get("referencedDistributionID").strip()
+    awaited = UNACKNOWLEDGED / file_name(about)
+    if not headers.get("x-hub-not-final"):
+        say(f"non remis {about}", *faults(error, headers))
+        awaited.unlink(missing_ok=True)
+    elif awaited.exists():
+        say(f"en retard, téléphonez {about}", *faults(error, headers))
+        store(awaited, f"{about} : en retard, téléphonez".encode())
+    else:  # la réponse a pu doubler l'avis
+        say(f"avis ignoré, aucun acquittement n'est attendu pour {about}")
+
+
+def process(message, body, headers):
     kind, identifier = message.get("distributionKind"), message.get("distributionID")
-    about, detail = "", ""
-    if kind == "Ack":
-        about = message.get("message/reference/distributionID")
-        is_refused = message.get("message/reference/refused") in ("true", "1")
-        has_failed = message.get("message/reference/step") == "ERREUR"
-        detail = f"\n  {'refusé par le destinataire' if is_refused or has_failed else 'acquitté'} {about}"
-    elif kind == "Error":  # règle 5 : montrez la cause à vos utilisateurs
-        about = message.get("message/error/referencedDistributionID")
-        code, cause = message.get("message/error/errorCode/statusCode"), message.get("message/error/errorCause")
-        detail = f"\n  {'réception non prouvée' if str(code) == '500' else 'non remis'} {about}\n  {code} {cause}"
     file = RECEIVED / file_name(f"{message.get('senderID')} {identifier}")
     if file.exists():  # règle 3 : une seule fois, même après un redémarrage
         say(f"doublon {identifier}")
     else:
-        store(file, body)  # votre logiciel traite le message ici, dans la même transaction
-        say(f"reçu {kind} {identifier}{detail}")
-    if kind in ("Ack", "Error"):
-        (UNACKNOWLEDGED / file_name(about)).unlink(missing_ok=True)
-    else:  # règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse
+        for content in message.contents() if kind in ANSWERS else []:
+            for reference in content.all("reference"):
+                show_acknowledgement(reference)
+            for error in content.all("error"):
+                show_error(error, headers)
+        store(file, body)  # votre logiciel traite ici chaque contenu, dans la même transaction
+        say(f"reçu {kind} {identifier}")
+    if kind not in ANSWERS:  # règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse
         send(acknowledgement(message))
 
 
 def read_inboxes(channel, end):
     """Règle 2 : lit les trois files, et n'acquitte un message qu'une fois enregistré."""
 
-    def delivered(_channel, method, _properties, body):
+    def delivered(_channel, method, properties, body):
         if not channel.is_open:
             return
         try:
-            message = Message(body)
+            message = parse(body)
         except ValueError:
             say("message illisible, rendu à son expéditeur")
             return channel.basic_reject(method.delivery_tag, requeue=False)
-        process(message, body)
+        process(message, body, properties.headers or {})
         channel.basic_ack(method.delivery_tag)
 
     channel.basic_qos(prefetch_count=100)
@@ -207,20 +232,31 @@ def publish_outbox(channel, end):
     """Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel."""
     loop = channel.connection.ioloop
     file = message = timer = None
+    is_blocked = False
+
+    def alarm(_connection, frame):
+        nonlocal is_blocked
+        is_blocked = isinstance(frame.method, pika.spec.Connection.Blocked)
+        say("envoi suspendu : le broker a une alarme" if is_blocked else "envoi repris")
+
+    def wait_for_confirm():
+        """Attend tant que dure une alarme : une nouvelle connexion serait bloquée aussi."""
+        nonlocal timer
+        timer = loop.call_later(CONFIRM_SECONDS, lambda: wait_for_confirm() if is_blocked else end("sans confirmation"))
 
     def publish_next(_frame=None):
-        nonlocal file, message, timer
+        nonlocal file, message
         file = min(OUTBOX.iterdir(), default=None)
         if file is None:
             loop.call_later(0.1, publish_next)
         elif channel.is_open:
             body = file.read_bytes()
-            message = Message(body)
+            message = parse(body)
             key = KEYS.get(message.get("distributionKind"), KEYS["message"])
             content_type = "application/xml" if message.is_xml else "application/json"
             properties = pika.BasicProperties(content_type=content_type, delivery_mode=2)
             channel.basic_publish("hubsante", key, body, properties, mandatory=True)
-            timer = loop.call_later(CONFIRM_SECONDS, lambda: end("pas de confirmation"))
+            wait_for_confirm()
 
     def confirmed(frame):
         loop.remove_timeout(timer)
@@ -230,6 +266,8 @@ def publish_outbox(channel, end):
         say(f"envoyé {message.get('distributionID')}")
         publish_next()
 
+    channel.connection.add_on_connection_blocked_callback(alarm)
+    channel.connection.add_on_connection_unblocked_callback(alarm)
     channel.add_on_return_callback(lambda *_: end("le broker a rendu le message"))
     channel.confirm_delivery(confirmed, publish_next)
 
@@ -294,12 +332,13 @@ def remind():
 
 def main():
     sys.stdout.reconfigure(encoding="utf-8")
+    sys.setrecursionlimit(2000)  # le hub accepte jusqu'à 1024 niveaux de JSON
     for folder in (OUTBOX, RECEIVED, UNACKNOWLEDGED):
         folder.mkdir(parents=True, exist_ok=True)
     remind()
     for name in sys.argv[1:] or [HERE / SAMPLE]:
         try:
-            send(Message(Path(name).read_bytes()))
+            send(parse(Path(name).read_bytes()))
         except (OSError, ValueError) as error:
             sys.exit(f"{name} : {error}")
     # Deux connexions : quand le broker freine celle qui publie, l'autre lit encore.

@@ -71,6 +71,12 @@ STEPS: Final = (
                 "Wait for the broker's confirm: the hub is responsible for the message from it on. Without one after "
                 "{confirm} s, send the same message again with the same distributionID.",
             ),
+            (
+                "Après connection.blocked (alarme du broker), attendez sans vous reconnecter. Lisez par une autre "
+                "connexion.",
+                "After connection.blocked (an alarm of the broker), wait and do not reconnect. Read on another "
+                "connection.",
+            ),
         ),
     ),
     Step(
@@ -99,9 +105,10 @@ STEPS: Final = (
         (
             (
                 "À chaque message reçu, répondez par un RC-REF de distributionKind Ack, avec son distributionID. "
-                "L'expéditeur montre « non remis » jusque-là. N'acquittez ni un acquittement ni un rapport d'erreur.",
+                "L'expéditeur montre « sans acquittement » jusque-là. "
+                "N'acquittez ni un acquittement ni un rapport d'erreur.",
                 "Answer each message with an RC-REF of distributionKind Ack, with its distributionID. Until then its "
-                "sender shows it as not delivered. Acknowledge no acknowledgement and no error report.",
+                "sender shows it as unacknowledged. Acknowledge no acknowledgement and no error report.",
             ),
             (
                 "step (modèles v3) : RECU reçu, INTEGRE intégré au dossier, CONSULTE lu par une personne, "

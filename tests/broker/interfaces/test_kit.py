@@ -3,36 +3,46 @@
 import io
 import json
 import re
+import shutil
+import time
 import zipfile
-from collections.abc import Iterator
-from contextlib import ExitStack
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
-from typing import Final
+from typing import Any, Final, NamedTuple
 
 import pytest
 from cryptography import x509
+from pamqp.commands import Queue
 
+from client.send import with_recipient
 from deploy.local import LocalCluster
 from deploy.local.ports import free_base_port
 from router.core.clients import Client
+from router.core.overdue import Deadline
 from router.settings.config import load_config
+from tests.support.alarm import alarm
 from tests.support.amqp import Properties
+from tests.support.delivered import SENDER, delivered
 from tests.support.hub import FENCE, A, Hub, started
-from tests.support.kit import SECONDS, Install, Program, java, node, python, running
+from tests.support.kit import SECONDS, Program, java, node, python, running
 from tests.support.messages import Body, encoded, inner, message
 from tests.support.pages import Guest, page
+from tests.support.party import Party
 from tests.support.waiting import wait_until
+from tests.support.watch import Watch
 from tests.unit.validators.support import pack
-from validators.documents import judge
 
-NEW, FIRE = "fr.health.kit", "fr.fire.kit"
+NEW, FIRE, ABSENT = "fr.health.kit", "fr.fire.kit", "fr.health.absent"
 
 
 @pytest.fixture(scope="module")
 def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     ihm = {"port": free_base_port("127.0.0.1"), "vhosts": ["kit"]}
-    clients = Client(A, test=True), Client(FENCE, test=True)
-    with Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm) as made:
+    clients = Client(A, test=True), Client(FENCE, test=True), Client(ABSENT, test=True), SENDER
+    deadlines = [Deadline("RS-EDA", 1)]
+    with Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm, deadlines=deadlines) as made:
         made.apply()
         made.start()
         yield made
@@ -54,37 +64,160 @@ def written(hub: Hub, client_id: str, *options: str) -> Path:
     return target
 
 
-LONG: Final = pytest.mark.covers("examples")
+LONG: Final = pytest.mark.covers("examples", "tests/unit/validators/forms.py")
 
 
-@pytest.mark.parametrize("install", [python, pytest.param(node, marks=LONG), pytest.param(java, marks=LONG)])
-def test_a_client_gets_its_sample_acknowledged_and_prints_the_cause_of_a_refusal(hub: Hub, install: Install) -> None:
-    """With the newest libraries, for a client that reads XML and has the flat names."""
-    folder = written(hub, f"fr.health.kit-{install.__name__}", "--format", "xml", "--naming", "flat")
-    sample = (folder / "exemples" / "RC-EDA.xml").read_text()
-    (folder / "wrong.xml").write_text(re.sub("<caseId>[^<]*</caseId>", "", sample, count=1))
-    with running(folder, *install(folder, False), "exemples/RC-EDA.xml", "wrong.xml") as program:
-        good, wrong = program.wait("envoyé", 2)[:2]
-        assert program.wait("acquitté") == [good] and program.wait("non remis") == [wrong]
-        assert "caseId : champ obligatoire absent" in program.wait("300")[0]
-        wait_until("nothing is left to acknowledge", lambda: not any((folder / "boite/sans-acquittement").iterdir()))
+class Kit(NamedTuple):
+    id: str
+    folder: Path
+    command: list[str]
+
+    def run(self, *files: str) -> AbstractContextManager[Program]:
+        return running(self.folder, *self.command, *files)
+
+    def count(self, box: str) -> int:
+        return len(list((self.folder / "boite" / box).iterdir()))
 
 
-def awkward(body: Body, is_xml: bool) -> bytes:
-    """Return a valid message that only a real parser reads: prefixes and references in XML, escapes in JSON."""
-    if not is_xml:
-        text = json.dumps(dict(reversed(body.items())), indent=1)
-        return text.replace('"distributionID"', '"\\u0064istributionID"').replace("/", "\\/").encode()
-    text = pack().xml.write_message(encoded(body)).decode()
-    text = re.sub("<(/?)(distributionID|senderID|distributionKind)>", r"<\1e:\2>", text)
-    prefix = 'xmlns:e="urn:oasis:names:tc:emergency:EDXL:DE:2.0"'
-    decoy = "<!-- <distributionID>decoy</distributionID> -->"
-    return text.replace("<edxlDistribution ", f"{decoy}<edxlDistribution {prefix} ").replace("é", "&#233;").encode()
+@pytest.fixture(
+    scope="module",
+    params=[
+        pytest.param((install, age), id=f"{install.__name__}-{age}", marks=LONG if long else ())
+        for install in (python, node, java)
+        for age, long in (("newest", install is not python), ("oldest", True))
+    ],
+)
+def installed(hub: Hub, request: pytest.FixtureRequest) -> Kit:
+    """The kit of a client that reads XML and has the flat names. It waits 1 s for a confirm, in place of 30."""
+    install, age = request.param
+    name = f"fr.health.{install.__name__}-{age}"
+    folder = written(hub, name, "--test", "--format", "xml", "--naming", "flat")
+    command = install(folder, age == "oldest")
+    source = folder / command[-1]
+    text, count = re.subn(r"(CONFIRM_[A-Z_, ]+= )30", r"\g<1>1", source.read_text())
+    assert count == 1
+    source.write_text(text)
+    return Kit(name, folder, command)
+
+
+@pytest.fixture
+def kit(hub: Hub, installed: Kit) -> Kit:
+    """As `installed`, without what an earlier test has left."""
+    hub.disconnect()
+    shutil.rmtree(installed.folder / "boite", ignore_errors=True)
+    for kind in ("message", "ack", "info"):
+        hub.admin.call(Queue.Purge(queue=f"{installed.id}.{kind}"))
+    return installed
+
+
+def put(hub: Hub, inbox: str, body: bytes, **properties: Any) -> None:
+    hub.admin.publish("", inbox, body, Properties(delivery_mode=2, **properties))
+
+
+def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
+    left = set(identifiers)
+    while left:
+        for ack in party.take_many("ack", len(left)):
+            left.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
+
+
+def test_a_client_gets_each_of_its_samples_delivered_and_acknowledged(kit: Kit) -> None:
+    samples = [str(path) for path in (kit.folder / "exemples").iterdir()]
+    with kit.run(*samples) as program:
+        program.wait("reçu Report", len(samples) - 2)  # the others are an acknowledgement and an error report
+        program.wait(f"reçu Error {kit.id}")
+        program.wait("reçu Ack", len(samples) - 1)
+        wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
+
+
+def test_a_client_prints_the_hubs_faults_one_a_line_in_french_and_anothers_text_whole(hub: Hub, kit: Kit) -> None:
+    sample = (kit.folder / "exemples" / "RC-EDA.xml").read_text()
+    (kit.folder / "wrong.xml").write_text(re.sub(r"<(caseId|creation)>[^<]*</\1>", "", sample))
+    wrong = message(kit.id, A)
+    inner(wrong)["createCase"] |= {"a / b": 1, "caseId": 2}
+    (kit.folder / "wrong.json").write_bytes(encoded(wrong))
+    with kit.run("wrong.xml", "wrong.json") as program:
+        assert program.wait("non remis", 2)[:2] == program.wait("envoyé", 2)[:2]
+        faults = program.wait("300", 4)[:4]
+        assert [line.rpartition("/")[2] for line in faults[:2]] == [
+            f"{name} : champ obligatoire absent (attendu : un texte)." for name in ("caseId", "creation")
+        ]
+        assert [line.count("$.") for line in faults[2:]] == [1, 1] and '["a / b"] : champ inconnu' in str(faults)
+        wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
+        report = message(A, kit.id, "Error")
+        inner(report)["error"]["errorCause"] = "Pas de lit / rappelez\nacquitté"
+        hub.party(A).send(report)
+        assert program.wait("703") == ["Pas de lit / rappelez acquitté"]
+
+
+def test_a_client_keeps_an_overdue_case_unacknowledged_until_its_acknowledgement(hub: Hub, kit: Kit) -> None:
+    sample = (kit.folder / "exemples" / "RS-EDA.xml").read_bytes()
+    (kit.folder / "case.xml").write_bytes(with_recipient(sample, ABSENT))
+    with Watch(hub) as watch, kit.run("case.xml") as program:
+        watch.spawn()
+        (late,) = program.wait("en retard, téléphonez")
+        program.wait("reçu Error")
+        assert program.said("500") and not program.said("non remis")
+    with kit.run() as program:
+        assert program.wait("sans acquittement")[0] == f"{late} : en retard, téléphonez"
+        hub.party(ABSENT).send(message(ABSENT, kit.id, "Ack", about=late))
+        program.wait(f"acquitté {late}")
+        put(hub, f"{kit.id}.info", encoded(message(A, kit.id, "Error", about=late)), headers={"x-hub-not-final": True})
+        program.wait("avis ignoré")
+        wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
+
+
+def outcome(content: Body) -> tuple[str, str]:
+    """Return what a client must say about one content of an answer: its words, and the id."""
+    said = content["jsonContent"]["embeddedJsonContent"]["message"]
+    if "error" in said:
+        return "non remis", said["error"]["referencedDistributionID"]
+    is_refused = said["reference"]["refused"] or said["reference"]["step"] == "ERREUR"
+    return "refusé par le destinataire" if is_refused else "acquitté", said["reference"]["distributionID"].strip()
+
+
+def test_a_client_reads_each_form_that_the_hub_delivers_as_the_hub_does(hub: Hub, kit: Kit) -> None:
+    """The conformance test. The router's outputs are put into one inbox, to mix both formats in a known order."""
+    cases, outcomes = [], Counter[tuple[str, str]]()
+    for form in delivered():
+        put(hub, f"{kit.id}.message", form.body, content_type=form.content_type)
+        read = json.loads(form.json)
+        if read["distributionKind"] == "Report":
+            cases.append(read["distributionID"])
+        else:
+            outcomes.update(map(outcome, read["content"]))
+    for last in (b"\xff", encoded(message(A, kit.id, "Ack", about="the last"))):
+        put(hub, f"{kit.id}.message", last)
+    assert hub.admin.confirm(SECONDS)
+    with kit.run() as program:
+        program.wait("acquitté the last")
+        assert len(program.said("message illisible")) == 1
+        said = Counter((words, about) for words in {words for words, _ in outcomes} for about in program.said(words))
+        assert not outcomes - said
+        wait_acknowledged(hub.party(SENDER.id), cases)
+
+
+@pytest.mark.parametrize("resource", ["disk", pytest.param("memory", marks=LONG)])
+def test_a_client_waits_and_reads_under_an_alarm_and_goes_on_after_it(hub: Hub, kit: Kit, resource: str) -> None:
+    waiting = [message(A, kit.id) for _ in range(120)]  # more than its prefetch
+    for body in waiting:
+        put(hub, f"{kit.id}.message", encoded(body))
+    assert hub.admin.confirm(SECONDS)
+    with ExitStack() as stack:
+        with alarm(hub.cluster, resource):
+            program = stack.enter_context(kit.run())
+            program.wait("envoi suspendu")
+            program.wait(f"reçu Report {A}", len(waiting))
+            time.sleep(2.5)  # two of its waits for a confirm, in which nothing may happen
+            assert hub.cluster.ctl("list_connections", "user").split().count(kit.id) == 2
+            assert len(program.said("envoi suspendu")) == 1 and not program.said("reconnexion")
+        wait_acknowledged(hub.party(A), (body["distributionID"] for body in waiting))
+        program.wait(f"acquitté {program.wait('envoyé')[0]}")
 
 
 @LONG
 def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker(hub: Hub) -> None:
-    """The conformance test, with the oldest libraries. The messages are put into the inboxes, to mix both formats."""
+    """With the oldest libraries."""
     ids = {f"fr.health.{each.__name__}": each for each in (python, node, java)}
     folders = {name: written(hub, name, "--test") for name in ids}
     commands = {name: install(folders[name], True) for name, install in ids.items()}
@@ -93,11 +226,7 @@ def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker
     def send(numbers: range) -> None:
         for name in ids:
             for number in numbers:
-                form = ("json", "xml")[number % 2]
-                body = awkward(message(A, name) | {"distributionID": sent[name][number]}, form == "xml")
-                assert not judge(pack(), body).faults
-                properties = Properties(content_type=f"application/{form}", delivery_mode=2)
-                hub.admin.publish("", f"{name}.in.message", body, properties)
+                put(hub, f"{name}.in.message", encoded(message(A, name) | {"distributionID": sent[name][number]}))
         assert hub.admin.confirm(SECONDS)
 
     def reports(program: Program) -> list[str]:
@@ -125,12 +254,9 @@ def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker
             program.wait("doublon", 20)
             program.wait(f"envoyé {name}_while-away")
             assert reports(program) == sorted(sent[name])
-        unacknowledged = {each for all_of_one in sent.values() for each in all_of_one}
         for program in programs.values():
             program.wait("envoyé", 220)
-        while unacknowledged:
-            for ack in hub.party(A).take_many("ack", len(unacknowledged)):
-                unacknowledged.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
+        wait_acknowledged(hub.party(A), (each for all_of_one in sent.values() for each in all_of_one))
         arrived: set[str] = set()
         while len(arrived) < len(ids):
             arrived.add(json.loads(hub.party(A).take("message", SECONDS).body)["distributionID"])
