@@ -70,7 +70,7 @@ class Message {
 
 /** Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève une erreur s'il est illisible. */
 function parse(body) {
-  const text = new TextDecoder('utf-8', { fatal: true }).decode(body).trimStart();
+  const text = new TextDecoder('utf-8', { fatal: true }).decode(body).replace(/^<\?xml\s[^>]*>/, '').trimStart();
   if (!text.startsWith('<')) return new Message(JSON.parse(text));
   const normalizeLineEndings = (xml) => xml.replace(/\r\n?/g, '\n'); // celles de XML 1.0 : xmldom en voit d'autres
   return new Message(new DOMParser({ normalizeLineEndings }).parseFromString(text, 'text/xml').documentElement, true);

@@ -159,7 +159,7 @@ XML_SPELLINGS: dict[str, Callable[[str], str]] = {
     "27 sections": _texts(r"<![CDATA[\g<0>]]>"),
     "29 decoys": lambda text: text.replace("<contentXML>", f"<contentXML><keyXMLContent>{_DECOY}</keyXMLContent>"),
     **{f"24 {name}": _prolog(f"\ufeff<?xml version='1.0' encoding='{name}'?>") for name in ENCODINGS},
-    "24 long declaration": _prolog(f'<?xml version="1.1"{" " * 200}encoding="utf-16" standalone="yes" ?>'),
+    "24 long declaration": _prolog(f'<?xml version="1."{" " * 200}encoding="utf-16" standalone="yes" ?>'),
     "prefixes": lambda text: re.sub(r"<(/?)(?=\w)", r"<\1é.1:", text).replace("xmlns=", "xmlns:é.1="),
     "references": lambda text: text.replace(">fr.", ">&#102;&#x72;."),
     "blanks in tags": lambda text: re.sub(r"(</?\w+)>", "\\1\n >", text),
