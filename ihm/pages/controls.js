@@ -1,6 +1,7 @@
 // The control of one value in a form: a choice, a code that is searched by its words, a date with a picker, or a text.
 
 import { html, nothing } from "/vendor/lit-html.js";
+import { ranked } from "./ranking.js";
 import { text } from "./texts.js";
 
 const FEW_CODES = 12, MOST_FOUND = 40, LONG_TEXT = 60;
@@ -14,6 +15,7 @@ export function control(about) {
   if (node.enum && node.enum.length <= FEW_CODES) return choice(about, shown, guide.codes ?? node.enum.map((code) => [String(code)]));
   if (guide.codes?.length) return code(about, shown);
   if (["date-time", "date"].includes(node.format) || DATE.test(guide.fits ?? "")) return date(about, shown);
+  if (about.at.endsWith(".age") && node.pattern) return age(about, shown);
   const { id, bad } = about, change = onChange(about, (written) => read(written, node));
   if (shown.length > LONG_TEXT || shown.includes("\n") || /freetext(\[\d+\])?$/.test(about.at)) {
     return html`<textarea id=${id} rows="3" aria-invalid=${bad} .shown=${shown} @change=${change}></textarea>`;
@@ -45,21 +47,24 @@ function read(written, node) {
 
 /** A code's label behind those of its parents. */
 const lineage = ([code, own, ...parents]) => [...parents, own || code].join(" › ");
-const plain = (words) => words.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
 
 function choice(about, shown, codes) {
   return html`<select id=${about.id} aria-invalid=${about.bad} .shown=${shown} @change=${onChange(about, (written) => read(written, about.node))}>
-      ${codes.some(([each]) => each === shown) ? "" : html`<option value=${shown}>${shown}</option>`}
+      <option value=""></option>
+      ${!shown || codes.some(([each]) => each === shown) ? "" : html`<option value=${shown}>${shown}</option>`}
       ${codes.map((each) => html`<option value=${each[0]}>${lineage(each)}</option>`)}</select>`;
 }
 
 /** A combobox as WAI-ARIA describes it. */
 function code(about, shown) {
-  const { id, at, bad, guide: { codes }, memory, draw } = about, search = memory.search?.at === at ? memory.search : null;
-  const words = plain(search?.words ?? "").split(/\s+/);
-  const found = search ? codes.filter((each) => words.every((word) => plain(each.join(" ")).includes(word))) : [];
-  const listed = found.slice(0, MOST_FOUND), chosen = codes.find(([each]) => each === shown);
-  const look = (typed) => { memory.search = { at, words: typed, index: 0 }; draw(); };
+  const { id, bad, guide: { codes }, memory, draw } = about, search = memory.search?.id === id ? memory.search : null;
+  const found = search?.found ?? [], listed = found.slice(0, MOST_FOUND).map(({ row }) => row);
+  const chosen = codes.find(([each]) => each === shown), marked = listed[search?.index];
+  function look(typed) {
+    const results = ranked(codes, typed);
+    memory.search = { id, found: results, index: results[0]?.isSure ? 0 : -1 };
+    draw();
+  }
   const close = () => { memory.search = null; draw(); };
   function take([value]) {
     const input = document.getElementById(id);
@@ -69,25 +74,38 @@ function code(about, shown) {
   }
   function keys(event) {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (marked && ["Enter", "Tab"].includes(event.key)) return take(marked);
     if (step && !search) look("");
     else if (step) {
       search.index = Math.max(0, Math.min(listed.length - 1, search.index + step));
       draw();
       document.getElementById(`${id}_${search.index}`)?.scrollIntoView({ block: "nearest" });
-    } else if (event.key === "Enter" && !event.ctrlKey && !event.metaKey && listed.length) take(listed[search.index]);
-    else if (event.key === "Escape" && search) close();
-    else return;
+    } else if (event.key === "Escape" && search) close();
+    else if (event.key !== "Enter" || !listed.length) return;
     event.preventDefault();
   }
   const exact = (typed) => codes.find(([each, own]) => each === typed || own === typed)?.[0] ?? typed;
   return html`<span class="combo">
       <input id=${id} role="combobox" autocomplete="off" aria-expanded=${listed.length > 0} aria-controls=${listed.length ? `${id}_codes` : nothing}
-        aria-activedescendant=${listed.length ? `${id}_${search.index}` : nothing} aria-invalid=${bad} placeholder=${text("possible")} .shown=${shown}
-        @input=${(event) => look(event.target.value)} @click=${() => search || look("")} @keydown=${keys} @change=${onChange(about, exact)} @blur=${() => setTimeout(() => memory.search?.at === at && close())}>
+        aria-activedescendant=${marked ? `${id}_${search.index}` : nothing} aria-invalid=${bad} placeholder=${text("possible")} .shown=${shown}
+        @input=${(event) => look(event.target.value)} @click=${() => search || look("")} @keydown=${keys} @change=${onChange(about, exact)} @blur=${() => setTimeout(() => memory.search?.id === id && close())}>
       ${listed.length ? html`<ul id="${id}_codes" role="listbox" tabindex="-1" aria-label=${about.words} @mousedown=${(event) => event.preventDefault()}>
           ${listed.map((each, index) => html`<li id="${id}_${index}" role="option" aria-selected=${index === search.index} @click=${() => take(each)}>${lineage(each)} <span class="code">${each[0]}</span></li>`)}
           ${found.length > listed.length ? html`<li role="option" aria-disabled="true">… ${found.length - listed.length} ${text("moreCodes")}</li>` : ""}</ul>` : ""}
       <span class="hint">${search && !found.length ? text("noMatch") : chosen ? lineage(chosen) : ""}</span></span>`;
+}
+
+/** An age is shown and typed as "67 ans" or "6 mois". A bare number is years; the message has P67Y. */
+function age(about, given) {
+  const units = text("ageUnits").split(" "), letters = "YMWD";
+  const shown = given.replace(/^P(\d+)([YMWD])$/, (_, count, letter) => `${count} ${units[letters.indexOf(letter)]}`);
+  function parse(typed) {
+    const [, count, unit] = /^(\d+) *([a-z]*)$/.exec(typed.trim().toLowerCase()) ?? [];
+    const letter = count && letters[units.findIndex((each) => each.startsWith(unit))];
+    return letter ? `P${count}${letter}` : typed;
+  }
+  return html`<input id=${about.id} aria-invalid=${about.bad} placeholder="${text("such")} 67 ${units[0]}, 6 ${units[1]}"
+    .shown=${shown} @change=${onChange(about, parse)}>`;
 }
 
 /** A date is shown and typed as 25/12/2026 14:30, in the browser's time zone. What is no date is shown as it stands. */

@@ -1,10 +1,12 @@
-// A form for any use case of a pack, from its JSON Schema. It shows what is filled or required; the rest can be added.
+// A form for any use case of a pack, from its JSON Schema. The usual fields come first, open. Below them, the model's
+// tree shows what else is filled or required; the rest can be added.
 // The message is the truth: each control shows what the message has, and a field that nobody filled is not in it.
 
 import { html, nothing } from "/vendor/lit-html.js";
 import { control, now } from "./controls.js";
 import { label } from "./model.js";
 import { text, told } from "./texts.js";
+import { USUAL } from "./usual.js";
 
 /** What a form remembers between two drawings: empty fields that were added, fields that were left, a code's search. */
 export const newMemory = () => ({ added: new Set(), left: new Set(), search: null });
@@ -16,26 +18,43 @@ export const newMemory = () => ({ added: new Set(), left: new Set(), search: nul
  */
 export function form(value, model, { path, faults, changed, memory, author }) {
   const guide = (at) => model.guide.get(at.slice(path.length + 1).replace(/\[\d+\]/g, "")) ?? {};
+  const sections = (USUAL[model.name] ?? []).map(([heading, ...fields]) => [heading, fields.filter(([at]) => wayTo(model, value, at))]);
+  const usual = sections.flatMap(([, fields]) => fields.map(([at]) => `${path}.${at}`));
 
-  function object(given, node, at) {
+  function usualField([inner, fr, en]) {
+    const at = `${path}.${inner}`, way = wayTo(model, value, inner), { node, given } = way.at(-1);
+    const named = way.findLast(({ name }) => name !== "0"), words = fr ? told({ fr, en }) : title(named.node, named.name);
+    const set = (written) => { writeAlong(model, way, written, guide(at).codes, author); changed(true); };
+    return one(given, node, words, at, set, { isRequired: way.every((step) => step.isRequired), id: idOf(at) });
+  }
+
+  /** A usual field is drawn a second time only `inFold`: a closed group, which shows all of itself once it is opened. */
+  function object(given, node, at, inFold = false) {
     const properties = node.properties ?? {}, required = new Set(node.required ?? []);
-    const shown = Object.keys(properties).filter((name) => name in given || required.has(name) || memory.added.has(`${at}.${name}`));
+    const names = Object.keys(properties).filter((name) => inFold || !usual.includes(`${at}.${name}`));
+    const shown = names.filter((name) => name in given || required.has(name) || memory.added.has(`${at}.${name}`));
     const strange = Object.keys(given).filter((name) => !(name in properties));
-    const others = Object.keys(properties).filter((name) => !shown.includes(name));
-    return html`${[...shown, ...strange].map((name) => field(given, node, name, required.has(name), `${at}.${name}`))}
+    const others = names.filter((name) => !shown.includes(name));
+    function part(name) {
+      const here = `${at}.${name}`, isFrame = required.has(name) && !Array.isArray(given[name]);
+      const folds = !inFold && !isFrame && usual.some((each) => isWithin(each, here));
+      const drawn = field(given, node, name, required.has(name), here, inFold || folds);
+      return folds && !memory.added.has(here) ? html`<details><summary>${title(properties[name], name)}</summary>${drawn}</details>` : drawn;
+    }
+    return html`${[...shown, ...strange].map(part)}
       ${others.length ? html`<select class="more" aria-label=${text("add")} @change=${(event) => { add(given, node, event.target.value, at); event.target.value = ""; }}>
           <option value="">${text("add")}…</option>
           ${others.map((name) => html`<option value=${name}>${title(properties[name], name)}</option>`)}</select>` : ""}`;
   }
 
-  function field(owner, ownerNode, name, isRequired, at) {
+  function field(owner, ownerNode, name, isRequired, at, inFold) {
     const raw = ownerNode.properties?.[name] ?? {}, node = model.resolve(raw), inside = node.items ? model.resolve(node.items) : node;
     const given = owner[name], words = title(raw, name), put = (inner) => { write(owner, ownerNode, name, inner); changed(true); };
     const remove = isRequired && (given === undefined || isObject(given) || Array.isArray(given)) ? "" : html`<button class="plain" aria-label=${`${text("remove")} ${words}`} @click=${() => { forget(at); if (isRequired) memory.left.add(at); put(undefined); }}>✕</button>`;
     const legend = html`<legend><span class=${isRequired ? "needed" : ""}>${words}</span> ${remove}</legend>${note(at)}`;
     if (Array.isArray(given) || (node.type === "array" && given === undefined)) {
       const items = given ?? [];
-      const item = (each, index) => (isObject(each) ? html`<fieldset>${object(each, inside, `${at}[${index}]`)}</fieldset>`
+      const item = (each, index) => (isObject(each) ? html`<fieldset>${object(each, inside, `${at}[${index}]`, inFold)}</fieldset>`
         : one(each, inside, `${words} ${index + 1}`, `${at}[${index}]`, (inner) => { items[index] = inner ?? ""; changed(true); }));
       return html`<fieldset>${legend}
           ${items.map((each, index) => html`${item(each, index)}
@@ -45,21 +64,19 @@ export function form(value, model, { path, faults, changed, memory, author }) {
     }
     if (isObject(given) || (node.type === "object" && given === undefined)) {
       return html`<fieldset>${legend}
-          ${given ? object(given, node, at) : html`<button class="plain" @click=${() => put(fresh(model, node, name, author))}>${text("add")}</button>`}${wrong(at)}
+          ${given ? object(given, node, at, inFold) : html`<button class="plain" @click=${() => put(fresh(model, node, name, author))}>${text("add")}</button>`}${wrong(at)}
         </fieldset>`;
     }
     const set = (inner) => {
       memory.added.add(at); // an emptied field stays in sight
-      // A label beside a code is that of the code.
-      const found = name === "code" && ownerNode.properties?.label && guide(at).codes?.find(([code]) => code === inner);
-      if (found) write(owner, ownerNode, "label", found[1]);
+      relabel(owner, ownerNode, inner, name === "code" && guide(at).codes);
       put(inner);
     };
-    return one(given, node, words, at, set, isRequired, remove, note(at));
+    return one(given, node, words, at, set, { isRequired, remove, hint: note(at) });
   }
 
-  function one(given, node, words, at, set, isRequired = false, remove = "", hint = "") {
-    const id = idOf(at), isWrong = faults.errors.some((fault) => fault.path === at);
+  function one(given, node, words, at, set, { isRequired, remove, hint, id = idOf(usual.includes(at) ? `${at}.again` : at) } = {}) {
+    const isWrong = faults.errors.some((fault) => fault.path === at);
     const about = { id, at, words, given, node, guide: guide(at), set, memory, draw: () => changed(false), bad: isWrong || nothing };
     return html`<div class="field" data-path=${at}><label for=${id} class=${isRequired ? "needed" : ""}>${words}</label>${control(about)}${remove || html`<span></span>`}${hint}${wrong(at)}</div>`;
   }
@@ -74,7 +91,7 @@ export function form(value, model, { path, faults, changed, memory, author }) {
   /** Forgets a field and all that is in it: other items take the places of a removed one. */
   function forget(at) {
     for (const paths of [memory.added, memory.left]) {
-      for (const each of paths) if (each === at || each.startsWith(`${at}.`) || each.startsWith(`${at}[`)) paths.delete(each);
+      for (const each of paths) if (isWithin(each, at)) paths.delete(each);
     }
   }
 
@@ -83,7 +100,47 @@ export function form(value, model, { path, faults, changed, memory, author }) {
   const wrong = (at) => [...faults.errors.map((fault) => [fault, "fault"]), ...faults.warnings.map((fault) => [fault, "fault warn"])]
     .filter(([fault]) => fault.path === at).map(([fault, kind]) => html`<span class=${kind}>${fault.rule === "required" ? text("toFill") : fault.message}</span>`);
 
-  return object(value, model.schema, path);
+  const section = ([[fr, en], fields]) => html`<h2>${told({ fr, en })}</h2><div class="usual">${fields.map(usualField)}</div>`;
+  return html`${sections.filter(([, fields]) => fields.length).map(section)}
+    ${usual.length ? html`<h2>${text("otherFields")}</h2>` : ""}${object(value, model.schema, path)}`;
+}
+
+const isWithin = (path, group) => path === group || path.startsWith(`${group}.`) || path.startsWith(`${group}[`);
+
+/** Returns the steps from a use case down to a field; null if the model lacks it, or the message has another shape. */
+function wayTo(model, value, path) {
+  const way = [{ name: model.root, node: model.schema, given: value, isRequired: true }];
+  for (const name of path.match(/\w+/g)) {
+    const { node, given } = way.at(-1), isItem = name === "0", inner = isItem ? node.items : node.properties?.[name];
+    if (!inner || (given !== undefined && !(isItem ? Array.isArray(given) : isObject(given)))) return null;
+    way.push({ name, node: model.resolve(inner), given: given?.[name], isRequired: isItem || Boolean(node.required?.includes(name)) });
+  }
+  return ["array", "object"].includes(way.at(-1).node.type) ? null : way;
+}
+
+/** Sets the field at the end of a way. Makes the groups that it needs, and takes out those that then say nothing. */
+function writeAlong(model, [group, step, ...rest], written, codes, author) {
+  const { given: owner, node } = group, isItem = Array.isArray(owner);
+  let value = written;
+  if (rest.length) {
+    const made = fresh(model, step.node, isItem ? group.name : step.name, author);
+    value = owner[step.name] ?? made;
+    writeAlong(model, [{ ...step, given: value }, ...rest], written, codes, author);
+    if (written === undefined && !step.isRequired && !saysMore(value, made)) value = undefined;
+  } else relabel(owner, node, written, step.name === "code" && codes);
+  write(owner, node, step.name, isItem ? value ?? "" : value);
+}
+
+/** Returns whether a value has a part that the form does not fill by itself, as it has those of `made`. */
+function saysMore(value, made) {
+  if (made === undefined) return true;
+  return value instanceof Object && Object.keys(value).some((name) => saysMore(value[name], made[name]));
+}
+
+/** Gives the label beside a code that of the new code. The old code's label never stays beside another. */
+function relabel(owner, node, code, codes) {
+  if (!codes || !node.properties?.label || code === owner.code) return;
+  write(owner, node, "label", codes.find(([each]) => each === code)?.[1]);
 }
 
 export const idOf = (path) => path.replace(/[^\w]/g, "_");
@@ -115,7 +172,10 @@ export function fresh(model, node, name, author) {
 /** The value of a required field that needs no question. An id that refers to another message is not made up. */
 function known(group, name, author) {
   const unique = Array.from(crypto.getRandomValues(new Uint8Array(4)), (byte) => byte.toString(16).padStart(2, "0")).join("");
-  if (name === `${group}Id`) return `${author}.${group}.${unique}`; // patient, medicalNote, resource, request
+  if (group === "callerContact") return { channel: "PERSONNE", type: "TEL" }[name];
+  if (group === "mobilizedResource") return known("resource", name, author);
+  if (group === "operator") return { role: "MEDECIN" }[name];
+  if ([`${group}Id`, "idPat", "idObs"].includes(name)) return `${author}.${group}.${unique}`; // patient, medicalNote, resource, request
   if (name === "locID" || (name === "id" && group.endsWith("Alert"))) return unique;
   return { caseId: `${author}.EX${unique}`, owner: author, organization: author, country: "FR", referenceVersion: "1.3" }[name];
 }

@@ -59,6 +59,7 @@ const TEXTS = {
   minutes: ["dix minutes", "ten minutes"], time: ["Heure", "Time"], state: ["État", "State"],
   model: ["Modèle", "Model"], noOne: ["Personne d'autre n'est sur ce vhost.", "Nobody else is on this vhost."], kept: ["Les messages sont gardés sept jours, 500 Mo au plus.", "Messages are kept for seven days, 500 MB at most."],
   yes: ["oui", "yes"], no: ["non", "no"], such: ["ex.", "e.g."], calendar: ["Calendrier", "Calendar"], moreCodes: ["de plus : précisez", "more: say more"],
+  otherFields: ["Autres champs", "Other fields"], ageUnits: ["ans mois semaines jours", "years months weeks days"],
   toFill: ["À remplir.", "To be filled in."], stillToFill: ["À remplir encore :", "Still to fill in:"], wouldBeRefused: ["Le hub le refuserait", "The hub would refuse it"],
   willGet: ["Ce que recevra", "What arrives at"], withLoss: ["avec des pertes", "with losses"], noLoss: ["sans perte", "nothing is lost"],
   lostFields: ["Perdu, ou moins précis", "Lost, or less exact"], filled: ["Rempli par le hub", "Filled in by the hub"], asReceived: ["Le message reçu", "The message as received"],

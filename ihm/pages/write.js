@@ -222,6 +222,7 @@ export async function show(main, { client, of }) {
   /** To the field of a fault, in the form where it has one, else in the text. */
   function lead(fault) {
     const input = left.querySelector(`#${idOf(fault.path)}`);
+    input?.closest("details")?.setAttribute("open", "");
     if (input) input.focus();
     else editor.show(place(editor.value, fault.path).from);
   }

@@ -32,7 +32,16 @@ from validators.pattern_words import rule_of
 
 PAGES: Final = Path(str(files("ihm.specs") / "pages"))
 SHARED: Final = (
-    *("pages/look.css", "pages/icon.svg", "pages/shell.js", "pages/parts.js", "pages/api.js", "pages/names.js"),
+    *(
+        "pages/look.css",
+        "pages/icon.svg",
+        "pages/ranking.js",
+        "pages/jargon.js",
+        "pages/shell.js",
+        "pages/parts.js",
+        "pages/api.js",
+        "pages/names.js",
+    ),
     *("pages/style.css", "pages/texts.js", "pages/places.js", "vendor/lit-html.js"),
 )
 """Files of the test interface that these pages use."""

@@ -22,6 +22,27 @@ pytestmark = pytest.mark.covers("ihm/pages", "schemas")
 ROOT: Final = Path(__file__).parents[2]
 REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"
 """Published examples: bodies of use cases, where this folder is."""
+USUAL_FILLED: Final = """
+async (pack) => {
+  const [{ USUAL }, { form, fresh, newMemory }, { guided, manifest }, { render }] = await Promise.all(
+    ["/pages/usual.js", "/pages/form.js", "/pages/model.js", "/vendor/lit-html.js"].map((name) => import(name)));
+  const bodies = [], author = "fr.health.samu050", faults = { errors: [], warnings: [] };
+  for (const { root } of (await manifest(pack)).use_cases.filter((each) => USUAL[each.model])) {
+    const known = await guided(pack, root), value = fresh(known, known.schema, root, author);
+    const place = document.createElement("div"), memory = newMemory();
+    const changed = () => render(form(value, known, { path: "$", faults, changed, memory, author }), place);
+    changed();
+    for (const field of place.querySelectorAll(".usual :is(input, select, textarea)")) {
+      const guide = known.guide.get(field.closest(".field").dataset.path.slice(2).replaceAll("[0]", ""));
+      field.value = field.options?.[1].value ?? guide.codes?.[0][0] ?? guide.fits ?? "essai";
+      field.dispatchEvent(new Event("change"));
+    }
+    bodies.push({ [root]: value });
+  }
+  return bodies;
+}
+"""
+"""Takes a pack's name; each use case that has usual fields, with those alone filled in."""
 THROUGH_THE_FORM: Final = """
 async ([pack, root, value]) => {
   const [{ form, newMemory }, { guided }, { render }, { synchronise }] = await Promise.all(
@@ -86,3 +107,14 @@ def test_every_sample_passes_the_form_unchanged(site: Site, browser: Browser, pa
             after, shown = page.evaluate(THROUGH_THE_FORM, [pack, root, value])
             assert same_moments(after) == same_moments(value), root
             assert shown >= len(leaves(value)), root
+
+
+@pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
+def test_the_usual_fields_alone_make_a_valid_message(site: Site, browser: Browser, pack: str) -> None:
+    with window(browser) as context:
+        page = context.new_page()
+        page.goto(f"{site.url}/verifier")
+        filled = page.evaluate(USUAL_FILLED, pack)
+    known = load_pack(shipped_packs() / pack)
+    assert len(filled) >= 6
+    assert [fault for body in filled for fault in judge(known, orjson.dumps(body)).faults] == []

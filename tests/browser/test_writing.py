@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Locator, Page, expect
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
@@ -15,6 +15,7 @@ from tests.support.hub import A2, FENCE, A, S
 from tests.support.ihm import Site, enter, running_site
 from tests.support.messages import inner, message
 from tests.unit.validators.support import pack
+from validators.documents import judge
 
 pytestmark = pytest.mark.covers("ihm/pages", "ihm/preview.py", "ihm/specs")
 
@@ -43,21 +44,74 @@ def written(page: Page, root: str) -> Any:
     return inner(json.loads(page.locator("hub-editor").evaluate("editor => editor.value")))[root]
 
 
-def add(page: Page, group: str, field: str) -> None:
-    within = page.locator("fieldset", has=page.locator(f"> legend:has-text('{group}')")).first
-    within.locator("> select.more").select_option(field)
+PLAIN_CASE = {
+    "Motif de recours": "AVC",
+    "Adresse": "3 place des Essais",
+    "Commune": "Avranches",
+    "Type de lieu": "maison de retraite",
+    "Prénom et nom du patient": "Andréa Exemple",
+    "Âge": "67",
+    "Sexe": "F",
+    "Prénom et nom de l'appelant": "Claude Exemple",
+    "Téléphone": "+33639980002",
+    "Observation médicale": "Aphasie depuis 20 minutes.",
+}
+
+
+def usual(page: Page, label: str) -> Locator:
+    return page.locator(".usual").get_by_label(label, exact=True).first
+
+
+def test_a_plain_case_takes_no_menu_and_emptied_fields_leave_nothing(page: Page) -> None:
+    page.get_by_role("button", name="RS-EDA", exact=True).click()
+    expect(usual(page, "Motif de recours")).to_be_focused()
+    blank = written(page, "createCaseHealth")
+    assert blank.keys() == {"caseId", "creation", "qualification", "location", "owner"}
+    for label in page.locator(".usual label").all_inner_texts():
+        page.keyboard.type(PLAIN_CASE.get(label, ""))
+        page.keyboard.press("Tab")
+    case = written(page, "createCaseHealth")
+    assert not judge(pack(), json.dumps({"createCaseHealth": case}).encode()).faults
+    assert [each["code"] for each in case["qualification"].values()] == ["L04.09.01", "M03.08"]
+    assert case["location"] == {"detailedAddress": {"complete": "3 place des Essais"}, "city": {"name": "Avranches"}}
+    (patient,), (note,) = case["patient"], case["medicalNote"]
+    assert (patient["detail"], patient["identity"]["strictFeatures"]) == ({"age": "P67Y"}, {"sex": "F"})
+    assert case["initialAlert"]["caller"]["callerContact"]["detail"] == PLAIN_CASE["Téléphone"]
+    assert note["freetext"] == PLAIN_CASE["Observation médicale"]
+
+    for label in (each for each in PLAIN_CASE if each != "Sexe"):
+        usual(page, label).fill("")
+        page.keyboard.press("Tab")
+    assert written(page, "createCaseHealth")["patient"][0]["identity"] == {"strictFeatures": {"sex": "F"}}
+    usual(page, "Sexe").select_option("")
+    assert written(page, "createCaseHealth") == blank
+    expect(page.locator(".verdict")).to_contain_text("Valide")
+
+
+def test_enter_takes_a_code_that_says_the_opposite_only_after_an_arrow(page: Page) -> None:
+    page.get_by_role("button", name="RS-EDA", exact=True).click()
+    reason = usual(page, "Motif de recours")
+    for words, keys, code in (
+        ("AVC", (), "M03.08"),
+        ("renseigné", (), "M03.08"),
+        ("renseigné", ["ArrowDown"], "M07.00"),
+    ):
+        reason.fill(words)
+        for key in (*keys, "Enter"):
+            reason.press(key)
+        assert written(page, "createCaseHealth")["qualification"]["healthMotive"]["code"] == code
 
 
 def test_from_a_blank_page_to_an_acknowledged_case(site: Site, page: Page) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     expect(page.get_by_label("Responsable du dossier", exact=True)).to_have_value(A)
-    add(page, "Qualification", "whatsHappen")
+    page.locator("select.more").first.select_option("whatsHappen")
     expect(page.locator(".verdict")).to_contain_text("À remplir encore : Qualification › Nature de fait › Code")
     expect(page.locator(".fault")).to_have_count(0)
     code = page.locator("input[id$=whatsHappen_code]")
     code.focus()
     code.blur()
-    expect(page.locator(".form .fault")).to_have_text(["À remplir."])
+    expect(page.locator(".usual .fault")).to_have_text(["À remplir."])
     code.press_sequentially("incendie habitation")
     found = page.get_by_role("option", name="C04.02.01")
     expect(found).to_contain_text("Incendie › Incendie d'un bâtiment / local › Bâtiment d’habitation")
@@ -91,12 +145,13 @@ def test_from_a_blank_page_to_an_acknowledged_case(site: Site, page: Page) -> No
 
 def test_the_form_shows_the_message_after_an_item_is_removed(page: Page) -> None:
     page.get_by_role("button", name="RC-RI", exact=True).click()
-    page.locator(".form > fieldset > button", has_text="Ajouter").click()
+    page.locator(".form summary").click()
+    page.locator("details > fieldset > button", has_text="Ajouter").click()
     first, second = (page.locator(f"select[id$=resource_{number}__vehicleType]") for number in (0, 1))
     second.select_option("SIS")
     for kind in ("SMUR", "SIS", "SMUR"):
         first.select_option(kind)
-    page.locator(".form > fieldset > button", has_text="Retirer 1").click()
+    page.locator("details > fieldset > button", has_text="Retirer 1").click()
     expect(second).to_have_count(0)
     assert first.input_value() == written(page, "resourcesInfoCisu")["resource"][0]["vehicleType"] == "SIS"
 

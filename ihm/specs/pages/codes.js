@@ -3,7 +3,8 @@
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
 import { missing } from "./missing.js";
-import { broken, lineage, plain, say } from "./words.js";
+import { ranked } from "./pages/ranking.js";
+import { broken, lineage, say } from "./words.js";
 
 const LONG = 12, MOST = 150, MOST_DIFFERENT = 30;
 const asked = new Map();
@@ -12,8 +13,7 @@ const asked = new Map();
 export function codeList(codes, key) {
   const holder = document.createElement("div");
   const draw = () => {
-    const words = codes.length > LONG ? plain(asked.get(key) ?? "").split(/\s+/) : [];
-    const found = codes.filter((each) => words.every((word) => plain(each.join(" ")).includes(word)));
+    const found = codes.length > LONG ? ranked(codes, asked.get(key) ?? "").map(({ row }) => row) : codes;
     render(html`
       ${codes.length > LONG ? html`<input type="search" placeholder="${say("findCode")} (${codes.length})" aria-label=${say("findCode")} .value=${asked.get(key) ?? ""} @input=${(event) => { asked.set(key, event.target.value); draw(); }}>` : ""}
       <ul class="code-list">${found.slice(0, MOST).map((each) => html`<li><code>${each[0]}</code> ${each[1] === each[0] ? "" : lineage(each)}</li>`)}</ul>

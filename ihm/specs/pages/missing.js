@@ -1,7 +1,8 @@
 // What is said of an address that leads nowhere, with the nearest names as links.
 
 import { html } from "./vendor/lit-html.js";
-import { plain, say } from "./words.js";
+import { plain } from "./pages/ranking.js";
+import { say } from "./words.js";
 
 const MOST = 3;
 const pairs = (name) => new Set([...plain(name)].map((letter, at, all) => letter + (all[at + 1] ?? "")));

@@ -2,45 +2,37 @@
 
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
-import { label, lineage, plain, say } from "./words.js";
+import { ranked } from "./pages/ranking.js";
+import { label, lineage, say } from "./words.js";
 
 const MOST = 200;
 const indexes = new Map();
 
-/** [text, rank text, address, what is shown] of every field and code of a pack. */
+/** Returns the address and the words of every field and code of a pack, by the row that is searched. */
 async function index(here) {
   if (!indexes.has(here.pack.name)) {
     const data = `data/${here.pack.name}`;
     const [models, lists] = await Promise.all([load(`${data}/models.json`), load(`${data}/codes.json`)]);
-    const found = [];
+    const found = new Map();
     for (const [model, fields] of Object.entries(models)) {
-      for (const field of fields) found.push({ own: plain(`${field.fr} ${field.en}`), all: plain(`${field.fr} ${field.en} ${model} ${field.path}`), parts: field.path ? [model, field.path] : [model], field });
+      for (const field of fields) found.set([field.path ?? model, `${field.fr}, ${field.en}`, model], { parts: field.path ? [model, field.path] : [model], field });
     }
     for (const [list, { codes }] of Object.entries(lists)) {
-      for (const each of codes) {
-        const [code, own] = each, text = lineage(each);
-        found.push({ own: plain(`${own} ${code}`), all: plain(`${text} ${code} ${list}`), parts: ["codes", list, code], code, text });
-      }
+      for (const each of codes) found.set([...each, list], { parts: ["codes", list, each[0]], code: each[0], text: lineage(each) });
     }
     indexes.set(here.pack.name, found);
   }
   return indexes.get(here.pack.name);
 }
 
-const rank = (entry, words) => (entry.own.startsWith(words) ? 0 : entry.own.includes(words) ? 1 : 2);
-
 export function search(place, here) {
   let found = [], asked = place.querySelector("input")?.value ?? "";
 
   async function look(words) {
     asked = words;
-    const wanted = plain(words.trim());
-    if (!wanted) found = [];
-    else {
-      const all = await index(here), parts = wanted.split(/\s+/);
-      if (asked !== words) return; // typed on meanwhile
-      found = all.filter((entry) => parts.every((part) => entry.all.includes(part))).sort((one, other) => rank(one, wanted) - rank(other, wanted));
-    }
+    const all = await index(here);
+    if (asked !== words) return; // typed on meanwhile
+    found = ranked([...all.keys()], words).map(({ row, isSure }) => ({ ...all.get(row), isSure }));
     draw();
   }
   const close = () => { found = []; asked = ""; place.querySelector("input").value = ""; draw(); };
@@ -53,7 +45,7 @@ export function search(place, here) {
     if (event.key === "Escape") close();
     else if (event.key === "ArrowDown") all[at + 1]?.focus();
     else if (event.key === "ArrowUp") all[at - 1]?.focus();
-    else if (event.key === "Enter" && at === 0) all[1]?.click();
+    else if (event.key === "Enter" && at === 0 && found[0]?.isSure) all[1]?.click();
     else return;
     event.preventDefault();
   }

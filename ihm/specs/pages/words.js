@@ -40,9 +40,6 @@ export const say = (name) => WORDS[name]?.[language() === "en" ? 1 : 0] ?? text(
 /** The label of a field or model. */
 export const label = (both) => both[language()];
 
-/** Without case and accents, for searching. */
-export const plain = (text) => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
-
 /** A code's label behind those of its parents. */
 export const lineage = ([, text, ...parents]) => [...parents, text].join(" › ");
 
