@@ -124,6 +124,7 @@ def run(
                 _say_step(step)
     steps = ", ".join(f"{number} {verdict}" for verdict, number in summary["steps"].items() if number)
     say(f"\n{summary['verdict']}: {_count(len(playable), 'case')}; steps: {steps}")
+    say(printable(f"book {summary['book']['origin']}: {summary['book']['name']}"))
     say(f"{summary['values_compared']} values compared; nobody has looked at {summary['values_unseen']} shown values")
     if report is not None:
         say(f"report: {report / 'report.html'}")
@@ -143,10 +144,11 @@ def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str
 
 
 def _say_step(step: dict[str, Any]) -> None:
-    from ihm.recette.report import lines_of
+    from ihm.recette.report import lines_of, origin_of
 
     seconds = f"{step['ended_at'] - step['began_at']:6.1f} s" if step["ended_at"] else ""
-    say(printable(f"  {SIGNS[step['verdict']]} {step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"))
+    what = f"{step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"
+    say(printable(f"  {SIGNS[step['verdict']]} {what}  {'; '.join(origin_of(step))}"))
     wrong = [line for each in step["values"] if each["verdict"] == "non conforme" for line in lines_of(each)]
     for line in (*wrong, *(f"note: {printable(remark['text'])}" for remark in step["remarks"])):
         say(f"       {line}")

@@ -20,17 +20,17 @@ from client.connect import ClientError
 from client.messages import summary
 from client.send import fresh_body, kind_of, send
 from ihm import stories
-from ihm.access import Guest
 from ihm.checking import check, convert, packs
 from ihm.contents import as_published, cause_in, message_of, written_in
 from ihm.event_stream import EventStream
+from ihm.fairness import turn
 from ihm.history import Message, id_of_digest
 from ihm.hub import Hub
 from ihm.operations import flows, operations, overview
 from ihm.parties import Party
 from ihm.players import Player
 from ihm.preview import preview
-from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_of, party_of, playable_of
+from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_of, off_loop, party_of, playable_of
 from ihm.sheet import checklist, connected_and_reading, facts
 from ihm.software import PAGE_CONNECTION_NAME
 from ihm.specs.kit import COMMANDS, robot_for
@@ -90,8 +90,9 @@ async def messages(request: Request) -> Response:
     """List a client's messages. `last` is the change number from which the stream should continue."""
     party, history = await party_of(request), hub_of(request).history
     words, before = request.query_params.get("words", ""), number_of(request, "before", float("inf"))
-    last = history.last_change
-    found = history.messages(party.vhost, party.client.id, words, before)
+    async with turn(guest_of(request)):
+        last = history.last_change
+        found = history.messages(party.vhost, party.client.id, words, before)
     return answer({"last": last, "messages": found})
 
 
@@ -109,7 +110,7 @@ async def message(request: Request) -> Response:
             "cause": _cause(hub, party, status, answers) if status and found.publisher == party.client.id else "",
             "notice": _notice(hub, party, status, answers),
             "answers": answers,
-            "content": _content_for(hub, party, found) if party.playable else None,
+            "content": await _content_for(request, party, found) if party.playable else None,
         }
     )
 
@@ -148,13 +149,15 @@ def _found(hub: Hub, party: Party, identifier: str) -> Message:
     return found
 
 
-def _content_for(hub: Hub, party: Party, found: Message) -> dict[str, Any] | None:
+async def _content_for(request: Request, party: Party, found: Message) -> dict[str, Any] | None:
     """Return a message's content as the page wrote or read it, else as a robot did; None if neither has."""
-    if (body := hub.history.body(found, party.client.id)) is not None:
-        return _content(body, hub.parties.packs[party.vhost])
+    hub = hub_of(request)
+    if (own := hub.history.body(found, party.client.id)) is not None:
+        return await off_loop(request, lambda: _content(own, hub.parties.packs[party.vhost]))
     name, body = hub.history.robot_copy(found, party.client.id) or ("", b"")
-    vhost = hub.parties.content.vhost(name)
-    return None if vhost is None else _content(body, hub.parties.packs[name]) | {"robot_pack": vhost.pack}
+    if (vhost := hub.parties.content.vhost(name)) is None:
+        return None
+    return await off_loop(request, lambda: _content(body, hub.parties.packs[name])) | {"robot_pack": vhost.pack}
 
 
 def _content(body: bytes, pack: Pack) -> dict[str, Any]:
@@ -206,9 +209,8 @@ async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes,
 
 async def publish(request: Request) -> Response:
     """Publish a body as the client, valid or not, and answer once the broker has confirmed it."""
-    party, hub = await playable_of(request), hub_of(request)
-    body = await request.body()
-    return await _sent(hub, guest_of(request), party, body, request.query_params.get("kind", ""))
+    party, body = await playable_of(request), await request.body()
+    return await _sent(request, party, body, request.query_params.get("kind", ""))
 
 
 async def acknowledge(request: Request) -> Response:
@@ -219,18 +221,19 @@ async def acknowledge(request: Request) -> Response:
     if body is None or found.recipient != party.client.id:
         raise ApiError(409, "Ce message n'a pas été reçu ici.", "This message was not received here.")
     step = request.query_params.get("step", RECEIVED)
-    read, pack = summary(body), hub.parties.packs[party.vhost]
+    read, pack = await off_loop(request, lambda: summary(body)), hub.parties.packs[party.vhost]
     if step == RECEIVED:
         answered = answer_to(read, party.client.id, pack)
     else:
         _, answered = acknowledgement(read, party.client.id, str(uuid4()), datetime.now().astimezone(), step)
-    return await _sent(hub, guest_of(request), party, answered, "")
+    return await _sent(request, party, answered, "")
 
 
-async def _sent(hub: Hub, guest: Guest, party: Party, body: bytes, kind: str) -> Response:
+async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Response:
+    hub, guest = hub_of(request), guest_of(request)
     pack = hub.parties.packs[party.vhost]
-    body = as_published(party.client, pack, body)
-    row = message_of(body, pack, party.vhost, party.client.id)
+    body = await off_loop(request, lambda: as_published(party.client, pack, written))
+    row = await off_loop(request, lambda: message_of(body, pack, party.vhost, party.client.id))
     if not row.id:  # the hub will refuse it: take the id that its event will have
         found = reference_id(body)
         made = id_of_digest(party.client.id, sha256(body).hexdigest())
@@ -291,9 +294,11 @@ async def draft(request: Request) -> Response:
     asked, pack = request.query_params, hub.parties.packs[party.vhost]
     recipient = asked.get("to", "")
     if identifier := asked.get("again", ""):
-        body = hub.history.body(_found(hub, party, identifier), party.client.id)
+        body = old = hub.history.body(_found(hub, party, identifier), party.client.id)
         with suppress(ClientError):  # without an envelope it stays as it was sent
-            body = body and fresh_body(written_in("json", pack, body), party.client.id, recipient)
+            body = await off_loop(
+                request, lambda: old and fresh_body(written_in("json", pack, old), party.client.id, recipient)
+            )
     elif root := asked.get("root", ""):
         body = stories.empty(root, pack, party.client.id, recipient)
     else:

@@ -1,6 +1,5 @@
 """Checking and converting a body, for everybody: no login, and nothing is stored or logged."""
 
-import asyncio
 from contextlib import suppress
 from typing import Any
 
@@ -10,7 +9,7 @@ from starlette.responses import Response
 from client.connect import ClientError
 from client.messages import summary
 from ihm.preview import preview_of
-from ihm.requests import ApiError, answer, find_guest, hub_of
+from ihm.requests import ApiError, answer, find_guest, hub_of, off_loop
 from router.settings.strict import SettingsError
 from validators import Pack
 from validators.documents import Document, convert_document, judge, verdict
@@ -35,11 +34,12 @@ async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
     guest, parties, body = find_guest(request), hub_of(request).parties, await request.body()
     own = [party for client_id in (guest.clients if guest else ()) for party in await parties.of(client_id)]
     fitting = [party for party in own if party.playable and party.pack == _pack(request).name]
-    sender = summary(body).sender
+    sender = await off_loop(request, lambda: summary(body).sender)
     party = min(fitting, key=lambda each: each.client.id != sender, default=None)
     if party is None or (rules := await parties.rules(party.vhost)) is None:
         return []
-    french, _, english = (await asyncio.to_thread(preview_of, rules, party.client, body)).refused.partition(" / ")
+    previewed = await off_loop(request, lambda: preview_of(rules, party.client, body))
+    french, _, english = previewed.refused.partition(" / ")
     if lang == "fr":
         message = f"envoyé par {party.client.id} sur {party.vhost}, le hub le refuserait : {french}"
     else:
@@ -54,7 +54,9 @@ async def convert(request: Request) -> Response:
         return answer(verdict(judged, lang), 422)
     pack = _pack(request)
     try:
-        text = convert_document(pack, judged, "json" if judged.format == "xml" else "xml")
+        text = await off_loop(
+            request, lambda: convert_document(pack, judged, "json" if judged.format == "xml" else "xml")
+        )
     except Unwritable as error:
         raise ApiError(422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}") from None
     return Response(text, media_type="text/plain; charset=utf-8")
@@ -68,8 +70,7 @@ async def packs(request: Request) -> Response:
 async def _judged(request: Request) -> tuple[Document, Any]:
     body, pack = await request.body(), _pack(request)
     lang = "en" if request.query_params.get("lang") == "en" else "fr"
-    # In a thread: a body made to cost may take a second.
-    return await asyncio.to_thread(judge, pack, body), lang
+    return await off_loop(request, lambda: judge(pack, body)), lang
 
 
 def _pack(request: Request) -> Pack:

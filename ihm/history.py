@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from ihm import recent
 from ihm.database import IHM_STEPS, open_database
-from router.core.message_ids import redact
+from router.core.message_ids import own_id, redact
 from router.observe.events import Action, MessageEvent
 from watch.database import transaction
 from watch.state import State, Status, is_answer, statuses
@@ -265,6 +265,15 @@ class History:
             has_acknowledged=any(is_own and kind == "Ack" for is_own, _, kind in rows),
             was_acknowledged=any(is_own and state == State.ACKNOWLEDGED for is_own, state, _ in rows),
         )
+
+    def is_sent_by_page(self, client: str, identifier: str) -> bool:
+        """Return whether the page has published, in any vhost, this message or the one that the hub made it from."""
+        query = (
+            "SELECT 1 FROM message WHERE id IN (:id, :whole) AND publisher = :client"
+            f" AND EXISTS (SELECT 1 FROM body WHERE {_OWN})"
+        )
+        asked = {"id": redact(identifier), "whole": redact(own_id(identifier)), "client": client}
+        return self._database.execute(query, asked).fetchone() is not None
 
     def status(self, message: Message, client: str) -> Status | None:
         """Return what the hub's events tell this client of its message, or None before the first one."""

@@ -16,6 +16,7 @@ from msgspec import Struct
 from client.connect import ClientError, as_in_force, client_login, connected
 from client.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from ihm.contents import message_of
+from ihm.fairness import resting
 from ihm.history import History
 from ihm.parties import Parties, Party
 from ihm.players import Player, Players
@@ -117,8 +118,9 @@ class Mailboxes:
                         received = await inboxes.next()
                         if self.player(party) == Player.SOFTWARE:  # another process has just set it
                             break
-                        self._keep(party, received)
-                        await inboxes.done(received)
+                        async with resting():
+                            self._keep(party, received)
+                            await inboxes.done(received)
             except LongSilence:
                 pass  # no fault to show
             except InboxInUse:

@@ -1,6 +1,5 @@
 """Tells "Écrire" what the recipient of a message would get, by the router's own decision. Nothing is sent or kept."""
 
-import asyncio
 from datetime import datetime
 
 import orjson
@@ -10,7 +9,7 @@ from starlette.responses import Response
 
 from admin.route import decision_about
 from ihm.contents import as_published
-from ihm.requests import ApiError, answer, hub_of, playable_of
+from ihm.requests import ApiError, answer, hub_of, off_loop, playable_of
 from router.core.clients import Client
 from router.core.decisions import Forward, Refuse, Relay, Rules
 from validators import Pack
@@ -35,8 +34,8 @@ async def preview(request: Request) -> Response:
     rules = await hub_of(request).parties.rules(party.vhost)
     if rules is None:
         raise ApiError(404, "Ce vhost n'existe plus.", "This vhost is gone.")
-    # In a thread: a body made to cost may take a second.
-    return answer(await asyncio.to_thread(preview_of, rules, party.client, await request.body()))
+    body = await request.body()
+    return await off_loop(request, lambda: answer(preview_of(rules, party.client, body)))
 
 
 def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:

@@ -3,15 +3,18 @@
 Whoever is not invited for a client gets the same 404 as for one that does not exist.
 """
 
+from collections.abc import Callable
 from typing import Any, Final, Literal, TypeVar
 
 import msgspec
 import orjson
+from starlette.concurrency import run_in_threadpool
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
 
 from ihm.access import Guest, in_force
+from ihm.fairness import turn
 from ihm.hub import Hub
 from ihm.parties import Party
 
@@ -84,6 +87,12 @@ def guest_of(request: Request) -> Guest:
             "Open the link of your invitation, or log in.",
         )
     return guest
+
+
+async def off_loop(request: Request, work: Callable[[], _T]) -> _T:
+    """Do costly work in a thread, in the guest's turn. All who have no invitation count as one guest."""
+    async with turn(find_guest(request)):
+        return await run_in_threadpool(work)
 
 
 async def body_of(request: Request, shape: type[_T]) -> _T:

@@ -2,6 +2,7 @@
 
 import asyncio
 import sqlite3
+import sys
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -27,6 +28,7 @@ from client.connect import ClientError
 from ihm import api, robot_api
 from ihm.access import Access
 from ihm.body_limit import BodyLimit
+from ihm.fairness import SWITCH_SECONDS
 from ihm.following import Following
 from ihm.history import History
 from ihm.hub import Hub
@@ -196,4 +198,5 @@ def serve(config: Config) -> None:
         timeout_graceful_shutdown=STOP_SECONDS,
         **options,
     )
+    sys.setswitchinterval(SWITCH_SECONDS)
     uvicorn.Server(settings).run()

@@ -63,11 +63,14 @@ export async function showRun(main, { api, home, runId, start }) {
   /** Values under the names of their groups. */
   const list = (values, row) => html`<ul class="values">${repeat(values, (value) => `${shownAt()} ${value.kind} ${value.path}`, (value, at) => html`<li>
       ${value.group !== (values[at - 1]?.group ?? "") ? html`<h4>${value.group || say("Général", "General")}</h4>` : ""}${row(value)}</li>`)}</ul>`;
-  const text = (words) => (words ? html`<b>${words}</b>` : html`<i>${say("rien", "nothing")}</i>`);
+  const marked = ([piece, differs]) => (differs ? html`<mark>${piece}</mark>` : piece);
+  const text = (words, pieces) => (words ? html`<b>${pieces.length ? pieces.map(marked) : words}</b>` : html`<i>${say("rien", "nothing")}</i>`);
   const plain = (value) => html`<span>${value.label}</span><b>${value.due_text || value.received_text}</b>`;
   const shown = (value) => html`${value.due_text ? plain(value) : html`<b class="wide">${value.label}</b>`}${marks(value, Object.keys(MARKS))}${comment(value)}`;
   const different = (value) => html`<span>${value.label}</span>
-    <span class="pair"><span><small>${say("attendu", "due")}</small>${value.why || text(value.due_text)}</span><span class="bad"><small>${say("reçu", "received")}</small>${text(value.received_text)}</span></span>
+    <span class="pair">
+      <span><small>${say("attendu", "due")}</small>${value.why && !value.due_text ? say("un nouvel identifiant", "a new id") : text(value.due_text, value.due_pieces)}</span>
+      <span class="bad"><small>${say("reçu", "received")}</small>${text(value.received_text, value.received_pieces)} ${value.why}</span></span>
     ${marks(value, ["close"])}<code class="comment quiet">${value.path}</code>${comment(value)}`;
   const folded = (values, french, english) => (values.length ? html`<details><summary>${say(french, english)} (${values.length})</summary>${list(values, plain)}</details>` : "");
 
@@ -81,15 +84,16 @@ export async function showRun(main, { api, home, runId, start }) {
         <details><summary>${say("Un exemple en JSON", "An example in JSON")}</summary><pre>${JSON.stringify(step.awaited.example, null, 2)}</pre></details>`;
     }
     const count = of("different").length;
-    return html`${step.sent_at ? html`<h3>${count ? `${count} ${say("différence", "difference")}${count > 1 ? "s" : ""}${say(" : corrigez et recommencez, ou acceptez (≈).", ": correct and start over, or let it pass (≈).")}` : say("Tout ce que votre logiciel a envoyé est juste.", "All that your software sent is right.")}</h3>` : ""}
+    return html`${count || step.verdict === "conforme" ? html`<h3>${count ? `${count} ${say("différence", "difference")}${count > 1 ? "s" : ""}${say(" : corrigez et recommencez, ou acceptez (≈).", ": correct and start over, or let it pass (≈).")}` : say("Tout ce que votre logiciel a envoyé est juste.", "All that your software sent is right.")}</h3>` : ""}
       ${list(of("different"), different)}${folded(of("equal"), "Valeurs justes", "Equal values")}${folded(of("extra"), "Champs en plus, sans faute", "Extra fields, which are no fault")}`;
   }
 
   function events(step) {
     const fault = step.values.find((value) => value.kind === "fault"), isAnswered = step.answer_id && !fault;
     return html`<ul class="events" aria-live="polite">
-      ${step.sent_at ? html`<li class="good">✓ ${step.type === "send" ? say("reçu", "received") : say("envoyé", "sent")} ${clock(step.sent_at)}</li>` : ""}
-      ${isAnswered ? html`<li class="good">✓ ${say("acquitté en", "acknowledged in")} ${duration(1000 * Math.max(0, step.ended_at - step.sent_at))}</li>` : ""}
+      ${step.sent_at ? html`<li class="good">✓ ${step.type === "send" ? say("reçu", "received") : say("envoyé", "sent")} ${clock(step.sent_at)}${step.type === "send" ? say(", envoyé", ", sent") : ""} ${step.sent_by}</li>` : ""}
+      ${isAnswered ? html`<li class="good">✓ ${say("acquitté en", "acknowledged in")} ${duration(1000 * Math.max(0, step.ended_at - step.sent_at))} ${step.answered_by}</li>` : ""}
+      ${step.supplier === "page" ? html`<li class="warn">${say("La page ne compte pas : recommencez avec votre logiciel.", "The page does not count: start over with your software.")}</li>` : ""}
       ${step.began_at && !step.ended_at && !run.is_closed ? html`<li class="quiet">◐ ${step.type === "send" ? say("nous attendons votre message…", "waiting for your message…") : step.sent_at ? say("nous attendons l'acquittement…", "waiting for the acknowledgement…") : say("envoi…", "sending…")}</li>` : ""}
       ${fault ? html`<li class="bad">✕ ${fault.label} ${fault.path ? html`<code>${fault.path}: ${fault.received_text}</code>` : ""}</li>` : ""}
       ${step.remarks.map((remark) => html`<li class="warn">${clock(remark.at)} ${remark.text}</li>`)}
@@ -108,7 +112,7 @@ export async function showRun(main, { api, home, runId, start }) {
           <span>${at + 1} ${say("sur", "of")} ${run.steps.length}</span><span class="push verdict-now">${verdict(run.verdict)}</span><a href=${report("html")}>${say("Rapport", "Report")}</a></div>
         <section class="stack step">
           <h2 tabindex="-1">${step.id} · ${step.type === "send" ? say("Votre logiciel envoie", "Your software sends") : say("Votre logiciel reçoit", "Your software receives")} ${step.model}</h2>
-          <p>${step.description}</p>
+          <p>${step.description} <i>${step.strict}</i></p>
           ${run.case_id ? html`<p class="hint">${say("Dossier", "Case")} <code>${run.case_id}</code></p>` : ""}
           ${events(step)}
           ${isLive() ? absent(connected, step.answer_id || (step.type === "send" && step.sent_at) ? [] : [run.vhost]) : html`<p class="quiet">${run.is_closed ? say("Ce passage est clos.", "This run is closed.") : say("Ce passage se joue sans navigateur.", "This run is played without a browser.")}</p>`}
@@ -124,7 +128,7 @@ export async function showRun(main, { api, home, runId, start }) {
               : html`<button class="push next ${step.verdict === "incomplet" ? "" : "main"}" @click=${() => go(at + 1)}>${say("Suivant", "Next")}</button>`}</div>
         </section>
         <p class="row foot"><label>${say("Logiciel et version", "Software and version")} <input maxlength="200" ?disabled=${!isLive()} .value=${run.software} @change=${(event) => act({ action: "software", text: event.target.value })}></label>
-          <span class="hint">${run.vhost} · ${run.pack} · ${run.people.join(", ")}</span><a class="push" download href=${report("json")}>JSON</a><a download href=${report("xml")}>JUnit</a></p>
+          <span class="hint">${say("Cahier", "Book")} ${run.book.origin} · ${run.vhost} · ${run.pack} · ${run.people.join(", ")}</span><a class="push" download href=${report("json")}>JSON</a><a download href=${report("xml")}>JUnit</a></p>
       </div>`, main);
   }
 

@@ -40,7 +40,8 @@ async function showList(main, { api, home, start }) {
         ${wrong ? html`<p class="bad" role="alert">${wrong}</p>` : ""}
         ${books.map((book) => {
           const played = book.cases.filter((each) => each.last).map((each) => each.last.id);
-          return html`<div class="row"><h2>${say("Cahier", "Book")} ${book.name}</h2><span class="quiet">${played.length} / ${book.cases.length} ${say("cas joués", "cases played")}</span>
+          return html`<div class="row"><h2>${say("Cahier", "Book")} ${book.name}</h2>
+              <span class="quiet">${book.origin} · ${played.length} / ${book.cases.length} ${say("cas joués", "cases played")}</span>
               ${played.length ? html`<a class="push" href="${api}/report.html?lang=${language()}&run=${played.join(",")}">${say("Rapport du cahier", "Report of the book")}</a>` : ""}</div>
             ${[...new Set(book.cases.map((each) => each.category))].map((category) => html`<section><h3>${category}</h3>
               <ul class="cases">${book.cases.filter((each) => each.category === category).map(row(book))}</ul></section>`)}`;

@@ -1,5 +1,5 @@
 """The acceptance book ("recette"): an editor proves that its software speaks with the hub (docs/recette.md).
 
-`values` and `run` are pure. `runner` plays runs through the robot, and `api` serves them. `remote` is that
-API's client, for `hubex recette run` and for the played editor in `play`. `own/` is the book that hubex ships.
+`values`, `texts`, `comparison` and `run` are pure. `runner` plays runs through the robot, and `api` serves them.
+`remote` is that API's client, for `hubex recette run` and for the played editor in `play`. `own/` is hubex's book.
 """

@@ -1,6 +1,7 @@
 """The API of the acceptance book, for its page and for `hubex recette` (docs/recette.md#the-api).
 
-Every path begins with a client, and reaches only that client's runs.
+Every path begins with a client, and reaches only that client's runs. Books and runs may be large, so they are read
+only in the guest's turn, and put into words in a thread (`ihm.fairness`).
 """
 
 import asyncio
@@ -13,20 +14,24 @@ from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec import Meta, Struct
+from msgspec.structs import asdict, replace
+from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from client.connect import ClientError
+from ihm.fairness import turn
 from ihm.hub import Hub
 from ihm.parties import Party
 from ihm.players import Player
 from ihm.recette import report, view
 from ihm.recette import run as rules
-from ihm.recette.book import Book, own_book, read_book
-from ihm.recette.offer import offer, stages_of
+from ihm.recette.book import Shelved, own_book, read_book, shelved
+from ihm.recette.offer import Stage, offer, stages_of
 from ihm.recette.run import Attempt, Run
 from ihm.recette.runner import Runner
+from ihm.recette.store import LastRun
 from ihm.recette.values import Kind, Mark
 from ihm.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, playable_of
 from ihm.software import software_connections
@@ -37,6 +42,8 @@ from validators import Lang
 
 WAIT_SECONDS: Final = 10.0
 MOST_RUNS: Final = 500
+MOST_REPORT_BYTES: Final = 5_000_000
+"""Of the runs of one report, as they are stored. In words they take some ten times as much memory."""
 
 _Line = Annotated[str, Meta(max_length=200)]
 _Handler = Callable[[Request, Hub, Party], Awaitable[Response]]
@@ -79,15 +86,23 @@ def _runner(request: Request) -> Runner:
     return runner
 
 
-def _books(request: Request, party: Party) -> list[Book]:
+def _books(request: Request, party: Party) -> dict[str, Shelved]:
+    """Return the client's books by key. A guest's copy of one of the hub's is that book."""
     own = own_book(hub_of(request).packs["v3"])
-    books = [*([own] if own else []), *_runner(request).store.books(party.client.id)]
-    return list({book.edition.key: book for book in reversed(books)}.values())[::-1]
+    books = {own.edition.key: shelved(msgspec.json.encode(own), "hubex")} if own else {}
+    for book in _runner(request).store.books(party.client.id):
+        books.setdefault(book.edition.key, book)
+    return books
 
 
 def _described(request: Request, hub: Hub, run: Run) -> view.View:
     models = view.models_in(pack_folder(run.pack, hub.parties.config.packs.folder))
     return view.describe(run, models, _lang(request))
+
+
+async def _shown(request: Request, hub: Hub, run: Run) -> Response:
+    more = {"hub_away": _runner(request).why_waiting(run)}
+    return await run_in_threadpool(lambda: answer(_described(request, hub, run) | more))
 
 
 def _run(request: Request, party: Party, identifier: str) -> Run:
@@ -98,26 +113,27 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
 
 async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
     """Return how the client's software names itself, by vhost; None if the broker cannot be asked."""
-    found = await asyncio.to_thread(software_connections, hub.parties.config, party.client)
+    async with turn(party.client.id):  # not the guest's, whose pages must not wait for a slow broker
+        found = await asyncio.to_thread(software_connections, hub.parties.config, party.client)
     return None if found is None else {each.vhost: each.software for each in found}
 
 
 async def cases(request: Request, hub: Hub, party: Party) -> Response:
     """List the books, with where each case is played and how it ended last."""
-    stages, last = await stages_of(party, hub.parties, hub.robots), _runner(request).store.last_runs(party.client.id)
+    stages, lang = await stages_of(party, hub.parties, hub.robots), _lang(request)
+    async with turn(guest_of(request)):
+        books, last = _books(request, party).values(), _runner(request).store.last_runs(party.client.id)
+        return await run_in_threadpool(lambda: answer({"books": [_listed(each, stages, last, lang) for each in books]}))
 
-    def listed(book: Book, number: int) -> view.View:
-        case, where = book.cases[number], offer(book.cases[number], stages)
+
+def _listed(book: Shelved, stages: list[Stage], last: dict[tuple[str, int], LastRun], lang: Lang) -> view.View:
+    def listed(number: int) -> view.View:
+        where = offer(case := book.case(number), stages)
         words = {name: getattr(case, name) for name in ("category", "label", "description")}
         facts = {"number": number, "steps": len(case.steps), "last": last.get((book.edition.key, number))}
-        return words | facts | msgspec.structs.asdict(where) | {"why": where.why[_lang(request) == "en"]}
+        return words | facts | asdict(where) | {"why": where.why[lang == "en"]}
 
-    books = [
-        {"key": book.edition.key, **msgspec.structs.asdict(book.edition)}
-        | {"cases": [listed(book, number) for number in range(len(book.cases))]}
-        for book in _books(request, party)
-    ]
-    return answer({"books": books})
+    return view.describe_book(book.edition, lang) | {"cases": [listed(number) for number in range(len(book.cases))]}
 
 
 async def software(request: Request, hub: Hub, party: Party) -> Response:
@@ -126,40 +142,44 @@ async def software(request: Request, hub: Hub, party: Party) -> Response:
 
 async def upload(request: Request, hub: Hub, party: Party) -> Response:
     """Check a book, and offer it to this client alone."""
-    sent = await body_of(request, _Upload)
-    book, findings = await asyncio.to_thread(read_book, sent.name, sent.book, sent.files, list(hub.packs.values()))
-    if book is None:
-        said = "\n".join([f"{each.place}: {each.text}" for each in findings if each.is_error][:50])
-        raise ApiError(422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}")
-    _runner(request).store.add_book(book, party.client.id)
+    async with turn(guest := guest_of(request)):
+        sent = await body_of(request, _Upload)
+        book, findings = await run_in_threadpool(read_book, sent.name, sent.book, sent.files, [*hub.packs.values()])
+        if book is None:
+            errors = [each for each in findings if each.is_error]
+            said = "\n".join(f"{each.place}: {each.text}" for each in errors[:50])
+            raise ApiError(422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}")
+        signed = replace(book, edition=replace(book.edition, guest=guest.name))
+        _runner(request).store.add_book(signed, party.client.id)
     return answer({"key": book.edition.key})
 
 
 async def start(request: Request, hub: Hub, party: Party) -> Response:
     """Begin a run of a case. From now on software plays the client."""
     asked, guest = await body_of(request, _Start), guest_of(request)
-    book = next((each for each in _books(request, party) if each.edition.key == asked.book), None)
-    if book is None or asked.number >= len(book.cases):
-        raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
-    case = book.cases[asked.number]
-    if not (where := offer(case, await stages_of(party, hub.parties, hub.robots))).partner:
-        raise ApiError(409, *where.why)
-    connected_as = (await _software(hub, party) or {}).get(where.vhost, "")
-    if hub.mailboxes.player(party) is not Player.SOFTWARE:
-        await hub.mailboxes.set_player(party, Player.SOFTWARE)
-    earlier = (run.software for run in _runner(request).store.latest(party.client.id, 1) if run.is_attended)
-    run = Run(
-        *(secrets.token_hex(8), party.client.id, where.partner, where.vhost, where.pack, book.edition, asked.number),
-        *(case, [Attempt() for _ in case.steps], time.time(), asked.timeout_seconds, asked.is_attended),
-        is_closed=asked.is_skipped,
-        software=next(earlier, "") if asked.software is None else asked.software,
-        connected_as=connected_as,
-        people=[guest.name],
-        health_side=where.health_side,
-    )
-    Audit.of(hub.parties.config, guest.person).note("ihm recette", guest=guest.name, client=run.client, id=run.id)
-    _runner(request).start(run)
-    return answer(_described(request, hub, run))
+    stages, connected = await stages_of(party, hub.parties, hub.robots), await _software(hub, party) or {}
+    async with turn(guest):
+        book = _books(request, party).get(asked.book)
+        if book is None or asked.number >= len(book.cases):
+            raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
+        if not (where := offer(case := book.case(asked.number), stages)).partner:
+            raise ApiError(409, *where.why)
+        if hub.mailboxes.player(party) is not Player.SOFTWARE:
+            await hub.mailboxes.set_player(party, Player.SOFTWARE)
+        earlier = (run.software for run in _runner(request).store.latest(party.client.id, 1) if run.is_attended)
+        run = Run(
+            *(secrets.token_hex(8), party.client.id, where.partner, where.vhost, where.pack, book.edition),
+            *(asked.number, case, [Attempt() for _ in case.steps], time.time(), asked.timeout_seconds),
+            is_attended=asked.is_attended,
+            is_closed=asked.is_skipped,
+            software=next(earlier, "") if asked.software is None else asked.software,
+            connected_as=connected.get(where.vhost, ""),
+            people=[guest.name],
+            health_side=where.health_side,
+        )
+        Audit.of(hub.parties.config, guest.person).note("ihm recette", guest=guest.name, client=run.client, id=run.id)
+        _runner(request).start(run)
+        return await _shown(request, hub, run)
 
 
 async def follow(request: Request, hub: Hub, party: Party) -> Response:
@@ -167,33 +187,37 @@ async def follow(request: Request, hub: Hub, party: Party) -> Response:
 
     With `after`, wait up to 10 s for a `changed_at` that is later."""
     identifier, after = request.path_params["run"], number_of(request, "after", -1.0)
-
-    def find() -> Run | None:
-        if identifier == "current":
-            return next(iter(_runner(request).store.open_runs(party.client.id)), None)
-        return _run(request, party, identifier)
-
-    why_away = _runner(request).why_away
-    with suppress(TimeoutError):
-        async with asyncio.timeout(WAIT_SECONDS):
-            while (0.0 if (run := find()) is None else run.changed_at) <= after and why_away == _runner(
-                request
-            ).why_away:
-                await _runner(request).more.wait()
-    guest_of(request)  # the invitation may have ended meanwhile
-    if (run := find()) is None:
-        return answer(None)
-    if identifier != "current":
-        _runner(request).keep_alive(run)
-    return answer(_described(request, hub, run) | {"hub_away": _runner(request).why_waiting(run)})
+    runner, guest = _runner(request), guest_of(request)
+    why_away, until = runner.why_away, time.monotonic() + WAIT_SECONDS
+    while True:
+        async with turn(guest):
+            more, (found, changed_at) = runner.more, runner.store.last_change(party.client.id, identifier)
+            is_unknown = not found and identifier != "current"
+            if is_unknown or changed_at > after or why_away != runner.why_away or time.monotonic() >= until:
+                guest_of(request)  # the invitation may have ended meanwhile
+                if identifier == "current":
+                    return await _shown(request, hub, _run(request, party, found)) if found else answer(None)
+                runner.keep_alive(run := _run(request, party, identifier))
+                return await _shown(request, hub, run)
+        with suppress(TimeoutError):
+            await asyncio.wait_for(more.wait(), until - time.monotonic())
 
 
 async def act(request: Request, hub: Hub, party: Party) -> Response:
     """Change a run as a person asks."""
-    asked, name, identifier = await body_of(request, _Action), guest_of(request).name, request.path_params["run"]
-    is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
-    connected = (await _software(hub, party) if is_unknown else None) or {}
-    run = _run(request, party, identifier)
+    asked, guest, identifier = await body_of(request, _Action), guest_of(request), request.path_params["run"]
+    async with turn(guest):
+        is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
+        connected = (await _software(hub, party) if is_unknown else None) or {}
+        run = _run(request, party, identifier)
+        _change(_runner(request), run, asked, guest.name)
+        run.connected_as = run.connected_as or connected.get(run.vhost, "")
+        run.people = list(dict.fromkeys((*run.people, guest.name)))
+        _runner(request).save(run)
+        return await _shown(request, hub, run)
+
+
+def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
     if asked.action != "close" and (run.is_closed or not run.is_attended):
         raise ApiError(409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed.")
     if asked.step >= len(run.attempts):
@@ -206,15 +230,11 @@ async def act(request: Request, hub: Hub, party: Party) -> Response:
     elif asked.action == "close":
         run.is_closed = True
     elif asked.action == "resend" and step.type == "receive" and attempt.began_at:
-        _runner(request).send_again(run, asked.step)
+        runner.send_again(run, asked.step)
     else:
         if asked.action == "redo":
             rules.reset(run, asked.step)
-        _runner(request).go_to(run, asked.step)
-    run.connected_as = run.connected_as or connected.get(run.vhost, "")
-    run.people = list(dict.fromkeys((*run.people, name)))
-    _runner(request).save(run)
-    return answer(_described(request, hub, run) | {"hub_away": _runner(request).why_waiting(run)})
+        runner.go_to(run, asked.step)
 
 
 def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
@@ -233,20 +253,32 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
 async def write_report(request: Request, hub: Hub, party: Party) -> Response:
     """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
     names = dict.fromkeys(name for each in request.query_params.getlist("run") for name in each.split(","))
-    runs = [_run(request, party, identifier) for identifier in list(names)[:MOST_RUNS]]
-    if len(names) > MOST_RUNS or len({run.edition.key for run in runs}) != 1:
-        raise ApiError(400, "Un rapport porte sur des passages d'un cahier.", "A report is about runs of one book.")
-    if len({run.number for run in runs}) < len(runs):  # one easy case, played twenty times, is not the book
-        raise ApiError(400, "Un rapport a un seul passage par cas.", "A report has one run of each case.")
-    size = next((len(book.cases) for book in _books(request, party) if book.edition.key == runs[0].edition.key), None)
-    summary = await asyncio.to_thread(lambda: view.summarise([_described(request, hub, run) for run in runs], size))
+    async with turn(guest_of(request)):
+        runs, size_bytes = [], 0
+        for identifier in names:
+            runs.append(_run(request, party, identifier))
+            size_bytes += len(msgspec.json.encode(runs[-1]))
+            if len(runs) > MOST_RUNS or size_bytes > MOST_REPORT_BYTES:
+                raise ApiError(
+                    400, "Rapport trop grand : prenez moins de cas.", "Too large a report: take fewer cases."
+                )
+        if len({(run.edition.sha256, run.edition.files_sha256) for run in runs}) != 1:
+            raise ApiError(400, "Un rapport porte sur des passages d'un cahier.", "A report is about runs of one book.")
+        if len({run.number for run in runs}) < len(runs):  # one easy case, played twenty times, is not the book
+            raise ApiError(400, "Un rapport a un seul passage par cas.", "A report has one run of each case.")
+        book = _books(request, party).get(runs[0].edition.key)
+        return await run_in_threadpool(_report, request, hub, runs, len(book.cases) if book else None)
+
+
+def _report(request: Request, hub: Hub, runs: list[Run], cases_in_book: int | None) -> Response:
+    summary = view.summarise([_described(request, hub, run) for run in runs], cases_in_book)
     match request.path_params["form"]:
         case "json":
             return answer(summary)
         case "xml":
-            return Response(await asyncio.to_thread(report.as_junit, summary), media_type="application/xml")
+            return Response(report.as_junit(summary), media_type="application/xml")
         case "html":
-            page = await asyncio.to_thread(report.as_html, summary, _lang(request))
+            page = report.as_html(summary, _lang(request))
             return HTMLResponse(page, headers={"content-security-policy": report.POLICY})
     raise ApiError(404, "Un rapport est html, json ou xml.", "A report is html, json or xml.")
 

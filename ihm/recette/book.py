@@ -1,6 +1,6 @@
 """Reads an acceptance book in the public format, and names all that is wrong with it (docs/recette.md#books)."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from hashlib import sha256
 from pathlib import Path
@@ -12,16 +12,18 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from client.messages import USE_CASES, strip_bom
-from ihm.recette.values import is_supported, leaves, path_of, select
+from ihm.recette.values import MOST_DEPTH, is_searchable, is_supported, leaves, path_of, select, size_of
 from ihm.stories import KIND_OF_ROOT
 from validators import Pack
-from validators.documents import judge, verdict
+from validators.documents import Document, judge, verdict
 
 OWN_BOOK: Final = Path(__file__).parent / "own" / "book.json"
 MOST_BYTES: Final = 4_000_000
 """Of the files of all steps together. A file counts each time that a step names it."""
 MOST_CASE_BYTES: Final = 250_000
 MOST_CASE_VALUES: Final = 5000
+MOST_SIZE: Final = 2 * MOST_CASE_VALUES
+"""Of a case's files, or of a message that is compared, with objects and lists (`size_of`)."""
 MOST_PATH_CHARACTERS: Final = 300
 """Guests bring books of their own, and a run is played on the one thread that serves all."""
 _Paths = Annotated[tuple[str | None, ...], Meta(max_length=100)]
@@ -48,6 +50,13 @@ class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overrid
     checks: Annotated[tuple[str, ...], Meta(max_length=100)] = ()
     content: dict[str, Any] = {}
     """What its file holds: a use case under its root."""
+    validity: dict[str, bool] = {}
+    """What each pack said of it when the book was read."""
+
+    def is_valid_in(self, pack: Pack) -> bool:
+        """Return what was found when the book was read. Check only for a pack that was not there."""
+        known = self.validity.get(_name_of(pack))
+        return not judge(pack, orjson.dumps(self.content)).faults if known is None else known
 
     @property
     def root(self) -> str:
@@ -77,6 +86,11 @@ class Case(Struct, frozen=True):
     description: str
     steps: tuple[Step, ...]
 
+    @property
+    def is_strict(self) -> bool:
+        """Whether texts must be the same character by character."""
+        return self.category == "Robustesse"
+
 
 class Edition(Struct, frozen=True):
     """Which book it is. `sha256` is that of the book's own file, `files_sha256` that of its steps' contents."""
@@ -84,6 +98,10 @@ class Edition(Struct, frozen=True):
     name: str
     sha256: str
     files_sha256: str
+    supplier: Literal["", "hubex", "operator", "guest"] = ""
+    """Told by where the book is kept, never by the book. A run of 1.0.0 has none."""
+    guest: str = ""
+    """Who uploaded it."""
 
     @property
     def key(self) -> str:
@@ -93,6 +111,21 @@ class Edition(Struct, frozen=True):
 class Book(Struct, frozen=True):
     edition: Edition
     cases: tuple[Case, ...]
+
+
+class Shelved(Struct, frozen=True):
+    """A book as it is offered. Its cases stay JSON until one is needed, because there may be thousands."""
+
+    edition: Edition
+    cases: tuple[msgspec.Raw, ...]
+
+    def case(self, number: int) -> Case:
+        return msgspec.json.decode(self.cases[number], type=Case)
+
+
+def shelved(book_json: bytes, supplier: str) -> Shelved:
+    book = msgspec.json.decode(book_json, type=Shelved)
+    return replace(book, edition=replace(book.edition, supplier=supplier))
 
 
 class Finding(Struct, frozen=True):
@@ -110,7 +143,7 @@ class _RawCase(Struct):
 
 
 class _RawCategory(Struct, rename="camel"):
-    category_label: str
+    category_label: Annotated[str, Meta(max_length=200)]  # each of its cases repeats it
     test_cases: Annotated[list[_RawCase], Meta(max_length=200)]
 
 
@@ -130,17 +163,22 @@ def read_book(
         return None, [Finding(name, "it has no case")]
     if sum(len(files.get(str(step.get("file")), b"")) for _, case in raws for step in case.steps) > MOST_BYTES:
         return None, [Finding(name, f"the files of its steps have more than {MOST_BYTES} bytes")]
+
+    @cache
+    def judged(file: str) -> dict[str, Document]:
+        return {_name_of(pack): judge(pack, strip_bom(files[file])) for pack in packs if file in files}
+
     findings: list[Finding] = []
     cases = []
     for category, raw in raws:
         steps: list[Step] = []
         for number, fields in enumerate(raw.steps, 1):
-            step, found = _read_step(fields, files, packs)
-            place = f"{category}, {raw.label}, step {fields.get('id', number)}"
+            step, found = _read_step(fields, judged)
+            place = f"{category}, {raw.label:.200}, step {fields.get('id', number)!s:.200}"
             findings += (Finding(place, said, is_error=step is None) for said in found)
             steps += [] if step is None else [step]
-        size = sum(len(files[step.file]) for step in steps)
-        if size > MOST_CASE_BYTES or sum(1 for step in steps for _ in leaves(step.content)) > MOST_CASE_VALUES:
+        size_bytes, held = sum(len(files[step.file]) for step in steps), [step.content for step in steps]
+        if size_bytes > MOST_CASE_BYTES or size_of(held) > MOST_SIZE or len([*leaves(held)]) > MOST_CASE_VALUES:
             said = f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
             findings.append(Finding(f"{category}, {raw.label}", said))
         cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
@@ -150,17 +188,21 @@ def read_book(
     return Book(Edition(name, sha256(text).hexdigest(), sha256(contents).hexdigest()), tuple(cases)), findings
 
 
+def _name_of(pack: Pack) -> str:
+    return f"{pack.name} {pack.version}"
+
+
 def _read_step(
-    fields: dict[str, Any], files: Mapping[str, bytes], packs: Sequence[Pack]
+    fields: dict[str, Any], judge_file: Callable[[str], dict[str, Document]]
 ) -> tuple[Step | None, list[str]]:
     """Return a step with its warnings, or None with its errors."""
     try:
         step = msgspec.convert(fields, Step)
     except msgspec.ValidationError as error:
         return None, [str(error)]
-    if step.file not in files:
+    if not (by_pack := judge_file(step.file)):
         return None, [f"{step.file} is missing"]
-    judged = min((judge(pack, strip_bom(files[step.file])) for pack in packs), key=lambda each: len(each.faults))
+    judged = min(by_pack.values(), key=lambda each: len(each.faults))
     if judged.faults:
         errors = verdict(judged, "en")["errors"]
         return None, [f"{step.file} is not valid: {each['path']}: {each['message']}" for each in errors]
@@ -169,7 +211,10 @@ def _read_step(
         return None, [f'{step.file} is not the body of a use case, such as {{"createCase": …}}']
     if _is_too_deep(content):
         return None, [f"{step.file} is nested too deeply, or has a path of more than {MOST_PATH_CHARACTERS} characters"]
-    read = replace(step, id=str(step.id), content=content, model=USE_CASES[next(iter(content))])
+    if not is_searchable((*(step.ignored or ()), *(step.overridden or ())), content):
+        return None, [f"too many of its paths have a wildcard, for a file as large as {step.file}"]
+    validity = {name: not each.faults for name, each in by_pack.items()}
+    read = replace(step, id=str(step.id), content=content, validity=validity, model=USE_CASES[next(iter(content))])
     others = [f"the step says {step.model}, and its file is {read.model}"] * (step.model not in (read.model, "", None))
     return read, [*others, *_unused_paths(read)]
 
@@ -179,7 +224,7 @@ def _is_too_deep(content: dict[str, Any]) -> bool:
         orjson.dumps([content])
     except orjson.JSONEncodeError:
         return True
-    return any(len(path_of(place)) > MOST_PATH_CHARACTERS for place, _ in leaves(content))
+    return any(len(place) > MOST_DEPTH or len(path_of(place)) > MOST_PATH_CHARACTERS for place, _ in leaves(content))
 
 
 def _unused_paths(step: Step) -> Iterator[str]:

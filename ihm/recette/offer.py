@@ -60,12 +60,12 @@ def offer(case: Case, stages: Sequence[Stage]) -> Offer:
 
 
 def _offer_on(case: Case, stage: Stage, is_about_fire: bool) -> Offer:
-    party, roots = stage.party, {each.root for each in stage.pack.manifest.use_cases}
+    party = stage.party
     robots = stage.robots if is_about_fire or stage.perimeter.name == FIRE else stage.robots[::-1]
     for step in case.steps:
         if not stage.perimeter.carries(model := step.model or ""):
             return Offer(why=(f"{party.vhost} ne porte pas {model}.", f"{party.vhost} does not carry {model}."))
-        if step.root not in roots or stage.pack.check_case(step.root, step.content[step.root], "$"):
+        if not step.is_valid_in(stage.pack):
             french = f"L'étape {step.id} n'est pas valide en {party.pack}, les modèles de {party.vhost}."
             return Offer(why=(french, f"Step {step.id} is not valid in {party.pack}, the models of {party.vhost}."))
         if model not in MAY_LEAVE:

@@ -35,6 +35,7 @@ def title_of(report: View) -> str:
     """Return the name that a browser gives the PDF: day, client and case."""
     runs = report["runs"]
     what = runs[0]["label"] if len(runs) == 1 else f"recette {report['book']['name']}"
+    what = f"(cahier de l'éditeur) {what}" if report["book"]["supplier"] == "guest" else what
     words = _plain(what).translate(dict.fromkeys(map(ord, '·/\\:*?"<>|'), " ")).split()
     return " ".join((_time(max(run["started_at"] for run in runs), "%Y-%m-%d"), short_name(report["client"]), *words))
 
@@ -55,10 +56,11 @@ def as_junit(report: View) -> bytes:
     """Write a suite for each case and a test for each step. A step that was not done is an error."""
     suites = JUnitXml(f"{title_of(report)}: {report['verdict']}")
     for run in report["runs"]:
-        suite = TestSuite(_plain(f"{run['category']}: {run['label']}"))
+        suite = TestSuite(_plain(f"{run['category']}: {run['label']:.200}"))  # each test repeats it
         suite.timestamp = _time(run["started_at"], "%Y-%m-%dT%H:%M:%S")
         for name, text in (("verdict", run["verdict"]), ("pack", run["pack"]), ("book", run["book"]["sha256"])):
             suite.add_property(name, str(text))
+        suite.add_property("book_origin", _plain(run["book"]["origin"]))
         suite.add_testcases([_test(suite.name, step) for step in run["steps"]])
         suites.add_testsuite(suite)
     suites.update_statistics()  # type: ignore[no-untyped-call]
@@ -76,11 +78,17 @@ def _test(case_name: str, step: View) -> TestCase:
         failure.text = "\n".join(wrong)
         test.result = [failure]
     elif step["verdict"] == Verdict.INCOMPLETE:
-        test.result = [Error("this step was not done", Verdict.INCOMPLETE.value)]
+        test.result = [Error("the software has not done this step", Verdict.INCOMPLETE.value)]
     close = [line for value in step["values"] if value["verdict"] == Verdict.CLOSE for line in lines_of(value)]
-    if notes := [*close, *(_plain(remark["text"]) for remark in step["remarks"])]:
+    if notes := [*origin_of(step), *close, *(_plain(remark["text"]) for remark in step["remarks"])]:
         test.system_out = "\n".join(notes)
     return test
+
+
+def origin_of(step: View) -> list[str]:
+    """Return who supplied a step's message and its answer, and whether it was compared strictly."""
+    said = ("message ", step["sent_by"]), ("ack ", step["answered_by"]), ("", step["strict"])
+    return [what + words for what, words in said if words]
 
 
 def lines_of(value: View) -> list[str]:
@@ -88,10 +96,15 @@ def lines_of(value: View) -> list[str]:
     sentence = value["label"] if value["kind"] == "fault" or not value["path"].startswith("$") else value["why"]
     lines = [text for text in (value["path"] if value["path"].startswith("$") else "", sentence) if text]
     if value["path"].startswith("$"):
-        lines.append(f"  due       {value['due_text'] or '(nothing)'}")
-        lines += [f"  received  {value['received_text'] or '(nothing)'}"] * (value["kind"] != "shown")
+        lines.append(f"  due       {_marked(value, 'due')}")
+        lines += [f"  received  {_marked(value, 'received')}"] * (value["kind"] != "shown")
     lines += [f"  comment   {value['comment']}"] * bool(value["comment"])
     return [_plain(line) for line in lines]
+
+
+def _marked(value: View, side: str) -> str:
+    pieces = (f"[{text}]" if differs else text for text, differs in value[f"{side}_pieces"])
+    return "".join(pieces) or value[f"{side}_text"] or "(nothing)"
 
 
 def _plain(text: str) -> str:

@@ -6,17 +6,18 @@ only a person can see.
 
 from collections.abc import Iterable
 from enum import StrEnum
-from typing import Any, Final
+from typing import Any, Final, Literal
 
+import msgspec
 from msgspec import Struct
 
 from client.acknowledge import RECEIVED
 from client.messages import USE_CASES, Summary
-from ihm.recette.book import Case, Edition, Step
+from ihm.recette.book import MOST_PATH_CHARACTERS, MOST_SIZE, Case, Edition, Step
+from ihm.recette.comparison import Comparison, is_binding
 from ihm.recette.values import (
     CASE,
     Clock,
-    Comparison,
     Ids,
     Kind,
     Mark,
@@ -33,11 +34,14 @@ from ihm.recette.values import (
     path_of,
     renew,
     select,
+    size_of,
 )
 from router.core.message_ids import ERROR_STEP
 
 MOST_REMARKS: Final = 20
 MOST_EXTRAS: Final = 50
+MOST_SURPLUS_CHARACTERS: Final = 2000
+"""A run keeps so much more of a received value than was due."""
 ONE_STORY_SECONDS: Final = 86_400
 """A file that is so much older than the others of its case was written for another story: it is dated by itself."""
 REFERENCES: Final[dict[str, Place]] = {
@@ -52,6 +56,10 @@ _STAYS_IN_THE_FORCE: Final = (
 )
 """What the hub takes out of a message to another force (docs/protocol.md#formats)."""
 _NOT_FINAL: Final = 500
+_WITH_OWNER: Final = ("RS-EDA", "RS-EDA-MAJ")
+_OWNER: Final = ("createCaseHealth", "owner")
+
+Supplier = Literal["", "software", "page"]
 
 
 class Verdict(StrEnum):
@@ -81,6 +89,8 @@ class Attempt(Struct):
     message_ids: list[str] = []
     """The distributionIDs of its message; one more each time that it is sent again."""
     answer_id: str = ""
+    supplier: Supplier = ""
+    """Who sent the editor's part: the message, or the answer to the robot's. A run of 1.0.0 does not know."""
     unconfirmed: str = ""
     """The robot's message, until the broker has confirmed it."""
     wrong_reference: str = ""
@@ -172,7 +182,7 @@ def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
 
 
 def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
-    ended = Verdict.RIGHT if attempt.ended_at else Verdict.INCOMPLETE
+    ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
     return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
 
 
@@ -204,7 +214,7 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
     step, known, fixed = run.case.steps[at], run.ids, _fixed(run, at)
     ignored, written, found = select(_ignored(run, step), step.content), dict(leaves(content)), []
     for place, due in leaves(step.content):
-        if is_within(place, ignored) or moment_of(place, due):
+        if (is_within(place, ignored) and not is_binding(place, fixed)) or moment_of(place, due):
             continue
         if step.type == "send":
             is_shown = place in fixed or not family_of(place) or id_key(place, due, "send") in known
@@ -219,10 +229,33 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
 
 def _fixed(run: Run, at: int) -> dict[Place, str]:
     step = run.case.steps[at]
-    fixed = dict.fromkeys(select(step.overridden, step.content), run.partner)
+    fixed = _owners(run, step) | dict.fromkeys(select(step.overridden, step.content), run.partner)
     if step.is_answer and at and (before := run.attempts[at - 1].message_ids):
         fixed[REFERENCES[step.root]] = before[-1]
     return fixed
+
+
+def _owners(run: Run, step: Step) -> dict[Place, str]:
+    """Return who has opened the case, at the place where a step names the owner that the case was opened with."""
+    first = next((each for each in run.case.steps if case_of(each.content)), step)
+    owner = first.content.get("createCaseHealth", {}).get("owner")
+    if not owner or step.model not in _WITH_OWNER or step.content[step.root].get("owner") != owner:
+        return {}
+    is_overridden = _OWNER in select(first.overridden, first.content)
+    if first.type == "send" and not is_overridden:
+        return {(step.root, "owner"): run.client}
+    is_the_robots = is_overridden or case_of(first.content).startswith(f"{owner}.")  # else it hands the case over
+    return {(step.root, "owner"): run.partner} if is_the_robots else {}
+
+
+def _new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[Place, str]:
+    """Return the robot as the owner that is due, if the editor hands the case to somebody who is not in the story."""
+    place = step.root, "owner"
+    if step.model not in _WITH_OWNER or is_within(place, select(step.ignored, step.content)):
+        return {}
+    due, received = step.content[step.root].get("owner"), content[step.root].get("owner")
+    is_stranger = id_key(place, due, "send") not in run.ids and received not in (due, run.client)
+    return {place: run.partner} if is_stranger else {}
 
 
 def _ignored(run: Run, step: Step) -> tuple[str | None, ...]:
@@ -258,7 +291,7 @@ def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
     attempt = run.attempts[at]
     attempt.values = [value for value in attempt.values if value.kind is not Kind.FAULT]
     attempt.began_at, attempt.sent_at, attempt.ended_at, attempt.answer_id = now, 0.0, 0.0, ""
-    attempt.wrong_reference, attempt.number = "", attempt.number + 1
+    attempt.wrong_reference, attempt.supplier, attempt.number = "", "", attempt.number + 1
     return write(run, at)[0]
 
 
@@ -307,7 +340,7 @@ def wants(run: Run, content: dict[str, Any]) -> bool:
     return not case_id or run.ids.get(CASE, case_id) == case_id
 
 
-def take(run: Run, read: Summary, content: dict[str, Any], now: float) -> int | None:
+def take(run: Run, read: Summary, content: dict[str, Any], now: float, supplier: Supplier) -> int | None:
     """Take a message from the editor. Return the index of the `send` step whose message it is, if any."""
     distribution_id = read.distribution_id
     if (earlier := step_that_sent(run, distribution_id)) is not None:
@@ -316,11 +349,17 @@ def take(run: Run, read: Summary, content: dict[str, Any], now: float) -> int | 
         return earlier
     at = _corrected_step(run, content) or (run.awaited if wants(run, content) else None)
     if content.keys() & REFERENCES.keys():
-        _take_answer(run, read, content, now, is_awaited=at is not None)
+        _take_answer(run, read, content, now, supplier, is_awaited=at is not None)
     elif at is None:
         _remark_on_stray(run, distribution_id, content, now)
     if at is not None:
-        _compare(run, at, read, content, now)
+        attempt = run.attempts[at]
+        attempt.message_ids, attempt.supplier = [distribution_id], supplier
+        attempt.began_at, attempt.sent_at, attempt.ended_at = attempt.began_at or now, now, now
+        if size_of(content) > MOST_SIZE:
+            attempt.fail(now, "Ce message a trop de valeurs.", "This message has too many values.")
+        else:
+            _compare(run, at, read, content)
     return at
 
 
@@ -355,7 +394,9 @@ def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
     return about + 1 if is_it and found[0].received != ERROR_STEP else None
 
 
-def _take_answer(run: Run, read: Summary, content: dict[str, Any], now: float, is_awaited: bool) -> None:
+def _take_answer(
+    run: Run, read: Summary, content: dict[str, Any], now: float, supplier: Supplier, is_awaited: bool
+) -> None:
     answer_id, about = read.distribution_id, reference_in(content)
     at, current = step_that_sent(run, about), run.attempts[run.at]
     if at is None or run.case.steps[at].type == "send" or run.attempts[at].answer_id and _is_receipt(content):
@@ -370,8 +411,11 @@ def _take_answer(run: Run, read: Summary, content: dict[str, Any], now: float, i
         return attempt.remark(now, french, "Answer no acknowledgement and no error report.", answer_id)
     if attempt.ended_at and not attempt.answer_id:
         attempt.remark(now, "La réponse est arrivée trop tard.", "The answer came too late.", answer_id)
+    attempt.supplier = attempt.supplier if attempt.answer_id else supplier
     attempt.answer_id, attempt.ended_at = attempt.answer_id or answer_id, attempt.ended_at or now
     refusal = "Votre logiciel a refusé le message.", "Your software has refused the message."
+    if supplier == "page":
+        refusal = "Le message a été refusé par la page.", "The page has refused the message."
     is_error_due = any((step.type, step.root) == ("send", "error") for step in run.case.steps[at + 1 : at + 2])
     if is_awaited or is_error_due:  # the next step asks for this answer or for a refusal, and judges it
         return
@@ -398,21 +442,31 @@ def _remark_on_stray(run: Run, distribution_id: str, content: dict[str, Any], no
     run.attempts[run.at if at is None else at].remark(now, *texts, distribution_id)
 
 
-def _compare(run: Run, at: int, read: Summary, content: dict[str, Any], now: float) -> None:
+def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> None:
     step, attempt, known, fixed = run.case.steps[at], run.attempts[at], run.ids, _fixed(run, at)
     if step.is_answer and at and (about := reference_in(content)) in run.attempts[at - 1].message_ids:
         fixed[REFERENCES[step.root]] = about
     ids, due = dict(known), step.content
     if content.get("reference", {}).get("refused") and due["reference"].get("step") != ERROR_STEP:
         due = {"reference": {"refused": False} | due["reference"]}  # a refusal is no harmless extra
-    values = Comparison(ids, fixed, _ignored(run, step)).compare(due, content)
+    if fixed.get(_OWNER) == run.client:  # the same organisation may own vehicles later
+        ids.setdefault(id_key(_OWNER, due[step.root]["owner"], "send"), run.client)
+    fixed = _new_owner(run, step, content) | fixed
+    values = Comparison(ids, fixed, _ignored(run, step), run.case.is_strict).compare(due, content)
     if step.status == "Exercise":  # a test system may call everything an exercise, so the others are not compared
         kind = Kind.EQUAL if read.status == step.status else Kind.DIFFERENT
         values.insert(0, Value("$.distributionStatus", kind, step.status, read.status))
     if read.distribution_kind not in step.right_kinds:
         values.insert(0, Value("$.distributionKind", Kind.DIFFERENT, step.distribution_kind, read.distribution_kind))
-    extras = [value for value in values if value.kind is Kind.EXTRA]
-    attempt.values = [*(value for value in values if value.kind is not Kind.EXTRA), *extras[:MOST_EXTRAS]]
+    unasked = sorted((value for value in values if value.due is None), key=lambda value: value.kind is Kind.EXTRA)
+    kept = *(value for value in values if value.due is not None), *unasked[:MOST_EXTRAS]
+    attempt.values = [_shortened(value) for value in kept]
     attempt.ids = {key: value for key, value in ids.items() if key not in known}
-    attempt.message_ids, attempt.began_at = [read.distribution_id], attempt.began_at or now
-    attempt.sent_at = attempt.ended_at = now
+
+
+def _shortened(value: Value) -> Value:
+    text = value.received if isinstance(value.received, str) else msgspec.json.encode(value.received).decode()
+    if len(text) > (most := len(str(value.due)) + MOST_SURPLUS_CHARACTERS):
+        value.received = f"{text[:most]}…"
+    value.path = value.path[:MOST_PATH_CHARACTERS]
+    return value

@@ -7,10 +7,9 @@ until it is confirmed, so a run goes on after a restart of anything.
 import asyncio
 import sqlite3
 import time
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, suppress
 from typing import Any, Final
-
-import msgspec
 
 from admin.health import fetch_health
 from admin.trace.story import describe
@@ -18,6 +17,7 @@ from client.connect import ClientError
 from client.inboxes import Received
 from client.messages import Summary, summary
 from ihm import stories
+from ihm.fairness import resting
 from ihm.history import History
 from ihm.parties import Parties, Party
 from ihm.recette import run as rules
@@ -34,8 +34,6 @@ IDLE_SECONDS: Final = 3600.0
 """A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
 _ENVELOPE: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
 """The book's paths begin at the use case."""
-MOST_OPEN_BYTES: Final = 5_000_000
-"""Of one client's open runs, which are read for each of its messages. Beyond that, the oldest are closed."""
 LATE_SECONDS: Final = 600.0
 """For so long, a run that has ended takes late answers and second copies."""
 
@@ -63,11 +61,9 @@ class Runner:
 
     def start(self, run: Run) -> None:
         """Begin a new run. It ends the client's earlier one of this case, and any other that goes on by itself."""
-        size = 0
         for other in self.store.open_runs(run.client):
-            size += len(msgspec.json.encode(other))
             is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
-            if is_same or size > MOST_OPEN_BYTES or not other.is_attended and not run.is_attended:
+            if is_same or not other.is_attended and not run.is_attended:
                 other.is_closed = True
                 self.save(other)
         if not run.is_closed:
@@ -143,11 +139,13 @@ class Runner:
                         rules.take_report(run, content["error"], now)
                         self.save(run)
             return Claim.NONE
+        is_the_pages = self._history.is_sent_by_page(received.publisher, read.distribution_id)
+        supplier: rules.Supplier = "page" if is_the_pages else "software"
         # A second copy, or a late answer, of a case that has just ended must not count for the next one.
         for run in self.store.closed_with(received.publisher, now - LATE_SECONDS, about or read.distribution_id):
             if rules.step_that_sent(run, about or read.distribution_id) is not None:
                 if about and not run.is_attended and run.awaited is None:  # it may be a refusal after the receipt
-                    rules.take(run, read, content, now)
+                    rules.take(run, read, content, now, supplier)
                     self.save(run)
                 return Claim.ACKNOWLEDGE
         runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
@@ -155,7 +153,7 @@ class Runner:
             return Claim.NONE
         at = None
         with self._closing_on_error(found):
-            at = rules.take(found, read, content, now)
+            at = rules.take(found, read, content, now, supplier)
             self.save(found)
         following = () if at is None else found.case.steps[at + 1 : at + 2]
         is_refused_next = any((step.type, step.model) == ("receive", "RS-ERROR") for step in following)
@@ -183,7 +181,8 @@ class Runner:
         await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
         if (stored := self.store.run(run.client, run.id)) is not None and stored.attempts[at].unconfirmed == body:
             rules.confirm(stored, at, began_at)
-            self.save(stored)
+            async with resting():  # saving may write the next message, and so on for the whole case
+                self.save(stored)
 
     # ---- time, and what the hub has refused ------------------------------------------------------
 
@@ -217,23 +216,24 @@ class Runner:
             return
         runs = self.store.open_since(time.time() - IDLE_SECONDS)
         heard, self._heard = self._heard, self._history.last_change
+        refusals = {party: [*self._refusals(heard, *party)] for party in {(run.vhost, run.client) for run in runs}}
         for run in runs:
             attempt = run.attempts[run.at if run.awaited is None else run.awaited]
             before = attempt.remarks
-            for message in self._history.changed_since(heard, run.vhost, run.client):
-                is_refused = message.publisher == run.client and message.state == State.REFUSED
-                if (
-                    is_refused
-                    and message.at >= run.started_at
-                    and (status := self._history.status(message, run.client))
-                ):
-                    french, _, english = (
-                        (describe(status).cause or message.reason).replace(_ENVELOPE, "$").partition(" / ")
-                    )
-                    texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
-                    attempt.remark(message.at, *texts, message.id)
+            for each in refusals[run.vhost, run.client]:
+                if each.at >= run.started_at:
+                    attempt.remark(each.at, *each.text, each.distribution_id)
             if attempt.remarks is not before:
                 self.save(run)
+
+    def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[rules.Remark]:
+        changed = self._history.changed_since(heard, vhost, client)
+        refused = [each for each in changed if each.publisher == client and each.state == State.REFUSED]
+        for message in refused[-rules.MOST_REMARKS :]:
+            if status := self._history.status(message, client):
+                french, _, english = (describe(status).cause or message.reason).replace(_ENVELOPE, "$").partition(" / ")
+                texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
+                yield rules.Remark(message.at, texts, message.id)
 
 
 def _is_live(run: Run, now: float) -> bool:

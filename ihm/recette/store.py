@@ -8,22 +8,24 @@ import msgspec
 from msgspec import Struct
 
 from ihm.database import RECETTE_STEPS, open_database
-from ihm.recette.book import Book
+from ihm.recette.book import Book, Shelved, shelved
 from ihm.recette.run import Run, Verdict, verdict_of
 from watch.database import transaction
 
 EVERYBODY: Final = ""
-CLIENT_MAX_BYTES: Final = 50_000_000
+CLIENT_MAX_BYTES, CLIENT_MAX_RUNS = 50_000_000, 5000
 """Above this, a client's oldest runs go. Our book takes about 0.4 MB each time."""
+OPEN_MAX_BYTES, OPEN_MAX_RUNS = 3_000_000, 100
+"""Of one client's open runs, which are read for each of its messages. Beyond that, the oldest are closed."""
 CLIENT_MAX_BOOKS: Final = 5
 
-_TRIM: Final = """
-DELETE FROM recette_run WHERE id IN (
+_SURPLUS: Final = """id IN (
     SELECT id FROM (
-        SELECT id, sum(length(run)) OVER (ORDER BY started_at DESC) AS bytes FROM recette_run WHERE client = ?
-    ) WHERE bytes > ?
-)
-"""
+        SELECT id, sum(size) OVER newer AS bytes, count(*) OVER newer AS runs
+        FROM (SELECT id, changed_at, length(run) AS size FROM recette_run WHERE client = ? AND {})
+        WINDOW newer AS (ORDER BY changed_at DESC)
+    ) WHERE bytes > ? OR runs > ?
+)"""
 
 
 class LastRun(Struct, frozen=True):
@@ -54,21 +56,29 @@ class Store:
             row = book.edition.key, client, time.time(), msgspec.json.encode(book)
             database.execute("INSERT OR REPLACE INTO recette_book VALUES (?, ?, ?, ?)", row)
 
-    def books(self, client: str) -> list[Book]:
+    def books(self, client: str) -> list[Shelved]:
         """Return the books of all, then the client's own; of each the newest first."""
         return [*self._books_of(EVERYBODY), *self._books_of(client)]
 
-    def _books_of(self, client: str) -> list[Book]:
+    def _books_of(self, client: str) -> list[Shelved]:
         rows = self._database.execute("SELECT book FROM recette_book WHERE client = ? ORDER BY at DESC", (client,))
-        return [msgspec.json.decode(book, type=Book) for (book,) in rows]
+        return [shelved(book, "operator" if client == EVERYBODY else "guest") for (book,) in rows]
 
     def save(self, run: Run) -> None:
+        """Store a run, and close those of its client for which there is no more room."""
+        self._write(run)
+        for old in self._runs(_SURPLUS.format("NOT is_closed"), run.client, OPEN_MAX_BYTES, OPEN_MAX_RUNS):
+            old.is_closed, old.changed_at = True, old.changed_at + 0.001
+            self._write(old)
+
+    def _write(self, run: Run) -> None:
         facts = run.id, run.client, run.edition.key, run.number, run.pack, verdict_of(run), run.is_attended
         row = *facts, run.is_closed, run.started_at, run.changed_at, msgspec.json.encode(run)
         self._database.execute("INSERT OR REPLACE INTO recette_run VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def trim(self, client: str) -> None:
-        self._database.execute(_TRIM, (client, CLIENT_MAX_BYTES))
+        query = f"DELETE FROM recette_run WHERE {_SURPLUS.format('TRUE')}"  # noqa: S608
+        self._database.execute(query, (client, CLIENT_MAX_BYTES, CLIENT_MAX_RUNS))
 
     def forget(self, before: dict[str, float]) -> None:
         """Drop the runs and books of these clients, each before its epoch seconds."""
@@ -83,6 +93,13 @@ class Store:
         """Return a client's runs that take messages, the one that changed last first."""
         return self._runs("NOT is_closed AND client = ? ORDER BY changed_at DESC", client)
 
+    def last_change(self, client: str, identifier: str) -> tuple[str, float]:
+        """Return a run's id and `changed_at` without reading it, or ("", 0). "current" is the first of `open_runs`."""
+        which = "NOT is_closed" if identifier == "current" else "id = :id"
+        query = f"SELECT id, max(changed_at) FROM recette_run WHERE client = :client AND {which}"  # noqa: S608
+        found, changed_at = self._database.execute(query, {"client": client, "id": identifier}).fetchone()
+        return found or "", changed_at or 0.0
+
     def open_since(self, moment: float) -> list[Run]:
         """Return the open runs of all clients that have changed since then, or that go on by themselves."""
         return self._runs("NOT is_closed AND (changed_at > ? OR NOT is_attended)", moment)
@@ -92,8 +109,8 @@ class Store:
         return set(self._database.execute("SELECT client, id FROM recette_run WHERE NOT is_closed"))
 
     def closed_with(self, client: str, since: float, distribution_id: str) -> list[Run]:
-        """Return a client's closed runs that have changed since then, and mention this id somewhere."""
-        where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?)"
+        """Return a client's first closed runs that have changed since then, and mention this id somewhere."""
+        where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?) ORDER BY started_at LIMIT 3"
         return self._runs(where, client, since, msgspec.json.encode(distribution_id))
 
     def latest(self, client: str, most: int) -> list[Run]:

@@ -7,8 +7,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
+from msgspec.structs import asdict
+
 from ihm.recette import run as rules
+from ihm.recette.book import Edition
 from ihm.recette.run import Run, Verdict
+from ihm.recette.texts import difference
 from ihm.recette.values import CASE, Kind, Mark, Value, leaves
 from ihm.specs.fields import Models
 from validators import Lang
@@ -18,6 +22,19 @@ View = dict[str, Any]
 MOST_CHARACTERS: Final = 4000
 _PART: Final = re.compile(r"\.([^.\[]*)(?:\[(\d+)\])?")
 _TRUTH: Final = {"fr": ("non", "oui"), "en": ("no", "yes")}
+_SUPPLIERS: Final = {
+    "hubex": ("livré avec hubex", "shipped with hubex"),
+    "operator": ("fourni par l'équipe du hub", "supplied by the hub's team"),
+    "guest": ("apporté par l'éditeur ({}), pas par le hub", "brought by the editor ({}), not by the hub"),
+    "robot": ("par le robot du hub", "by the hub's robot"),
+    "software": ("par le logiciel de l'éditeur", "by the editor's software"),
+    "page": ("par la page, pas par le logiciel", "by the page, not by the software"),
+    "": ("d'origine non enregistrée", "of unrecorded origin"),
+}
+_STRICT: Final = (
+    "Comparaison stricte : espaces, apostrophes et forme des accents comptent.",
+    "Strict comparison: blanks, apostrophes and the form of accents count.",
+)
 
 
 @cache
@@ -30,16 +47,18 @@ def _labels_of(models: Models, nomenclature: str) -> dict[str, str]:
     return models.codes_of(nomenclature)
 
 
+def describe_book(edition: Edition, lang: Lang) -> View:
+    origin = _SUPPLIERS[edition.supplier][lang == "en"].format(edition.guest or "?")
+    return {"key": edition.key, **asdict(edition), "origin": origin}
+
+
 def describe(run: Run, models: Models, lang: Lang) -> View:
     """Return a run as docs/recette.md#the-api describes it."""
     steps = [_step(run, at, models, lang) for at in range(len(run.attempts))]
     names = "id client partner vhost pack number at is_attended is_closed software connected_as people".split()
     return {
         **{name: getattr(run, name) for name in (*names, "started_at", "changed_at")},
-        "book": {
-            "key": run.edition.key,
-            **{name: getattr(run.edition, name) for name in run.edition.__struct_fields__},
-        },
+        "book": describe_book(run.edition, lang),
         "category": run.case.category,
         "label": run.case.label,
         "description": run.case.description,
@@ -71,6 +90,7 @@ def summarise(runs: Sequence[View], cases_in_book: int | None) -> View:
         "book": runs[0]["book"] | {"cases": cases_in_book},
         "cases": count(runs),
         "steps": count(steps),
+        "steps_by_page": sum(step["supplier"] == "page" for step in steps),
         "values_compared": sum(value["kind"] in (Kind.EQUAL, Kind.DIFFERENT) for value in values),
         "values_looked_at": sum(value["kind"] is Kind.SHOWN and bool(value["mark"]) for value in values),
         "values_unseen": sum(value["kind"] is Kind.SHOWN and not value["mark"] for value in values),
@@ -80,12 +100,15 @@ def summarise(runs: Sequence[View], cases_in_book: int | None) -> View:
 
 def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
     step, attempt, side = run.case.steps[at], run.attempts[at], lang == "en"
-    names = "began_at sent_at ended_at number message_ids answer_id".split()
+    names = "began_at sent_at ended_at number message_ids answer_id supplier".split()
     view = {
         **{name: getattr(step, name) or "" for name in ("id", "type", "label", "description", "model")},
         **{name: getattr(attempt, name) for name in names},
         "verdict": rules.verdict_of_step(attempt, run.is_attended),
         "is_answer": step.is_answer,
+        "sent_by": _SUPPLIERS[attempt.supplier if step.type == "send" else "robot"][side] if attempt.sent_at else "",
+        "answered_by": _SUPPLIERS[attempt.supplier][side] if attempt.answer_id else "",
+        "strict": _STRICT[side] if run.case.is_strict and step.type == "send" else "",
         "values": [_value(value, run, at, models, lang) for value in attempt.values],
         "remarks": [
             {"at": each.at, "text": each.text[side], "distribution_id": each.distribution_id}
@@ -116,6 +139,9 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
     labels = _labels_of(models, field.nomenclature) if field is not None and field.nomenclature else {}
     why = value.why[lang == "en"]
     is_sentence = value.kind is Kind.FAULT or not titles and bool(why)
+    due, received = _text(value.due, labels, lang), _text(value.received, labels, lang)
+    is_spelled = value.kind in (Kind.DIFFERENT, Kind.FAULT) and due and received
+    due_pieces, received_pieces = difference(due, received) if is_spelled else ([], [])
     return {
         "path": value.path,
         "kind": value.kind,
@@ -124,8 +150,10 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
         "why": "" if is_sentence else why,
         "due": value.due,
         "received": value.received,
-        "due_text": _text(value.due, labels, lang),
-        "received_text": _text(value.received, labels, lang),
+        "due_text": _cut(due),
+        "received_text": _cut(received),
+        "due_pieces": due_pieces,
+        "received_pieces": received_pieces,
         "mark": value.mark,
         "comment": value.comment,
         "marked_by": value.marked_by,
@@ -142,4 +170,8 @@ def _text(value: Any, labels: dict[str, str], lang: Lang) -> str:
     else:
         text = "" if value is None else str(value)
         text = f"{labels[text]} ({text})" if labels.get(text, text) not in (text, "") else text
+    return text
+
+
+def _cut(text: str) -> str:
     return text if len(text) <= MOST_CHARACTERS else text[:MOST_CHARACTERS] + "…"

@@ -31,6 +31,7 @@ from client.inboxes import Inboxes, LongSilence, Received
 from client.messages import Summary, summary, use_case_of
 from client.send import kind_of, publish
 from ihm.contents import message_of
+from ihm.fairness import resting
 from ihm.history import History
 from ihm.parties import Parties, Party
 from ihm.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, too_large_to_answer, vehicles_for
@@ -195,12 +196,13 @@ class Robots:
                 for surplus in turns.add(await inboxes.next()):
                     await inboxes.done(surplus)
             received = turns.take()
-            with surviving():
-                try:
-                    await self._react(robot, received)
-                except MessageTooLarge:
-                    await self._give_up(robot, received.read)
-            await inboxes.done(received)
+            async with resting():
+                with surviving():
+                    try:
+                        await self._react(robot, received)
+                    except MessageTooLarge:
+                        await self._give_up(robot, received.read)
+                await inboxes.done(received)
 
     async def _give_up(self, robot: Party, read: Summary) -> None:
         limit_bytes = self._parties.config.delivery.max_message_bytes

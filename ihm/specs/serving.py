@@ -5,16 +5,18 @@ from collections.abc import Sequence
 from mimetypes import guess_type
 from typing import Final
 
+from starlette.concurrency import run_in_threadpool
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from ihm.downloads import note_download
+from ihm.fairness import turn
 from ihm.hub import Hub
 from ihm.parties import Party
 from ihm.players import Player
-from ihm.requests import ApiError, guest_of, hub_of, party_of
+from ihm.requests import ApiError, find_guest, guest_of, hub_of, off_loop, party_of
 from ihm.specs.fields import Models
 from ihm.specs.kit import kit, zipped
 from ihm.specs.site import Site
@@ -31,8 +33,13 @@ async def _to_folder(_: Request) -> Response:
     return RedirectResponse("/specs/")
 
 
-def _file(request: Request) -> Response:
-    """Serve a file of the site. This is no coroutine, so it runs in a thread: some files take a second to make."""
+async def _file(request: Request) -> Response:
+    """Serve a file of the site, in turns of their own: some files take a second to make, once."""
+    async with turn((_file, find_guest(request))):
+        return await run_in_threadpool(_read, request)
+
+
+def _read(request: Request) -> Response:
     site: Site = request.app.state.specifications
     parties = hub_of(request).parties
     if site.vhosts != parties.vhosts:
@@ -55,7 +62,7 @@ async def _kit(request: Request) -> Response:
         raise HTTPException(404)
     try:
         identity = await asyncio.to_thread(_identity, hub.parties.config, party, hub.parties.content.clients)
-        content = await asyncio.to_thread(_zipped_kit, hub, party, rules, identity)
+        content = await off_loop(request, lambda: _zipped_kit(hub, party, rules, identity))
     except (OSError, PkiError) as error:
         raise ApiError(
             500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}"

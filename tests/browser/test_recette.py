@@ -4,11 +4,13 @@ import json
 import re
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 
+import msgspec
 import pytest
 from junitparser import JUnitXml
 from playwright.sync_api import Browser, Page, expect
@@ -25,12 +27,13 @@ from tests.support.pages import Guest
 from tests.support.recette import PACK, write_public_book
 
 HEALTH, FIRE, SMUR = "recette", "recette-fire", "recette-smur"
-OWN, IN_JSON, IN_XML, BY_HAND = (f"fr.health.samu0{number}" for number in (91, 92, 93, 94))
+OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (f"fr.health.samu0{number}" for number in (91, 92, 93, 94, 95))
 CLIENTS = (
     Client(OWN, test=True, vhosts=(HEALTH, FIRE, SMUR)),
     Client(IN_JSON, test=True, vhosts=(HEALTH,)),
     Client(IN_XML, test=True, format=Format.XML, vhosts=(HEALTH,)),
     Client(BY_HAND, test=True, vhosts=(HEALTH,)),
+    Client(BY_PAGE, test=True, format=Format.XML, vhosts=(HEALTH,)),
     Client(HEALTH_ROBOT, test=True, vhosts=(HEALTH, FIRE, SMUR)),
     Client(FIRE_ROBOT, test=True, vhosts=(FIRE,)),
     Client(FENCE, vhosts=(HEALTH,)),
@@ -92,6 +95,9 @@ def test_three_editors_at_once_play_our_book_and_a_public_one_in_json_and_xml(si
         assert f"nobody has looked at {report['values_unseen']} shown" in said and report["values_unseen"] > 100
         assert "note:" not in said and "hubex recette play" in report["connected_as"][0]
         assert [other for other in books if other != client and other in json.dumps(report)] == []
+        assert report["book"]["supplier"] == ("hubex" if client == OWN else "operator")
+        assert report["steps_by_page"] == 0 and "message by the editor's software" in said
+    assert "book shipped with hubex" in results[OWN][1]
     stages = {(run["category"], run["vhost"], run["partner"]) for run in results[OWN][2]["runs"]}
     assert {("15-18", FIRE, FIRE_ROBOT), ("15-SMUR", SMUR, HEALTH_ROBOT), ("15-15", HEALTH, HEALTH_ROBOT)} <= stages
 
@@ -166,6 +172,44 @@ def test_a_run_goes_on_through_a_restart_of_router_pages_and_broker(site: Site, 
     assert (code, report["steps"]["conforme"]) == (0, 126), said
 
 
+def upload(guest: Guest, name: str, sides: list[str], categories: int = 1, cases: int = 1) -> str:
+    case = {"label": "x", "steps": [{"id": side, "type": side, "file": "f"} for side in sides]}
+    book = json.dumps([{"categoryLabel": name, "testCases": [case] * cases}] * categories).encode()
+    asked = {"name": name, "book": book, "files": {"f": json.dumps(stories.content("chest-arrived", BY_PAGE)).encode()}}
+    return str(json.loads(guest.ask(f"/api/c/{BY_PAGE}/recette/books", msgspec.json.encode(asked)))["key"])
+
+
+def test_a_guests_book_played_by_the_page_passes_neither_for_the_hubs_nor_for_software(site: Site) -> None:
+    guest, api = Guest(site.invite(BY_PAGE, name="Ève")), f"/api/c/{BY_PAGE}"
+    asked = {"book": upload(guest, "hubex", ["send", "receive"]), "number": 0, "is_attended": False}
+    run = json.loads(guest.ask(f"{api}/recette/runs", json.dumps(asked).encode()))
+
+    def send(content: dict[str, Any], kind: str, then: str) -> None:
+        body = PACK.xml.write_message(stories.wrap(content, PACK, BY_PAGE, HEALTH_ROBOT, kind))
+        guest.ask(f"{api}/messages", body.replace(f"{BY_PAGE}_".encode(), f"{BY_PAGE}&#95;".encode()))  # a disguised id
+        while not run["steps"][1][then]:
+            run.update(json.loads(guest.ask(f"{api}/recette/runs/{run['id']}?after={run['changed_at']}")))
+
+    send(run["steps"][0]["awaited"]["example"], "Update", "sent_at")
+    send({"reference": {"distributionID": run["steps"][1]["message_ids"][0], "step": "RECU"}}, "Ack", "ended_at")
+    assert [(step["supplier"], step["verdict"]) for step in run["steps"]] == [("page", "incomplet")] * 2
+    for form in ("html", "json", "xml"):
+        said = guest.ask(f"{api}/recette/report.{form}?run={run['id']}&lang=en").decode()
+        assert "brought by the editor (Ève)" in said and said.count("by the page, not by the software") == 2
+
+
+def test_a_guest_who_lists_huge_books_many_times_does_not_hold_up_another(site: Site) -> None:
+    greedy, other = Guest(site.invite(BY_PAGE)), Guest(site.invite(OWN))
+    for name in "ab":
+        upload(greedy, name, ["send"], categories=20, cases=200)
+    with ThreadPoolExecutor(12) as threads:
+        listings = [threads.submit(greedy.ask, f"/api/c/{BY_PAGE}/recette") for _ in range(12)]
+        for _ in range(3):
+            other.ask(f"/api/c/{OWN}/recette")
+        assert sum(each.done() for each in listings) < 6
+    assert len(json.loads(listings[0].result())["books"][-2]["cases"]) == 4000
+
+
 def step_is(page: Page, heading: str) -> None:
     expect(page.locator(".step h2")).to_contain_text(heading)
 
@@ -230,6 +274,7 @@ def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, bro
         answer["resourcesResponse"]["response"]["answer"] = "PARTIELLE"
         send(answer)
         expect(page.locator(".work h3")).to_contain_text("1 différence")
+        expect(page.locator(".work mark").first).to_be_visible()
         look(page, "recette-send", "light")
         follow(page, "Recommencer")
         expect(page.locator(".work h3")).to_contain_text("nous attendons")
@@ -255,6 +300,7 @@ def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, bro
     steps = report["runs"][0]["steps"]
     for words in ("Marie, Karim", "affiché sans accent", "seul choix de notre écran", "Signature", "essai n° 2"):
         assert words in printed
+    assert all(words in printed for words in ("livré avec hubex", "par le robot", "par le logiciel de l'éditeur"))
     assert all(f"{step['id']} · Le logiciel" in printed and step["message_ids"][0][-12:] in printed for step in steps)
     rights = [value for step in steps for value in step["values"] if value["verdict"] == "conforme"]
     assert (printed.count("✓ juste"), printed.count("≈ approché")) == (len(rights), 2)

@@ -92,7 +92,9 @@ def take(
 ) -> int | None:
     """Hand a message of the editor to a run, by default with the usual kind of its model."""
     kind = kind or stories.KIND_OF_ROOT.get(next(iter(content)), "Report")
-    return rules.take(run, Summary("", distribution_id, status=status, distribution_kind=kind), content, now)
+    return rules.take(
+        run, Summary("", distribution_id, status=status, distribution_kind=kind), content, now, "software"
+    )
 
 
 def acknowledge(run: Run, about: str, kind: str = "Ack", **more: Any) -> None:

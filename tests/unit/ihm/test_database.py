@@ -14,9 +14,10 @@ from ihm.access import Access
 from ihm.database import IHM_STEPS, RECETTE_STEPS, open_database
 from ihm.history import History
 from ihm.players import Player, Players
+from ihm.recette import report, view
 from ihm.recette.store import Store
 from router.settings.strict import SettingsError
-from tests.support.recette import EDITOR
+from tests.support.recette import EDITOR, MODELS, PACK
 from watch.state import State
 
 DUMPS = Path(__file__).with_name("files_of_1_0_0")
@@ -49,7 +50,9 @@ def test_the_files_of_the_first_release_are_upgraded_without_loss(tmp_path: Path
         access.revoke("Ada")
     assert rows(file, "SELECT * FROM session") == [], "a session goes with its invitation"
     with closing(Store(file)) as store:
-        assert [run.client for run in store.latest(EDITOR, 9)] == [EDITOR]
+        (run,) = store.latest(EDITOR, 9)
+    assert "Book of unrecorded origin" in report.as_html(view.summarise([view.describe(run, MODELS, "en")], 1), "en")
+    assert run.case.steps[0].is_valid_in(PACK)
 
 
 @pytest.mark.parametrize("name", FILES)

@@ -68,3 +68,9 @@ def test_a_case_that_would_hold_up_the_other_guests_is_an_error(free: str) -> No
     text = json.dumps([{"categoryLabel": "a", "testCases": [case]}]).encode()
     book, (finding,) = read_book("x", text, {"f": f'{{"customContent": {{"a": {free}}}}}'.encode()}, [PACK])
     assert book is None and finding.place.startswith("a, b")
+
+
+def test_a_book_that_was_read_is_not_checked_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    book = own_book(PACK)
+    monkeypatch.delattr("ihm.recette.book.judge")
+    assert book is not None and book.cases[0].steps[0].is_valid_in(PACK)

@@ -3,6 +3,7 @@
 from copy import deepcopy
 from typing import Any
 
+import msgspec
 import pytest
 from junitparser import JUnitXml
 from msgspec.structs import replace
@@ -129,7 +130,7 @@ def test_the_kind_of_a_sent_message_must_fit_its_step(
     step = replace((case := own_case(label)).steps[at], **changes)
     for kind in KIND_OF_DISTRIBUTION:
         run = new_run(replace(case, steps=(step,)))
-        take(run, "e", step.content, kind=kind)
+        take(run, "e", rules.write(run, 0)[0], kind=kind)
         assert wrong_paths(run) == ({} if kind in right else {0: ["$.distributionKind"]})
 
 
@@ -137,8 +138,8 @@ def test_the_kind_of_a_sent_message_must_fit_its_step(
     ("due", "sent", "wrong"), [("Exercise", "Actual", {0: ["$.distributionStatus"]}), ("Actual", "Exercise", {})]
 )
 def test_only_an_exercise_must_have_its_status(due: str, sent: str, wrong: dict[int, list[str]]) -> None:
-    run = new_run(case := case_of(("send", "chest-case"), status=due))
-    take(run, "e", case.steps[0].content, status=sent)
+    run = new_run(case_of(("send", "chest-case"), status=due))
+    take(run, "e", rules.write(run, 0)[0], status=sent)
     assert wrong_paths(run) == wrong
 
 
@@ -256,3 +257,38 @@ def test_the_robots_statuses_are_newer_than_what_the_editor_has_sent_before() ->
         take(run, f"e{at}", rules.write(run, at)[0], NOW + 600)
     first, second = (latest_moment(rules.write(run, at)[0]) for at in (3, 4))
     assert NOW + 600 < first < second <= NOW + 720
+
+
+@pytest.mark.parametrize("ignored", [(), ("$.createCaseHealth.owner",)])
+def test_the_owner_of_a_new_case_is_who_opens_it(ignored: tuple[str, ...]) -> None:
+    for owner, wrong in ((EDITOR, {}), ("fr.health.samu999", {0: ["$.createCaseHealth.owner"]})):
+        run = new_run(case := case_of(("send", "chest-case"), ignored=ignored))
+        take(run, "e", {"createCaseHealth": case.steps[0].content["createCaseHealth"] | {"owner": owner}})
+        assert wrong_paths(run) == wrong
+    robots = send(new_run(case_of(("receive", "chest-case"), ignored=ignored)), 0)
+    assert robots and robots["createCaseHealth"]["owner"] == ROBOT
+
+
+@pytest.mark.parametrize(("owner", "is_right"), [(ROBOT, True), ("fr.health.samu760", True), ("fr.health.x.y", False)])
+def test_a_case_is_handed_to_nobody_outside_of_its_story(owner: str, is_right: bool) -> None:
+    run = new_run(case := case_of(("send", "chest-update")))
+    (update := case.steps[0].content["createCaseHealthUpdate"])["owner"] = "fr.health.samu760"
+    take(run, "e", {"createCaseHealthUpdate": update | {"owner": owner}})
+    assert (not wrong_paths(run)) == is_right
+
+
+def test_a_strict_case_says_so_and_its_reports_mark_the_character() -> None:
+    run = new_run(replace(case := own_case("Accents"), steps=case.steps[3:4]))
+    content = rules.write(run, 0)[0]
+    content["createCaseHealthUpdate"]["freetext"] += " "
+    take(run, "e", content)
+    summary = view.summarise([view.describe(run, MODELS, "fr")], 1)
+    html, junit = report.as_html(summary, "fr"), report.as_junit(summary).decode()
+    assert "<mark>␣</mark>" in html and "[␣]" in junit and all("Comparaison stricte" in each for each in (html, junit))
+
+
+@pytest.mark.parametrize("surplus", [{"owner": "x" * 900_000}, {"patient": [{"a": 1}] * 3000}, {"a": [0] * 30_000}])
+def test_a_huge_message_fails_and_leaves_its_run_small(surplus: dict[str, Any]) -> None:
+    run = new_run(case_of(("send", "chest-case")))
+    take(run, "e", {"createCaseHealth": rules.write(run, 0)[0]["createCaseHealth"] | surplus})
+    assert rules.verdict_of(run) is Verdict.WRONG and len(msgspec.json.encode(run)) < 30_000

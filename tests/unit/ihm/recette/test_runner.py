@@ -19,7 +19,7 @@ from ihm.recette import run as rules
 from ihm.recette import runner as running
 from ihm.recette.run import Run, Verdict
 from ihm.recette.runner import Runner
-from ihm.recette.store import Store
+from ihm.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, Store
 from ihm.robot.partner import Claim
 from router.broker.connection import cancel_all
 from router.core.clients import Client
@@ -31,7 +31,7 @@ class Played:
     """A runner with one run, whose first message waits for its acknowledgement."""
 
     def __init__(self, store: Store) -> None:
-        self._around: Any = SimpleNamespace(packs={"v": PACK}, last_change=0)
+        self._around: Any = SimpleNamespace(packs={"v": PACK}, last_change=0, is_sent_by_page=lambda *_: False)
         self._store = store
         Runner(store, self._around, self._around, self._around).start(new_run(case_of(("receive", "chest-case"))))
 
@@ -100,3 +100,14 @@ def test_a_new_runner_ends_a_step_that_was_left_and_reads_a_run_at_rest_only_onc
     assert (
         not watched.open_since.called and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1
     )
+
+
+def test_a_clients_oldest_runs_are_closed_when_its_open_ones_are_too_many_or_grow_too_large(tmp_path: Path) -> None:
+    run = new_run(case_of(("send", "chest-arrived")))
+    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+        store.save(replace(run, client="other"))
+        for number in range(OPEN_MAX_RUNS + 1):
+            store.save(replace(run, id=str(number), changed_at=number))
+        assert store.open_runs(EDITOR)[-1].id == "1"
+        store.save(replace(run, id="1", changed_at=999, software="x" * OPEN_MAX_BYTES))
+        assert store.open_ids() == {("other", run.id)}

@@ -4,7 +4,8 @@ from typing import Any
 
 import pytest
 
-from ihm.recette.values import Comparison, Kind
+from ihm.recette.comparison import Comparison
+from ihm.recette.values import Kind
 
 AT, LATER = "2026-01-12T15:00:00+01:00", "2027-03-01T09:30:00+00:00"
 
@@ -25,6 +26,7 @@ def person(number: int) -> dict[str, Any]:
     [
         ({"a": "é", "b": 1}, {"a": "e", "b": 1.0}, [("$.x.a", "é", "e")]),
         ({"a": "b\nc"}, {"a": "b\r\nc"}, []),
+        ({"a": "4 rue des Essais ", "b": " "}, {"a": "4 rue des Essais"}, []),
         ({"a": 1}, {"a": True}, [("$.x.a", 1, True)]),
         ({"a": False}, {}, [("$.x.a", False, None)]),
         ({"a": AT}, {"a": LATER}, []),
@@ -48,7 +50,7 @@ def test_an_element_more_or_less_is_one_difference(at: int) -> None:
     assert differences(fewer, people) == [(f"$.x[{at}]", None, person(at))]
 
 
-def test_lists_are_compared_in_their_order() -> None:
+def test_lists_without_ids_are_compared_in_their_order() -> None:
     assert differences([person(1), person(2)], [person(2), person(1)]) != []
 
 
@@ -72,9 +74,37 @@ def test_an_editor_has_ids_of_its_own_and_keeps_them() -> None:
         ("$.x.patientId", "A", "B"),
         ("$.x.owner", "me", "you"),
     ]
-    assert differences({"patientId": "p3"}, {"patientId": "A"}, ids=ids) == [("$.x.patientId", "p3", "A")]
+    assert differences({"patientId": "p3"}, {"patientId": "A"}, ids=ids) == [("$.x.patientId", None, "A")]
 
 
 def test_an_endless_id_is_a_difference_and_is_not_learned() -> None:
     ids: dict[str, str] = {}
     assert len(differences({"resourceId": "a"}, {"resourceId": "b" * 400}, ids=ids)) == 1 and not ids
+
+
+@pytest.mark.parametrize("ignored", ["$.x.medicalNote[0].patientId", "$..patientId", "$.x.medicalNote"])
+def test_an_allergy_on_the_wrong_patient_differs_though_the_id_is_ignored(ignored: str) -> None:
+    ids: dict[str, str] = {}
+    assert differences({"patientId": ["1", "2"]}, {"patientId": ["A", "B"]}, "$.x.patientId", ids=ids) == []
+    due, wrong = ({"medicalNote": [{"patientId": each, "freetext": "Allergie"}]} for each in "1B")
+    assert differences(due, wrong, ignored, ids=ids) == [("$.x.medicalNote[0].patientId", "A", "B")]
+
+
+def test_twins_in_another_order_are_told_apart_by_their_notes() -> None:
+    def case(patients: str, noted: str) -> dict[str, Any]:
+        notes = [{"patientId": each, "freetext": text} for each, text in zip(noted, ("toux", "fièvre"), strict=True)]
+        return {"patient": [{"patientId": each} for each in patients], "medicalNote": notes}
+
+    assert differences(case("12", "12"), case("BA", "AB")) == []
+    assert differences(case("12", "12"), case("BA", "AA")) != []
+
+
+@pytest.mark.parametrize("own", ["AB", "AA"])
+def test_two_notes_with_one_id_in_the_book_may_have_one_or_two(own: str) -> None:
+    assert differences([{"medicalNoteId": "n"}] * 2, [{"medicalNoteId": each} for each in own]) == []
+
+
+def test_an_ignored_id_may_be_missing_only_at_its_first_mention() -> None:
+    ids: dict[str, str] = {}
+    found = [differences({"requestId": "r"}, sent, "$.x.requestId", ids=ids) for sent in ({}, {"requestId": "R"}, {})]
+    assert found == [[], [], [("$.x.requestId", "R", None)]]
