@@ -20,7 +20,8 @@ from msgspec.structs import replace
 
 from ihm import recent
 from ihm.database import IHM_STEPS, open_database
-from router.core.message_ids import own_id, redact
+from router.conversions.context import own_id
+from router.core.message_ids import redact
 from router.observe.events import Action, MessageEvent
 from watch.database import transaction
 from watch.state import State, Status, is_answer, statuses

@@ -23,7 +23,7 @@ POLICY: Final = (
 )
 """The report's Content-Security-Policy: it is one file, so its style and its script are inline."""
 _TEMPLATES: Final = Environment(
-    loader=FileSystemLoader(Path(__file__).parent),
+    loader=FileSystemLoader(Path(__file__).parents[1]),
     autoescape=True,
     undefined=StrictUndefined,
     trim_blocks=True,
@@ -41,7 +41,7 @@ def title_of(report: View) -> str:
 
 
 def as_html(report: View, lang: Lang) -> str:
-    return _TEMPLATES.get_template("report.html").render(
+    return _TEMPLATES.get_template("recette/report.html").render(
         report=report,
         title=title_of(report),
         lang=lang,
