@@ -119,7 +119,7 @@ def application(config: Config) -> Starlette:
     following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
     robots = Robots(parties, history)
     recette = Runner(Store(config.ihm.file), parties, robots, history)
-    parties.before_use = partial(_forget_former_holders, history, recette.store)
+    parties.before_use = partial(_forget_former_holders, config, history, recette.store)
     packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
     by_name = {name: packs.load(name)[1] for name in folders}
 
@@ -168,15 +168,18 @@ def application(config: Config) -> Starlette:
     return app
 
 
-def _forget_former_holders(history: History, store: Store, version: Version) -> None:
-    """Drop the contents that an id's next holder must not inherit, and all of clients that are real now."""
+def _forget_former_holders(config: Config, history: History, store: Store, version: Version) -> None:
+    """Drop the contents that an id's next holder must not inherit, and all of clients that are not in the sandbox."""
     ended = {
         change.name: change.at.timestamp()
         for change in version.changes
         if change.did is not ChangeKind.CHANGED and change.number > 1  # a new broker's first version adds everybody
     }
     store.forget(ended)
-    history.forget_contents(ended | {client.id: float("inf") for client in version.content.clients if not client.test})
+    outside = (
+        each.id for each in version.content.clients if not (each.test and any(map(each.is_on, config.ihm.vhosts)))
+    )
+    history.forget_contents(ended | dict.fromkeys(outside, float("inf")))
 
 
 async def _trim_often(history: History) -> None:

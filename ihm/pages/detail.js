@@ -41,7 +41,8 @@ export async function detail(place, found, page) {
         ${why()}
         ${notice ? html`<div class="note warn"><h2>${text("overdue")}</h2><p>${causeOf(notice)}</p></div>` : ""}
         <div class="box stack">${way(message, stages)}<div>
-          ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")} ${answer.use_case} ${answer.title}
+          ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")}
+            <a href=${of(client.name, `m/${encodeURIComponent(answer.id)}`)}>${answer.use_case || answer.kind} ${answer.title}</a>
             <span class="hint" title=${exact(1000 * answer.at)}>+ ${duration(1000 * (answer.at - message.at))}</span></p>`)}
           ${message.case_id ? html`<p class="hint">${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}
           <div class="row hint"><p class="code">${message.id}</p>
@@ -53,6 +54,7 @@ export async function detail(place, found, page) {
       </div>`, place);
   }
   function actions() {
+    if (received && ["Ack", "Error"].includes(message.kind)) return "";
     if (!received) return html`<a class="button" href=${draft({ again: message.id })}>${text("again")}</a>`;
     const steps = ["RECU", "INTEGRE", "CONSULTE", "ERREUR"].map((step) => html`<option>${step}</option>`);
     return html`<form class="row" @submit=${acknowledge}><button>${text("acknowledge")}</button>

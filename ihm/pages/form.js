@@ -6,7 +6,7 @@ import { html, nothing } from "/vendor/lit-html.js";
 import { control, now } from "./controls.js";
 import { label } from "./model.js";
 import { text, told } from "./texts.js";
-import { USUAL } from "./usual.js";
+import { REPEATED, USUAL } from "./usual.js";
 
 /** What a form remembers between two drawings: empty fields that were added, fields that were left, a code's search. */
 export const newMemory = () => ({ added: new Set(), left: new Set(), search: null });
@@ -39,7 +39,9 @@ export function form(value, model, { path, faults, changed, memory, author }) {
       const here = `${at}.${name}`, isFrame = required.has(name) && !Array.isArray(given[name]);
       const folds = !inFold && !isFrame && usual.some((each) => isWithin(each, here));
       const drawn = field(given, node, name, required.has(name), here, inFold || folds);
-      return folds && !memory.added.has(here) ? html`<details><summary>${title(properties[name], name)}</summary>${drawn}</details>` : drawn;
+      if (!folds || memory.added.has(here)) return drawn;
+      const count = Array.isArray(given[name]) ? ` (${given[name].length})` : "";
+      return html`<details><summary>${title(properties[name], name)}${count}</summary>${drawn}</details>`;
     }
     return html`${[...shown, ...strange].map(part)}
       ${others.length ? html`<select class="more" aria-label=${text("add")} @change=${(event) => { add(given, node, event.target.value, at); event.target.value = ""; }}>
@@ -127,7 +129,10 @@ function writeAlong(model, [group, step, ...rest], written, codes, author) {
     value = owner[step.name] ?? made;
     writeAlong(model, [{ ...step, given: value }, ...rest], written, codes, author);
     if (written === undefined && !step.isRequired && !saysMore(value, made)) value = undefined;
-  } else relabel(owner, node, written, step.name === "code" && codes);
+  } else if (written !== owner[step.name]) {
+    relabel(owner, node, written, step.name === "code" && codes);
+    for (const name of REPEATED[step.name] ?? []) delete owner[name];
+  }
   write(owner, node, step.name, isItem ? value ?? "" : value);
 }
 

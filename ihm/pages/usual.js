@@ -47,3 +47,6 @@ export const USUAL = {
     [["Bilan", "Findings"], ["evaluation.mainDiagnosis"], ["evaluation.medicalHistory"], ["evaluation.treatment"], ["evaluation.freetext[0]"]],
   ],
 };
+
+/** What says the same as a usual field, out of sight. It goes when that is rewritten: no town keeps another's INSEE code. */
+export const REPEATED = { complete: ["number", "wayName", "lastName", "firstName"], name: ["inseeCode"] };

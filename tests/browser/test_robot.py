@@ -1,6 +1,7 @@
 """The robot partner answers software, obeys its page and its API, and treats each guest by itself."""
 
 import json
+import re
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
@@ -171,4 +172,16 @@ def test_a_later_holder_of_a_client_id_sees_no_earlier_content(site: Site) -> No
         assert done.returncode == 0, done.stderr
     site.start("ihm")
     for found in (shown(guest, NEW, each) for each in both):
+        assert (found["content"], found["message"]["title"]) == (None, "")
+
+
+def test_a_hub_that_is_no_sandbox_shows_no_content(site: Site) -> None:
+    """Runs last: the pages stay without a sandbox."""
+    guest = Guest(site.invite(S))
+    both = exchange(site, guest, S, HEALTH_ROBOT)
+    site.stop("ihm")
+    before, _, after = site.hub.config.read_text().partition("[ihm]")
+    site.hub.config.write_text(f"{before}[ihm]{re.sub(r'vhosts = [^]]*]', 'vhosts = []', after, count=1)}")
+    site.start("ihm")
+    for found in (shown(guest, S, each) for each in both):
         assert (found["content"], found["message"]["title"]) == (None, "")

@@ -88,6 +88,14 @@ def test_a_plain_case_takes_no_menu_and_emptied_fields_leave_nothing(page: Page)
     expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
+def test_a_rewritten_town_keeps_no_insee_code_of_the_story(page: Page) -> None:
+    page.get_by_role("button", name="L'alerte").first.click()
+    usual(page, "Commune").fill("Nantes")
+    assert "inseeCode" in written(page, "createCase")["location"]["city"]
+    page.keyboard.press("Tab")
+    assert "inseeCode" not in written(page, "createCase")["location"]["city"]
+
+
 def test_enter_takes_a_code_that_says_the_opposite_only_after_an_arrow(page: Page) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     reason = usual(page, "Motif de recours")

@@ -129,3 +129,11 @@ def test_opening_a_new_file_waits_for_a_process_that_is_making_it(tmp_path: Path
     ending.start()
     open_database(tmp_path / "a", STEPS).close()
     ending.join()
+
+
+def test_a_store_forgets_only_one_clients_earlier_runs(tmp_path: Path) -> None:
+    file, _ = (old_file(tmp_path, name) for name in FILES)
+    with closing(Store(file)) as store:
+        for before, left in (({EDITOR: 0.0, "fr.health.other": float("inf")}, 1), ({EDITOR: float("inf")}, 0)):
+            store.forget(before)
+            assert len(store.latest(EDITOR, 9)) == left
