@@ -19,12 +19,13 @@ from router.process.rules import rules_of
 from router.settings.config import Config, load_config
 from tests.unit.validators.support import PACK_FOLDER, PACKS, pack
 
-ROBOT = Client("fr.health.robot", vhosts=("there",), test=True)
+ROBOT = Client("fr.health.robot", vhosts=("there",), test=True, declines=("EMSI",))
+SAMU = Client("fr.health.samu", vhosts=("here",), test=True)
 
 
 @pytest.fixture
 def config(tmp_path: Path) -> Config:
-    (tmp_path / "hubex.toml").write_text(f'[ihm]\nrobots = ["{ROBOT.id}"]\n')
+    (tmp_path / "hubex.toml").write_text(f'[ihm]\nvhosts = ["there"]\nrobots = ["{ROBOT.id}"]\n')
     return load_config(tmp_path / "hubex.toml", {})
 
 
@@ -37,10 +38,10 @@ def rules_in(config: Config, here: Vhost, *clients: Client) -> Rules:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PACKS)
 def test_a_kit_has_a_sample_of_each_model_of_its_vhost_and_the_hub_accepts_all(config: Config, name: str) -> None:
-    models, samu = Models(PACK_FOLDER.with_name(name)), Client("fr.health.samu", vhosts=("here",), test=True)
+    models = Models(PACK_FOLDER.with_name(name))
     for perimeter, force, form in product(SHIPPED_PERIMETERS, ("health", "fire"), Format):
         client = Client(f"fr.{force}.kit", vhosts=("here",), format=form, test=True)
-        rules = rules_in(config, Vhost("here", name, perimeter.name), client, ROBOT, samu)
+        rules = rules_in(config, Vhost("here", name, perimeter.name), client, ROBOT, SAMU)
         files = kit(config, rules, client, models, b"")
         samples = {Path(file).stem: body for file, body in files.items() if file.startswith("exemples/")}
         assert set(samples) == set(filter(perimeter.carries, (case.model for case in sendable(models, client))))
@@ -52,5 +53,5 @@ def test_a_kit_has_a_sample_of_each_model_of_its_vhost_and_the_hub_accepts_all(c
 
 def test_a_client_that_may_write_to_nobody_gets_no_sample(config: Config) -> None:
     real = Client("fr.fire.kit", vhosts=("here",))
-    files = kit(config, rules_in(config, Vhost("here", "v3", HEALTH), real, ROBOT), real, Models(PACK_FOLDER), b"")
+    files = kit(config, rules_in(config, Vhost("here", "v3", HEALTH), real, SAMU), real, Models(PACK_FOLDER), b"")
     assert "client.py" in files and not any(file.startswith("exemples/") for file in files)
