@@ -3,7 +3,7 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
 import { command, empty } from "./parts.js";
-import { text, told } from "./texts.js";
+import { say, text, told } from "./texts.js";
 
 const BEHAVIOURS = {
   answers: [["Il répond", "It answers"], ["Il acquitte, accepte vos demandes, puis envoie ses véhicules et leurs statuts.", "It acknowledges, accepts your requests, then sends its vehicles and their statuses."]],
@@ -11,7 +11,6 @@ const BEHAVIOURS = {
   silent: [["Il se tait", "It stays silent"], ["Il lit et n'acquitte rien. Pour un dossier, le hub vous avertit à l'échéance.", "It reads and acknowledges nothing. For a case, the hub tells you when the time is over."]],
   twice: [["Il envoie tout deux fois", "It sends everything twice"], ["Le même distributionID, la seconde fois marqué doublon possible.", "The same distributionID, marked as a possible duplicate the second time."]],
 };
-const say = (fr, en) => told({ fr, en });
 
 export async function show(main, { client, of }) {
   const address = `/api/c/${encodeURIComponent(client.name)}/robot`;

@@ -5,9 +5,8 @@ import { poll } from "./api.js";
 import { short } from "./names.js";
 import { command, copyButton, failed } from "./parts.js";
 import { showPlayer } from "./shell.js";
-import { text, told } from "./texts.js";
+import { say, text } from "./texts.js";
 
-const say = (fr, en) => told({ fr, en });
 /** Each tick of ihm/sheet.py, and what to do while it is the next one. */
 const TICKS = {
   connected: [

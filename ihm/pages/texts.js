@@ -126,6 +126,7 @@ export const language = () => (english ? "en" : "fr");
 export const locale = () => (english ? "en-GB" : "fr-FR");
 /** The sentence of an object with one in each language. */
 export const told = (both) => both?.[language()] ?? "";
+export const say = (fr, en) => told({ fr, en });
 
 export function otherLanguage() {
   english = !english;
