@@ -46,7 +46,7 @@ export async function show(main, { client, of }) {
 
   const actions = () => html`<ol class="box steps">
     <li class="stack"><h2>${say("Téléchargez le kit", "Download the kit")}</h2>
-      <p class="quiet">${say("Trois clients déjà réglés, et un exemple de chaque modèle.", "Three clients, ready to run, and an example of each model.")}
+      <p class="quiet">${say("Trois clients déjà réglés, et des messages d'exemple.", "Three clients, ready to run, and sample messages.")}
         ${client.playable ? say("Votre logiciel lira dès lors les files, à la place de cette page.", "From then on your software reads the queues, instead of this page.")
           : say("Ajoutez-y votre certificat : LISEZMOI.md dit comment.", "Add your certificate: LISEZMOI.md says how.")}</p>
       <a class="button ${sheet.steps.some((step) => step.done) ? "" : "main"}" href="/api${of(client.name, "kit")}">${say("Télécharger le kit", "Download the kit")}</a></li>
