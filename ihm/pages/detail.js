@@ -14,7 +14,7 @@ let tab = "reading"; // stays from one message to the next
 let drawLatest = () => {}; // a model that comes late must not bring back what an earlier answer said
 
 export async function detail(place, found, page) {
-  const { message, stages, answers, content, cause, notice } = found, { client, address, of, close, showCase, isChosen } = page;
+  const { message, stages, answers, content, cause, notice } = found, { client, address, of, titleOf, close, showCase, isChosen } = page;
   const received = message.recipient === client.id;
   let status = "", known = null;
 
@@ -35,7 +35,7 @@ export async function detail(place, found, page) {
     const tabs = ["reading", "json", "xml", "journal"];
     render(html`<div class="stack">
         <div class="row"><button class="narrow-only" @click=${close}>${text("back")}</button>
-          <h1>${message.use_case || "Message"} ${message.title}</h1>
+          <h1>${titleOf(message)}</h1>
           <span class="badge ${message.state}">${sign(message.state)} ${stateOf(message)}</span>
           <div class="row push"><span role="status">${status}</span>${content && !content.robot_pack ? actions() : ""}</div></div>
         ${why()}

@@ -8,7 +8,7 @@ import { said } from "./hub.js";
 import { hour, isWrong, short, sign, stateOf } from "./names.js";
 import { empty, loading } from "./parts.js";
 import { showPlayer } from "./shell.js";
-import { text } from "./texts.js";
+import { text, told } from "./texts.js";
 
 const ROW_PIXELS = 64;
 const SPARE_ROWS = 8; // drawn above and below what is seen
@@ -25,6 +25,10 @@ export async function show(main, { client, rest, of }) {
   let shown = [], filter = "all", words = "", matching = null, chosen = rest[0] ?? null, complete = false, isLoading = false;
   let state = { hub: "", player: client.player, reading: null }, lost = false, last = 0;
   let isPinned = Boolean(chosen); // until a message is chosen or touched, the newest one is open
+
+  // A message whose content gives it no title has its model's name.
+  const models = (await get("/specs/data/packs.json").catch(() => [])).flatMap((pack) => pack.models);
+  const titleOf = ({ use_case, title }) => `${use_case || "Message"} ${title || told(models.findLast(({ name }) => name === use_case))}`;
 
   main.className = "";
   render(html`<div class="exchanges">
@@ -109,7 +113,7 @@ export async function show(main, { client, rest, of }) {
     const mine = message.publisher === own, other = short(mine ? message.recipient : message.sender) || "?";
     return html`<li><a href=${of(client.name, `m/${encodeURIComponent(message.id)}`)} aria-current=${message.id === chosen ? "true" : nothing} title=${message.id} @click=${choose(message.id)}>
         <span>${mine ? "→" : "←"} <b>${other}</b></span><span class="hint">${hour(message.at)}</span>
-        <span class="quiet">${message.use_case || "Message"} ${message.title}</span><span class="badge ${message.state}">${sign(message.state)} ${stateOf(message)}</span>
+        <span class="quiet">${titleOf(message)}</span><span class="badge ${message.state}">${sign(message.state)} ${stateOf(message)}</span>
       </a></li>`;
   }
 
@@ -132,7 +136,7 @@ export async function show(main, { client, rest, of }) {
     const id = chosen;
     try {
       const found = await get(`${address}/messages/${encodeURIComponent(id)}`);
-      await detail(opened, found, { client, address, of, close: () => open(null), showCase, isChosen: () => id === chosen });
+      await detail(opened, found, { client, address, of, titleOf, close: () => open(null), showCase, isChosen: () => id === chosen });
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       if (id !== chosen) return;

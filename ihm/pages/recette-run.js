@@ -3,13 +3,12 @@
 import { html, nothing, render, repeat } from "/vendor/lit-html.js";
 import { get, post, Refused } from "./api.js";
 import { duration } from "./names.js";
-import { language, locale, told } from "./texts.js";
+import { language, locale, say } from "./texts.js";
 
 const AGAIN_MS = 3000;
 const LOOKS = { conforme: ["✓", "good", "passed"], "avec réserves": ["≈", "warn", "with reservations"], "non conforme": ["✕", "bad", "failed"], incomplet: ["○", "quiet", "not finished"] };
 const MARKS = { right: ["✓", "juste", "right"], close: ["≈", "approché", "close"], wrong: ["✕", "faux", "wrong"] };
 
-export const say = (fr, en) => told({ fr, en });
 export const verdict = (name) => html`<span class=${LOOKS[name][1]}>${LOOKS[name][0]} ${say(name, LOOKS[name][2])}</span>`;
 const pause = () => new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
 const clock = (seconds) => new Date(1000 * seconds).toLocaleTimeString(locale());
@@ -17,7 +16,8 @@ const clock = (seconds) => new Date(1000 * seconds).toLocaleTimeString(locale())
 /** Says on which of these vhosts the broker has no connection of the client. `connected` is null if nobody knows. */
 export function absent(connected, vhosts) {
   const missing = connected ? vhosts.filter((vhost) => !(vhost in connected)) : [];
-  return missing.length ? html`<p class="warn" role="status">${say("Votre logiciel n'est pas connecté au vhost", "Your software is not connected to the vhost")} ${missing.join(", ")}.</p>` : "";
+  return missing.length ? html`<p class="warn" role="status">${say("Votre logiciel n'est pas connecté au vhost", "Your software is not connected to the vhost")} ${missing.join(", ")}.
+    ${say("Lancez-le, ou voyez « Démarrer ».", "Run it, or see “Start”.")}</p>` : "";
 }
 
 export async function watchSoftware(api, take) {

@@ -3,8 +3,8 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
 import { exact } from "./names.js";
-import { absent, say, showRun, verdict, watchSoftware } from "./recette-run.js";
-import { language } from "./texts.js";
+import { absent, showRun, verdict, watchSoftware } from "./recette-run.js";
+import { language, say } from "./texts.js";
 
 export async function show(main, { client, rest: [runId] }) {
   if (!client?.playable) return render(html`<p>${say("La recette se joue avec un client d'essai.", "The acceptance book is played with a test client.")}</p>`, main);
