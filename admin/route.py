@@ -6,9 +6,9 @@ from datetime import datetime
 import orjson
 from msgspec import Struct
 
-from client.connect import ClientError
-from client.messages import MessageIdentity, new_id, new_message, summary
-from client.send import fresh_body, publish_key
+from clientlib.connect import ClientError
+from clientlib.messages import MessageIdentity, new_id, new_message, summary
+from clientlib.send import fresh_body, publish_key
 from router import names
 from router.amqp.properties import encode_halves, own, pack_number
 from router.core.clients import Client

@@ -18,7 +18,7 @@ from bench.bodies import Bodies
 from bench.job import Route, SendJob
 from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import BURST, END, STATUS_SECONDS, STOP, Commands, main, report
-from client.send import CONFIRM_TIMEOUT_SECONDS
+from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router.broker.backoff import Backoff
 from router.errors import BrokerError
 from router.names import ENTRANCE

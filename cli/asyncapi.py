@@ -10,7 +10,7 @@ from cli.parts.fail import fail, failing, unknown
 from cli.parts.files import PackName, put
 from cli.parts.models import models_of
 from cli.parts.settings import ConfigFile, settings_of
-from client.connect import ClientError, directory_in_force
+from clientlib.connect import ClientError, directory_in_force
 from ihm.specs.asyncapi import document
 from router.settings.directory_file import listed_content
 

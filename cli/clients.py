@@ -25,7 +25,7 @@ from cli.parts.fail import fail, failing, tell
 from cli.parts.kit import write_kit
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
-from client.connect import ClientError, directory_in_force
+from clientlib.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.clients import Format, Naming
 from router.core.version import ChangeKind, Content, NotPossible, Version, completed

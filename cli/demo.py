@@ -21,9 +21,9 @@ from admin.demo.mesh import play as play_mesh
 from admin.demo.play import SAMU, SDIS, StepMissing, play
 from admin.demo.story import play_demo_story
 from cli.parts.fail import fail, failing, tell, when_terminated
-from client.connect import ClientError
-from client.inboxes import Received
-from client.messages import sample_case
+from clientlib.connect import ClientError
+from clientlib.inboxes import Received
+from clientlib.messages import sample_case
 from deploy.local import BrokerNotFound, LocalClusterError, checkout, state_root
 from router.broker.management import ManagementError
 from router.settings.config import Config

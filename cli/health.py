@@ -9,7 +9,7 @@ from admin.health import fetch_health
 from cli.parts.fail import failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
-from client.messages import printable
+from clientlib.messages import printable
 from router.status.health import Health
 
 

@@ -12,7 +12,7 @@ import typer
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from client.messages import printable
+from clientlib.messages import printable
 from router.settings.config import Config
 from router.settings.tls import PkiError
 

@@ -15,8 +15,8 @@ from cli.app import add_group
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
-from client.connect import ClientError, directory_in_force
-from client.messages import printable, printable_body
+from clientlib.connect import ClientError, directory_in_force
+from clientlib.messages import printable, printable_body
 from router.core.message_ids import redact
 from router.core.version import Version
 from router.observe.audit import Audit

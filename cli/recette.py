@@ -17,7 +17,7 @@ from cli.parts.fail import fail, failing, tell, when_terminated
 from cli.parts.models import models_of
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from client.messages import printable
+from clientlib.messages import printable
 
 if TYPE_CHECKING:
     from ihm.recette.remote import Remote
@@ -204,7 +204,7 @@ def play(
     """Play the editor's side of whatever case is run for this client, until Ctrl-C.
 
     For demonstrations and tests. It logs in to the broker as `hubex recv` does."""
-    from client.connect import ClientError
+    from clientlib.connect import ClientError
     from ihm.recette.play import Editor, Mistake
 
     with _remote(invitation, client, config) as remote, failing(ClientError), suppress(KeyboardInterrupt):

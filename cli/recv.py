@@ -8,8 +8,8 @@ import typer
 from cli.parts.fail import failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from client.connect import ClientError
-from client.receive import receive
+from clientlib.connect import ClientError
+from clientlib.receive import receive
 
 
 def register(app: typer.Typer) -> None:

@@ -11,8 +11,8 @@ from admin.route import describe_message, describe_route, publisher_of
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
-from client.connect import ClientError, directory_in_force
-from client.messages import printable
+from clientlib.connect import ClientError, directory_in_force
+from clientlib.messages import printable
 from router.process.rules import rules_of
 from router.settings.packs import Packs
 

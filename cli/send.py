@@ -10,9 +10,9 @@ import typer
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from client.connect import ClientError
-from client.messages import printable
-from client.send import fresh_body, send, with_recipient
+from clientlib.connect import ClientError
+from clientlib.messages import printable
+from clientlib.send import fresh_body, send, with_recipient
 from router.names import KINDS
 
 

@@ -13,7 +13,7 @@ from admin.trace.story import Message, describe_messages, list_text, message_tex
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from client.messages import printable
+from clientlib.messages import printable
 from router.core.overdue import Reason
 from router.settings.config import Config
 from watch.api import EventsError, Query, WatchClient

@@ -15,10 +15,10 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from admin.trace.story import describe
-from client.acknowledge import RECEIVED, acknowledgement, answer_to
-from client.connect import ClientError
-from client.messages import summary
-from client.send import fresh_body, kind_of, send
+from clientlib.acknowledge import RECEIVED, acknowledgement, answer_to
+from clientlib.connect import ClientError
+from clientlib.messages import summary
+from clientlib.send import fresh_body, kind_of, send
 from ihm import stories
 from ihm.checking import check, convert, packs
 from ihm.contents import as_published, cause_in, message_of, written_in

@@ -6,8 +6,8 @@ from typing import Any
 from starlette.requests import Request
 from starlette.responses import Response
 
-from client.connect import ClientError
-from client.messages import summary
+from clientlib.connect import ClientError
+from clientlib.messages import summary
 from ihm.preview import preview_of
 from ihm.requests import ApiError, answer, find_guest, hub_of, off_loop
 from router.settings.strict import SettingsError

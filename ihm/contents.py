@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import orjson
 
-from client.messages import summary
+from clientlib.messages import summary
 from ihm.history import Message, new_message
 from router.core.clients import Client
 from router.core.clients import Format as ClientFormat

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from client.connect import ClientError
+from clientlib.connect import ClientError
 from ihm.access import Access
 from ihm.history import History
 from ihm.parties import Parties

@@ -13,8 +13,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from client.connect import ClientError, as_in_force, client_login, connected
-from client.inboxes import Inboxes, InboxInUse, LongSilence, Received
+from clientlib.connect import ClientError, as_in_force, client_login, connected
+from clientlib.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from ihm.contents import message_of
 from ihm.fairness import resting
 from ihm.history import History

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from client.connect import ClientError, directory_in_force
+from clientlib.connect import ClientError, directory_in_force
 from router.core.clients import Client
 from router.core.decisions import Rules
 from router.core.directory import Directory

@@ -8,8 +8,8 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from client.connect import ClientError
-from client.messages import summary, use_case_of
+from clientlib.connect import ClientError
+from clientlib.messages import summary, use_case_of
 from ihm import stories
 from ihm.hub import Hub
 from ihm.parties import Party

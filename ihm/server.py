@@ -24,7 +24,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from yarl import URL
 
-from client.connect import ClientError
+from clientlib.connect import ClientError
 from ihm import api, robot_api
 from ihm.access import Access
 from ihm.body_limit import BodyLimit

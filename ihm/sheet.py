@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from msgspec import Struct
 
-from client.send import publish_key
+from clientlib.send import publish_key
 from ihm.history import Software
 from ihm.parties import Party
 from ihm.software import software_connections

@@ -16,7 +16,7 @@ from aiormq.exceptions import ChannelLockedResource
 from msgspec import Struct
 from msgspec.structs import replace
 
-from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal
+from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal
 from router.amqp.properties import parse
 from router.broker.transport import raw_properties
 from router.names import DIRECTORY, EVENTS, EVENTS_LOCK

@@ -11,7 +11,7 @@ from aiormq.abc import AbstractChannel
 from msgspec.structs import replace
 from pamqp.commands import Basic
 
-from client.connect import RPC_TIMEOUT_SECONDS, Login, connected, refusals
+from clientlib.connect import RPC_TIMEOUT_SECONDS, Login, connected, refusals
 from router import names
 from router.core.overdue import Overdue, Reason
 from watch.waiting import Waiting, WaitingTable

@@ -16,7 +16,7 @@ from contextlib import ExitStack, closing, suppress
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-from client.connect import BrokerRefusal, connected, refusals, watch_login
+from clientlib.connect import BrokerRefusal, connected, refusals, watch_login
 from router.broker.backoff import Backoff
 from router.broker.connection import cancel_all
 from router.broker.directory_reader import DirectoryLink

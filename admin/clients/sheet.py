@@ -4,9 +4,9 @@ from datetime import datetime
 
 from msgspec import Struct
 
-from client.acknowledge import acknowledgement
-from client.messages import MessageIdentity, new_id, readdress, sample_case, summary
-from client.send import CONFIRM_TIMEOUT_SECONDS, publish_key
+from clientlib.acknowledge import acknowledgement
+from clientlib.messages import MessageIdentity, new_id, readdress, sample_case, summary
+from clientlib.send import CONFIRM_TIMEOUT_SECONDS, publish_key
 from router import names
 from router.core.clients import Client, Format
 from router.core.directory import Directory

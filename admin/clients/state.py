@@ -12,7 +12,7 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from client.messages import printable
+from clientlib.messages import printable
 from router.broker.management import Management
 from router.broker.monitor import BY_THE_BROKER, Monitor
 from router.core.clients import BUDGET_BYTES, Client

@@ -6,7 +6,7 @@ from typing import Final
 
 from admin.demo.play import SAMU, SDIS
 from admin.demo.script import Role
-from client.messages import sample_case
+from clientlib.messages import sample_case
 from deploy.local import LocalCluster
 from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format
 from router.core.vhosts import FIRE, HEALTH, Vhost

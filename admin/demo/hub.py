@@ -17,7 +17,7 @@ from msgspec import Struct
 from admin.demo.files import CAST, EDITOR, MESSAGE, PAIR, ROBOTS, STORY_VHOST, VHOSTS, small_topology, write_message
 from admin.demo.language import translate
 from admin.topology.file import Others, apply
-from client.connect import ClientError
+from clientlib.connect import ClientError
 from deploy.local import LocalCluster, Shape, processes
 from deploy.local.broker_command import find_broker
 from deploy.local.cluster import DataOfAnotherVersion

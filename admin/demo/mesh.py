@@ -11,11 +11,11 @@ from typing import Final
 from admin.demo.files import VHOSTS
 from admin.demo.hub import DemoHub, Site
 from admin.demo.play import SAMU, SDIS, Party, joined
-from client.acknowledge import answer_to
-from client.connect import ClientError, client_in
-from client.inboxes import Received
-from client.messages import printable, sample_case, summary
-from client.send import fresh_body, publish
+from clientlib.acknowledge import answer_to
+from clientlib.connect import ClientError, client_in
+from clientlib.inboxes import Received
+from clientlib.messages import printable, sample_case, summary
+from clientlib.send import fresh_body, publish
 from router import names
 from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format
 from router.settings.config import Config

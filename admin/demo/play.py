@@ -16,8 +16,8 @@ from msgspec import Struct
 
 from admin.demo.language import translate
 from admin.demo.log_tail import LogTail
-from client.acknowledge import answer_to
-from client.connect import (
+from clientlib.acknowledge import answer_to
+from clientlib.connect import (
     RPC_TIMEOUT_SECONDS,
     ClientError,
     Login,
@@ -26,9 +26,9 @@ from client.connect import (
     connected,
     refusals,
 )
-from client.inboxes import Inboxes, Received
-from client.messages import printable, summary
-from client.send import Sent, fresh_body, publish
+from clientlib.inboxes import Inboxes, Received
+from clientlib.messages import printable, summary
+from clientlib.send import Sent, fresh_body, publish
 from router import names
 from router.broker.connection import cancel_all
 from router.core.clients import Client

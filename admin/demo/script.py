@@ -10,7 +10,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from admin.demo.language import translate
-from client.messages import date_time
+from clientlib.messages import date_time
 
 Body = dict[str, Any]
 PATIENT_NAME: Final = "Dupont-Exemple"

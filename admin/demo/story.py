@@ -18,10 +18,10 @@ from admin.demo.files import CAST
 from admin.demo.language import translate
 from admin.demo.play import Party, joined
 from admin.demo.script import Role, Scene, Script
-from client.acknowledge import answer_to
-from client.connect import ClientError, directory_in_force
-from client.messages import MessageIdentity, Summary, new_id, new_message, printable, summary
-from client.send import kind_of, publish
+from clientlib.acknowledge import answer_to
+from clientlib.connect import ClientError, directory_in_force
+from clientlib.messages import MessageIdentity, Summary, new_id, new_message, printable, summary
+from clientlib.send import kind_of, publish
 from router.core.clients import Format
 from router.settings.config import Config
 from router.settings.packs import Packs

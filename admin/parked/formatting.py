@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 
 from admin.parked.message import Parked
-from client.messages import printable
+from clientlib.messages import printable
 
 HEADING = ("ID", "PARKED (UTC)", "REASON", "CLIENT", "BYTES", "DISTRIBUTION ID")
 

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from admin.parked.message import Parked, replay_of
 from admin.parked.store import Held, ParkedQueue, opened
-from client.connect import router_login
+from clientlib.connect import router_login
 from router.broker.half_open_probe import ProbeLink
 from router.core.directory import Directory
 from router.core.outcomes import Outcome

@@ -17,7 +17,7 @@ from pamqp.commands import Basic
 
 from admin.parked.limits import read_danger
 from admin.parked.message import Parked, as_delivery, describe
-from client.connect import (
+from clientlib.connect import (
     RPC_TIMEOUT_SECONDS,
     ClientError,
     Login,

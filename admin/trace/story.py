@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from client.messages import printable
+from clientlib.messages import printable
 from router import names
 from router.conversions.context import own_id
 from router.core.delivery import Untold

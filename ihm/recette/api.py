@@ -20,7 +20,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from client.connect import ClientError
+from clientlib.connect import ClientError
 from ihm.fairness import turn
 from ihm.hub import Hub
 from ihm.parties import Party

@@ -11,7 +11,7 @@ import orjson
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from client.messages import USE_CASES, strip_bom
+from clientlib.messages import USE_CASES, strip_bom
 from ihm.recette.values import MOST_DEPTH, is_searchable, is_supported, leaves, path_of, select, size_of
 from ihm.stories import KIND_OF_ROOT
 from validators import Pack

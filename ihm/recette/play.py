@@ -13,13 +13,13 @@ from aiormq.abc import AbstractChannel
 from msgspec import Struct
 from msgspec.structs import replace
 
-from client.acknowledge import RECEIVED, answer_to
-from client.connect import ClientError, Login, as_in_force, client_login, connected, directory_in_force, refusals
-from client.inboxes import Inboxes
-from client.messages import summary
-from client.receive import GHOST_HEARTBEATS
-from client.reconnect import Retries
-from client.send import kind_of, publish
+from clientlib.acknowledge import RECEIVED, answer_to
+from clientlib.connect import ClientError, Login, as_in_force, client_login, connected, directory_in_force, refusals
+from clientlib.inboxes import Inboxes
+from clientlib.messages import summary
+from clientlib.receive import GHOST_HEARTBEATS
+from clientlib.reconnect import Retries
+from clientlib.send import kind_of, publish
 from ihm import stories
 from ihm.recette.remote import Remote
 from ihm.recette.values import CASE, Place, changed, family_of, leaves, path_of

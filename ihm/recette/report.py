@@ -11,7 +11,7 @@ from typing import Final
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
 
-from client.messages import printable, short_name
+from clientlib.messages import printable, short_name
 from ihm.recette.run import Verdict
 from ihm.recette.view import View
 from validators import Lang

@@ -11,8 +11,8 @@ from typing import Any, Final, Literal
 import msgspec
 from msgspec import Struct
 
-from client.acknowledge import RECEIVED
-from client.messages import USE_CASES, Summary
+from clientlib.acknowledge import RECEIVED
+from clientlib.messages import USE_CASES, Summary
 from ihm.recette.book import MOST_PATH_CHARACTERS, MOST_SIZE, Case, Edition, Step
 from ihm.recette.comparison import Comparison, is_binding
 from ihm.recette.values import (

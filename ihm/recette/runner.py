@@ -13,9 +13,9 @@ from typing import Any, Final
 
 from admin.health import fetch_health
 from admin.trace.story import describe
-from client.connect import ClientError
-from client.inboxes import Received
-from client.messages import Summary, summary
+from clientlib.connect import ClientError
+from clientlib.inboxes import Received
+from clientlib.messages import Summary, summary
 from ihm import stories
 from ihm.fairness import resting
 from ihm.history import History

@@ -18,7 +18,7 @@ import jsonpath
 import msgspec
 from msgspec import Struct
 
-from client.messages import date_time
+from clientlib.messages import date_time
 
 Place = tuple[str | int, ...]
 Ids = MutableMapping[str, str]

@@ -16,8 +16,8 @@ from typing import Any, Final
 import orjson
 from aiormq.abc import AbstractChannel
 
-from client.acknowledge import answer_to
-from client.connect import (
+from clientlib.acknowledge import answer_to
+from clientlib.connect import (
     RPC_TIMEOUT_SECONDS,
     BrokerRefusal,
     ClientError,
@@ -27,9 +27,9 @@ from client.connect import (
     connected,
     refusals,
 )
-from client.inboxes import Inboxes, LongSilence, Received
-from client.messages import Summary, summary, use_case_of
-from client.send import kind_of, publish
+from clientlib.inboxes import Inboxes, LongSilence, Received
+from clientlib.messages import Summary, summary, use_case_of
+from clientlib.send import kind_of, publish
 from ihm.contents import message_of
 from ihm.fairness import resting
 from ihm.history import History

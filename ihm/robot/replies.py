@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, Final
 
-from client.messages import Summary
+from clientlib.messages import Summary
 from ihm import stories
 from router.core.clients import Client
 from router.core.directory import Directory

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Iterable
 from typing import Final
 
-from client.inboxes import Received
+from clientlib.inboxes import Received
 
 MOST_WAITING: Final = 250
 PLACE_BYTES: Final = 32 * 1024

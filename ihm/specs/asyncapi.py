@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import orjson
 
-from client.send import publish_key
+from clientlib.send import publish_key
 from ihm.specs.examples import whole
 from ihm.specs.fields import Models
 from ihm.specs.protocol import ERROR_CODES, STEPS, facts

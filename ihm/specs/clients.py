@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from importlib.resources import files
 from typing import Final
 
-from client.acknowledge import RECEIVED
-from client.send import publish_key
+from clientlib.acknowledge import RECEIVED
+from clientlib.send import publish_key
 from router import names
 from router.core.clients import Client
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import orjson
 
-from client.messages import MessageIdentity, new_id, new_message
+from clientlib.messages import MessageIdentity, new_id, new_message
 from ihm.specs.fields import Field, Models
 from validators.limits import admit
 from validators.manifest import UseCase

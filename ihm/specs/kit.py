@@ -12,8 +12,8 @@ from uuid import uuid4
 import orjson
 
 from admin.route import decision_about
-from client.acknowledge import answer_to
-from client.messages import MessageIdentity, new_id, summary
+from clientlib.acknowledge import answer_to
+from clientlib.messages import MessageIdentity, new_id, summary
 from deploy.pki.stores import PASSWORD, key_store, split, trust_store
 from ihm.specs import clients
 from ihm.specs.asyncapi import ACK_MODEL, sendable

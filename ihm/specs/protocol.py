@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from client.send import CONFIRM_TIMEOUT_SECONDS
+from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router import names
 from router.settings.config import Config
 

@@ -14,7 +14,7 @@ from uuid import uuid4
 
 import orjson
 
-from client.messages import USE_CASES, MessageIdentity, date_time, new_id, new_message
+from clientlib.messages import USE_CASES, MessageIdentity, date_time, new_id, new_message
 from router.core.perimeter import MAY_LEAVE
 from validators import Pack
 

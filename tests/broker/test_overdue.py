@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from client.messages import use_case_of
+from clientlib.messages import use_case_of
 from router.core.clients import Client, Format
 from router.core.message_ids import redact
 from router.core.overdue import Deadline, Reason

@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import Browser, expect
 
-from client.messages import use_case_of
+from clientlib.messages import use_case_of
 from deploy.local import LocalCluster
 from ihm import stories
 from router.settings.config import load_config

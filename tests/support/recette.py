@@ -6,7 +6,7 @@ from itertools import cycle, islice
 from pathlib import Path
 from typing import Any, Final
 
-from client.messages import Summary
+from clientlib.messages import Summary
 from ihm import stories
 from ihm.recette import run as rules
 from ihm.recette.book import Case, Edition, Step

@@ -15,9 +15,9 @@ import pytest
 from msgspec.structs import replace
 
 from admin.topology.writer import Writer
-from client import send as sending
-from client.messages import sample_case, summary
-from client.receive import receive
+from clientlib import send as sending
+from clientlib.messages import sample_case, summary
+from clientlib.receive import receive
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format, Naming
 from router.settings.config import load_config
@@ -129,7 +129,7 @@ def test_recv_shows_the_marks_of_a_duplicate_and_of_an_overdue_notice(hub: Hub) 
 
 def test_send_and_recv_wait_for_the_end_of_an_alarm_without_a_copy(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sending, "CONFIRM_TIMEOUT_SECONDS", 2.0)
-    monkeypatch.setattr("client.inboxes.RPC_TIMEOUT_SECONDS", 2.0)
+    monkeypatch.setattr("clientlib.inboxes.RPC_TIMEOUT_SECONDS", 2.0)
     config, body, said = load_config(hub.config, {}), encoded(message(A2, S)), list[str]()
     for _ in range(2):
         hub.party(S).send(message(S, A))
@@ -304,8 +304,8 @@ def test_a_key_that_the_broker_refuses(hub: Hub) -> None:
 def impatient(*arguments: str, port: int) -> subprocess.CompletedProcess[str]:
     """`hubex` whose time to connect is over after the first try."""
     code = """
-import client.connect, client.reconnect
-client.connect.CONNECT_TIMEOUT_SECONDS, client.reconnect.AGAIN_SECONDS = 0.5, 0.0
+import clientlib.connect, clientlib.reconnect
+clientlib.connect.CONNECT_TIMEOUT_SECONDS, clientlib.reconnect.AGAIN_SECONDS = 0.5, 0.0
 from cli.app import main
 main()
 """

@@ -14,7 +14,7 @@ from admin.demo import play as playing
 from admin.demo.files import EDITOR
 from admin.demo.log_tail import LogTail
 from admin.demo.play import SAMU, SDIS, StepMissing, play
-from client.messages import sample_case
+from clientlib.messages import sample_case
 from deploy.local import LocalCluster, processes
 from deploy.local.broker_command import find_broker
 from router.core.clients import Client, Format

@@ -16,7 +16,7 @@ import pytest
 from cryptography import x509
 from pamqp.commands import Queue
 
-from client.send import with_recipient
+from clientlib.send import with_recipient
 from deploy.local import LocalCluster
 from deploy.local.ports import free_base_port
 from router.core.clients import Client

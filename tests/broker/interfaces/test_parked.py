@@ -16,7 +16,7 @@ from pamqp.header import ContentHeader
 
 from admin.parked.replay import Replayed, replay
 from admin.parked.store import Held, ParkedQueue, opened
-from client.connect import BrokerRefusal, ClientError, directory_in_force
+from clientlib.connect import BrokerRefusal, ClientError, directory_in_force
 from deploy.local import LocalCluster
 from router import names
 from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY

@@ -8,7 +8,7 @@ import socket
 from datetime import UTC, datetime
 from pathlib import Path
 
-from client.connect import connected, watch_login
+from clientlib.connect import connected, watch_login
 from deploy.local import LocalCluster
 from router.broker.management import NotFound, Unreachable
 from router.settings.config import load_config

@@ -18,7 +18,7 @@ from bench.job import SendJob, Target, inboxes_of, ring, routes_of
 from bench.journal import NOWHERE, Record, RecordKind, records
 from bench.processes import BURST, END, STOP, Commands
 from bench.senders import Load, Note, Sender
-from client.send import CONFIRM_TIMEOUT_SECONDS
+from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router.errors import BrokerError
 from validators.dates import parse_date_time
 

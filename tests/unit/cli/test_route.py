@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from client.messages import sample_case
+from clientlib.messages import sample_case
 from router.core.clients import Client
 from router.core.sharing import Policy, SharingRule
 from router.core.version import Content, Version

@@ -8,9 +8,9 @@ from typing import Any
 import orjson
 import pytest
 
-from client.connect import ClientError
-from client.inboxes import Received
-from client.messages import summary, use_case_of
+from clientlib.connect import ClientError
+from clientlib.inboxes import Received
+from clientlib.messages import summary, use_case_of
 from ihm import stories
 from ihm.parties import Party
 from ihm.robot import partner

@@ -2,7 +2,7 @@
 
 import pytest
 
-from client.messages import summary
+from clientlib.messages import summary
 from ihm import stories
 from ihm.robot.replies import vehicles_for
 from router.core.clients import Client

@@ -12,7 +12,19 @@ import pytest
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
-PACKAGES = ("cli", "ihm", "bench", "admin", "watch", "client", "deploy", "router", "validators", "schemas", "examples")
+PACKAGES = (
+    "cli",
+    "ihm",
+    "bench",
+    "admin",
+    "watch",
+    "clientlib",
+    "deploy",
+    "router",
+    "validators",
+    "schemas",
+    "examples",
+)
 
 
 @pytest.fixture(scope="module")

@@ -12,8 +12,8 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from client.inboxes import Received
-from client.messages import Summary
+from clientlib.inboxes import Received
+from clientlib.messages import Summary
 from ihm.parties import Party
 from ihm.recette import run as rules
 from ihm.recette import runner as running

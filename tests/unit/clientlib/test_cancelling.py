@@ -1,7 +1,7 @@
 import asyncio
 import time
 
-from client.connect import run_within
+from clientlib.connect import run_within
 from router.broker.connection import cancel_all
 
 

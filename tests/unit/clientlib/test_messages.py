@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 import schemas
-from client.messages import (
+from clientlib.messages import (
     JSON_TYPE,
     USE_CASES,
     XML_TYPE,

@@ -11,7 +11,7 @@ from aiormq.abc import AbstractChannel, AbstractConnection
 from msgspec import Struct
 from pamqp.commands import Basic
 
-from client.connect import (
+from clientlib.connect import (
     BrokerRefusal,
     ClientError,
     Login,
@@ -20,8 +20,8 @@ from client.connect import (
     connected,
     refusals,
 )
-from client.messages import MessageIdentity, Summary, new_id, readdress, summary
-from client.reconnect import Retries
+from clientlib.messages import MessageIdentity, Summary, new_id, readdress, summary
+from clientlib.reconnect import Retries
 from router import names
 from router.broker.connection import cancel_all
 from router.core.clients import Client, Naming

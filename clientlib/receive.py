@@ -13,12 +13,12 @@ from typing import Final
 
 from aiormq.abc import AbstractChannel
 
-from client.acknowledge import answer_to
-from client.connect import RPC_TIMEOUT_SECONDS, Login, as_in_force, client_in, client_login, connected, refusals
-from client.inboxes import Inboxes, Received
-from client.messages import printable, printable_body
-from client.reconnect import Retries
-from client.send import publish
+from clientlib.acknowledge import answer_to
+from clientlib.connect import RPC_TIMEOUT_SECONDS, Login, as_in_force, client_in, client_login, connected, refusals
+from clientlib.inboxes import Inboxes, Received
+from clientlib.messages import printable, printable_body
+from clientlib.reconnect import Retries
+from clientlib.send import publish
 from router import names
 from router.core.clients import Client
 from router.settings.config import Config

@@ -10,8 +10,8 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
-from client.connect import BrokerRefusal, ClientError
-from client.inboxes import InboxInUse
+from clientlib.connect import BrokerRefusal, ClientError
+from clientlib.inboxes import InboxInUse
 from router.broker.backoff import Backoff
 
 T = TypeVar("T")

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from client import connect, reconnect
-from client import send as module
-from client.connect import BrokerRefusal, ClientError
-from client.messages import Summary, sample_case, summary
-from client.send import Sent, fresh_body, kind_of, publish_key, send, with_recipient
+from clientlib import connect, reconnect
+from clientlib import send as module
+from clientlib.connect import BrokerRefusal, ClientError
+from clientlib.messages import Summary, sample_case, summary
+from clientlib.send import Sent, fresh_body, kind_of, publish_key, send, with_recipient
 from router.broker import backoff
 from router.core.clients import Client, Naming
 from router.core.version import Version

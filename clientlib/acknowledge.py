@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import Final
 from uuid import uuid4
 
-from client.messages import MessageIdentity, Summary, new_id, new_message
+from clientlib.messages import MessageIdentity, Summary, new_id, new_message
 from router.core.message_ids import ERROR_STEP
 from validators import Pack
 

@@ -15,8 +15,8 @@ from aiormq.abc import AbstractChannel, AbstractConnection, DeliveredMessage
 from msgspec import Struct
 from pamqp.commands import Basic
 
-from client.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, close_quietly, refusals
-from client.messages import Summary, summary
+from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, close_quietly, refusals
+from clientlib.messages import Summary, summary
 from router import names
 from router.amqp.properties import parse
 from router.broker.connection import cancel_all

@@ -3,11 +3,11 @@ from datetime import UTC, datetime
 
 import pytest
 
-from client import inboxes as module
-from client.connect import BrokerRefusal
-from client.inboxes import Inboxes, Received
-from client.messages import printable, printable_body, sample_case, summary
-from client.receive import format_received
+from clientlib import inboxes as module
+from clientlib.connect import BrokerRefusal
+from clientlib.inboxes import Inboxes, Received
+from clientlib.messages import printable, printable_body, sample_case, summary
+from clientlib.receive import format_received
 from router.core.clients import Client
 
 NOW = datetime(2026, 2, 3, 4, 5, 6, tzinfo=UTC)

@@ -278,7 +278,7 @@ def sample_case() -> bytes:
 
     It is a fire-service case from `fr.fire.nexsis.sdis-50` to `fr.health.hub.samu050`.
     """
-    return files("client").joinpath("rc_eda.json").read_bytes()
+    return files("clientlib").joinpath("rc_eda.json").read_bytes()
 
 
 # ---- as text for a terminal ----------------------------------------------------------------------

@@ -12,8 +12,8 @@ from aiormq.exceptions import (
     ProbableAuthenticationError,
 )
 
-from client import connect
-from client.connect import (
+from clientlib import connect
+from clientlib.connect import (
     BrokerRefusal,
     ClientError,
     Login,

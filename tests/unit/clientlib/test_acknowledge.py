@@ -3,9 +3,9 @@ from datetime import UTC, datetime
 import orjson
 import pytest
 
-from client.acknowledge import acknowledgement, answer_to
-from client.messages import Summary, sample_case, summary
-from client.send import fresh_body
+from clientlib.acknowledge import acknowledgement, answer_to
+from clientlib.messages import Summary, sample_case, summary
+from clientlib.send import fresh_body
 from router.settings.pack_folders import shipped_packs
 from validators import load_pack
 

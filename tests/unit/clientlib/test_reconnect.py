@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from client.connect import BrokerRefusal, ClientError
-from client.inboxes import InboxInUse
-from client.reconnect import AGAIN_SECONDS, Retries
+from clientlib.connect import BrokerRefusal, ClientError
+from clientlib.inboxes import InboxInUse
+from clientlib.reconnect import AGAIN_SECONDS, Retries
 
 LOST = BrokerRefusal("the connection was lost")
 GHOST = InboxInUse("somebody else reads")
