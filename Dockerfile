@@ -3,13 +3,13 @@
 
 FROM python:3.11-slim-bookworm AS build
 WORKDIR /src
-COPY requirements.lock requirements-otel.lock requirements-build.lock ./
+COPY requirements/hub.lock requirements/otel.lock requirements/build.lock requirements/
 # What runs, and apart from it what builds: only the first goes into the image.
 RUN python -P -m venv /opt/hubex \
- && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements.lock \
- && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements-otel.lock \
+ && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements/hub.lock \
+ && /opt/hubex/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements/otel.lock \
  && python -P -m venv /opt/build \
- && /opt/build/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements-build.lock
+ && /opt/build/bin/pip install --no-cache-dir --no-deps --require-hashes -r requirements/build.lock
 # What .dockerignore lets through.
 COPY . .
 RUN /opt/build/bin/python -P -m hatchling build -t wheel -d /dist \

@@ -29,7 +29,7 @@ from router.settings.packs import pack_digest
 
 ROOT: Final = Path(__file__).parents[1]
 SCHEMA: Final = SchemaVersion.V1_6
-LOCKS: Final = {"requirements-otel.lock": ComponentScope.OPTIONAL, "requirements.lock": ComponentScope.REQUIRED}
+LOCKS: Final = {"requirements/otel.lock": ComponentScope.OPTIONAL, "requirements/hub.lock": ComponentScope.REQUIRED}
 """What an installation has. For a package in both, the later one counts."""
 _PIN: Final = re.compile(r"^([\w.-]+)==(\S+)(?: ; ([^\\]+))?((?:\s*\\\s+--hash=sha256:\w+)+)", re.MULTILINE)
 

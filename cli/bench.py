@@ -162,7 +162,7 @@ def compare(
     if unknown := sorted(set(chosen) - set(FORWARDERS)):
         fail(f"bench compare: there is no {', '.join(unknown)}; there are {', '.join(FORWARDERS)}")
     if FASTSTREAM in chosen and find_spec("faststream") is None:
-        fail("bench compare: FastStream is not installed: install requirements-dev.lock")
+        fail("bench compare: FastStream is not installed: install requirements/dev.lock")
     options = Options(messages=messages, run_up=messages // 10, rounds=rounds, forwarders=chosen)
     if rate:
         options = replace(options, messages=0, run_up=0, live=True, seconds=seconds, rate=rate)

@@ -246,7 +246,7 @@ def _spans(settings: OtlpConfig) -> "Spans | None":
     try:
         from watch.spans import Spans
     except ImportError:
-        fault = SettingsFault("otlp.url", "needs the OpenTelemetry SDK", "no value, or install requirements-otel.lock")
+        fault = SettingsFault("otlp.url", "needs the OpenTelemetry SDK", "no value, or install requirements/otel.lock")
         raise SettingsError(fault) from None
     return Spans(settings)
 

@@ -31,7 +31,7 @@ from deploy.local.broker_command import (
 )
 from router.settings.files import locked
 
-RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements-broker.lock"
+RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements/broker.lock"
 UNPACK_APT: Final = Path(__file__).with_name("apt_unpack.sh")
 ANSWER_SECONDS: Final = 15
 """The timeout for a registry's first answer. A firewall that drops packets costs this much, once."""

@@ -61,7 +61,7 @@ KUSTOMIZE: Final = Need(
 )
 COMPILER: Final = Need("a C compiler", "gcc libc6-dev", lambda: _has("cc"))
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))
-FUZZER: Final = Need("the fuzzer atheris", "requirements-fuzz.lock", lambda: find_spec("atheris") is not None)
+FUZZER: Final = Need("the fuzzer atheris", "requirements/fuzz.lock", lambda: find_spec("atheris") is not None)
 
 _config: pytest.Config
 

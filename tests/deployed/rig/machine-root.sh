@@ -26,7 +26,7 @@ if [ ! -e "$cache/complete" ]; then
     touch "$cache/complete"
 fi
 
-locks=("$checkout"/{deploy/ansible/requirements,requirements,requirements-otel}.lock)
+locks=("$checkout"/requirements/{ansible,hub,otel}.lock)
 cat "${locks[@]}" | cmp -s - "$cache/complete" && exit
 "$cache/ansible/bin/pip" install --quiet --no-deps --require-hashes -r "${locks[0]}"
 "$cache/ansible/bin/pip" download --quiet --no-deps --require-hashes -r "${locks[1]}" -r "${locks[2]}" \

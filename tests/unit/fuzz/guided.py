@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from random import Random
 
-import atheris  # type: ignore[import-not-found]  # not in every venv: requirements-fuzz.lock
+import atheris  # type: ignore[import-not-found]  # not in every venv: requirements/fuzz.lock
 
 with atheris.instrument_imports(include=["router", "validators"]):
     from router import names

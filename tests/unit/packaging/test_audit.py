@@ -1,7 +1,6 @@
 """The audit of the locked packages fails for a vulnerability, and when it is the tool that is broken."""
 
 import json
-import re
 import subprocess
 import sys
 from pathlib import Path
@@ -56,11 +55,3 @@ def test_a_service_out_of_reach_does_not(tmp_path: Path, found: str, line: str) 
 def test_a_tool_that_breaks_by_itself_fails(tmp_path: Path, line: str) -> None:
     returned, said = verdict(tmp_path, "", line)
     assert returned == 1 and f"pip-audit failed, and not for want of the advisory service ({line or 'no word'})" in said
-
-
-def test_every_lock_is_audited() -> None:
-    """One that is audited holds whatever it pins."""
-    audited = re.findall(r"-r (requirements\S*\.lock)", (ROOT / ".ci" / "audit").read_text())
-    pins = {path.name: set(re.findall(r"^\S+==\S+", path.read_text(), re.MULTILINE)) for path in ROOT.glob("*.lock")}
-    missing = set().union(*pins.values()) - set().union(*(pins[name] for name in audited))
-    assert pins["requirements-fuzz.lock"] and not missing

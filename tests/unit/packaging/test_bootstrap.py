@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[3]
-LOCKS = ("requirements.lock", "requirements-build.lock", "requirements-dev.lock")
+LOCKS = ("requirements/hub.lock", "requirements/build.lock", "requirements/dev.lock")
 REAL_TOOLS = ("sh", "cat", "dirname", "readlink", "sha256sum", "mkdir", "cp", "chmod", "id", "flock", "mktemp", "rm")
 
 PYTHON = """#!/bin/sh
@@ -39,6 +39,7 @@ def _script(path: Path, text: str) -> Path:
 def checkout(tmp_path: Path) -> Path:
     folder = tmp_path / "a checkout"
     (folder / "deploy" / "local").mkdir(parents=True)
+    (folder / "requirements").mkdir()
     for name in ("hubex", "pyproject.toml", *LOCKS, "deploy/local/apt_install.sh"):
         shutil.copy(ROOT / name, folder / name)
     return folder
@@ -103,7 +104,9 @@ def test_the_first_call_installs_by_hashes_and_hands_over_in_the_callers_folder(
     assert (done.returncode, done.stdout) == (0, f"ran in {tmp_path}: send a b --as x\n")
     pip = [line for line in calls.read_text().splitlines() if "pip install" in line]
     assert len(pip) == 2
-    assert "--require-hashes -r" in pip[0] and "/requirements.lock" in pip[0] and "requirements-build.lock" in pip[0]
+    assert (
+        "--require-hashes -r" in pip[0] and "/requirements/hub.lock" in pip[0] and "requirements/build.lock" in pip[0]
+    )
     assert "--no-build-isolation -e" in pip[1]
     # Otherwise pip 23 resolves anew what is required with an extra, and each release of such a package breaks the lock.
     assert all("--no-deps" in line for line in pip)
@@ -124,7 +127,7 @@ def test_the_second_call_installs_nothing_until_something_changed(
 def test_linters_and_rivals_come_with_the_first_test_or_bench(run: Run, calls: Path, checkout: Path) -> None:
     for words, installed in (("demo", 0), ("test --help", 0), ("test", 1), ("bench micro", 0), ("test", 0)):
         assert run(*words.split()).returncode == 0
-        assert calls.read_text().count("requirements-dev.lock") == installed, words
+        assert calls.read_text().count("requirements/dev.lock") == installed, words
     (checkout / LOCKS[-1]).write_text("# changed")
     run("demo")
     assert "pip install" not in calls.read_text()

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[3]
-LOCKS = ("requirements.lock", "requirements-build.lock", "requirements-otel.lock", "requirements-dev.lock")
+LOCKS = ("requirements/hub.lock", "requirements/build.lock", "requirements/otel.lock", "requirements/dev.lock")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 
 
@@ -26,7 +26,7 @@ def _names(requirements: list[str]) -> set[str]:
     return {re.split(r"[=<>~! \[]", requirement)[0] for requirement in requirements}
 
 
-@pytest.mark.parametrize("lock", [*LOCKS, "deploy/ansible/requirements.lock"])
+@pytest.mark.parametrize("lock", [*LOCKS, "requirements/ansible.lock"])
 def test_every_locked_package_has_hashes_and_none_an_address(lock: str) -> None:
     assert len(_entries(lock)) > 5
     assert "://" not in (ROOT / lock).read_text()
@@ -39,11 +39,11 @@ def test_the_lock_files_agree() -> None:
 
 
 def test_everything_that_the_project_asks_for_is_locked() -> None:
-    assert _names(PROJECT["dependencies"]) <= set(_entries("requirements.lock"))
-    assert _names(PROJECT["optional-dependencies"]["dev"]) <= set(_entries("requirements-dev.lock"))
-    assert _names(PROJECT["optional-dependencies"]["otel"]) <= set(_entries("requirements-otel.lock"))
-    assert _names(PROJECT["optional-dependencies"]["fuzz"]) == set(_entries("requirements-fuzz.lock"))
-    assert _names(PROJECT["optional-dependencies"]["broker"]) == set(_entries("requirements-broker.lock"))
+    assert _names(PROJECT["dependencies"]) <= set(_entries("requirements/hub.lock"))
+    assert _names(PROJECT["optional-dependencies"]["dev"]) <= set(_entries("requirements/dev.lock"))
+    assert _names(PROJECT["optional-dependencies"]["otel"]) <= set(_entries("requirements/otel.lock"))
+    assert _names(PROJECT["optional-dependencies"]["fuzz"]) == set(_entries("requirements/fuzz.lock"))
+    assert _names(PROJECT["optional-dependencies"]["broker"]) == set(_entries("requirements/broker.lock"))
 
 
 def _papers() -> dict[str, str]:

@@ -22,7 +22,9 @@ def test_it_has_each_package_script_and_pack_that_ships_and_no_tool(tmp_path: Pa
     assert JsonStrictValidator(SchemaVersion.V1_6).validate_str(file.read_text()) is None
     bom = json.loads(file.read_text())
     listed = {each["bom-ref"]: each for each in bom["components"]}
-    pins = re.findall(r"(?m)^([\w.-]+)==(\S+) (?!; sys_platform == 'win32')", (ROOT / "requirements.lock").read_text())
+    pins = re.findall(
+        r"(?m)^([\w.-]+)==(\S+) (?!; sys_platform == 'win32')", (ROOT / "requirements/hub.lock").read_text()
+    )
     required = {ref for ref, each in listed.items() if ref.startswith("pkg:pypi/") and each["scope"] == "required"}
     assert required == {f"pkg:pypi/{name}@{version}" for name, version in pins}
     names = {each["name"] for each in listed.values()}

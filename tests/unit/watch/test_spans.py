@@ -60,4 +60,4 @@ def test_without_the_sdk_the_watch_says_what_to_install(
     config = tmp_path / "hubex.toml"
     config.write_text(f'[otlp]\nurl = "{AWAY}"\n[watch]\nport = {free_port()}\n')
     code, _, error = Shell(tmp_path, capsys)("watch", "--config", str(config))
-    assert code == 2 and "requirements-otel.lock" in error
+    assert code == 2 and "requirements/otel.lock" in error

@@ -8,7 +8,7 @@ node_port: 5673
 is_pilot: "{{ hubex_certificates == 'pilot' }}"
 has_pages: "{{ hubex_settings.ihm.url is defined and inventory_hostname == machines[0] }}"
 services: "{{ ['hubex', 'hubex-watch'] + (['hubex-ihm'] if has_pages else []) }}"
-locks: "{{ query('file', shipped ~ '/../requirements.lock', shipped ~ '/../requirements-otel.lock') | join('\n') }}"
+locks: "{{ query('file', shipped ~ '/../requirements/hub.lock', shipped ~ '/../requirements/otel.lock') | join('\n') }}"
 heading: "# Written by the playbook of hubex. Change the inventory, not this file."
 unfinished: /var/lib/hubex-playbook.unfinished
 # What tasks/look.yml found on each machine of this run.
