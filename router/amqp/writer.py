@@ -1,4 +1,4 @@
-"""The frames that the hub writes itself: `basic.publish` with its content, `basic.ack` and `basic.reject`."""
+"""The frames that the hub writes itself: `basic.publish` with its content, `basic.ack` and `basic.nack`."""
 
 from struct import Struct as Packer
 from typing import Final
@@ -10,7 +10,8 @@ _ACK = Packer(">BHIHHQBB").pack
 _HEADER = Packer(">BHIHHQ").pack
 _BODY = Packer(">BHI").pack
 _END: Final = bytes((FRAME_END,))
-_BASIC, _PUBLISH_METHOD, _ACK_METHOD, _REJECT_METHOD = 60, 40, 80, 90
+_BASIC, _PUBLISH_METHOD, _ACK_METHOD, _NACK_METHOD = 60, 40, 80, 120
+_REQUEUE_ONE: Final = 0b10  # the bits `requeue` and `multiple` of a nack
 _SHORT_STRING_BYTES: Final = 255  # AMQP short strings carry their length in one octet
 
 
@@ -53,5 +54,9 @@ def ack(channel: int, tag: int, multiple: bool) -> bytes:
 
 
 def requeue(channel: int, tag: int) -> bytes:
-    """Encode the `basic.reject` that gives one delivery back to its queue."""
-    return _ACK(METHOD, channel, 13, _BASIC, _REJECT_METHOD, tag, True, FRAME_END)
+    """Encode the `basic.nack` that gives one delivery back to its queue.
+
+    Unlike a `basic.reject`, it does not count towards the delivery limit on RabbitMQ 4.3. There a dead letter has used
+    up half of that limit in the queue where it died.
+    """
+    return _ACK(METHOD, channel, 13, _BASIC, _NACK_METHOD, tag, _REQUEUE_ONE, FRAME_END)

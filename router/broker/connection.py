@@ -23,6 +23,7 @@ from yarl import URL
 
 from router.amqp.reader import OFFERED_FRAME_BYTES, Event, Inbound
 from router.broker.backoff import MOST_SECONDS, Backoff
+from router.broker.objects import series_of
 from router.broker.transport import FrameTransport, cut
 from router.errors import BrokerError
 from router.settings.sections import BrokerConfig, host_and_port
@@ -105,6 +106,11 @@ class Link:
     def max_frame_bytes(self) -> int:
         """The negotiated frame_max."""
         return self.inbound.max_frame_bytes
+
+    @property
+    def broker_series(self) -> tuple[int, ...]:
+        """The series of RabbitMQ that the node runs, such as (4, 3)."""
+        return series_of(str(self._connection.server_properties.get("version", "")))
 
     async def _connect(self) -> None:
         """Connect. Errors that an operator can mend become a BrokerError in plain words; others pass as they are."""

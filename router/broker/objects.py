@@ -1,5 +1,6 @@
 """The broker's objects as values. Two values are equal when the broker would treat them alike."""
 
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
@@ -95,3 +96,8 @@ def policies_in(answers: Iterable[Mapping[str, Any]]) -> tuple[Policy, ...]:
         Policy(answer["name"], answer["pattern"], answer["apply-to"], answer["priority"], answer["definition"])
         for answer in answers
     )
+
+
+def series_of(version: str) -> tuple[int, ...]:
+    """Return (4, 3) for a version of RabbitMQ like "4.3.6" or "4.3.0-rc.1", and () for one without numbers."""
+    return tuple(map(int, re.findall(r"\d+", version)[:2]))

@@ -18,7 +18,8 @@ PRIORITY: Final = 100
 DELIVERY_LIMIT: Final = 20
 """The delivery limit of queues that dead-letter, above the router's own (docs/delivery.md#poison-messages)."""
 DEAD_LETTER_DELIVERY_LIMIT: Final = 2 * DELIVERY_LIMIT
-"""The delivery limit of the dead-letter queues, where each of the router's deliveries counts twice."""
+"""The delivery limit of the dead-letter queues, where each of the router's deliveries counts twice (RabbitMQ 4.2),
+or where a message keeps the count that it came with (4.3)."""
 NO_DELIVERY_LIMIT: Final = 1_000_000
 """The limit of queues without a dead-letter exchange. By default 4.x drops a message after 20 deliveries, and browsing
 a queue counts."""

@@ -159,9 +159,7 @@ class Delivery(Struct, eq=False):
             self.overtakes = properties.priority > NORMAL_PRIORITY_MAX
             # Only on a redelivery: on a first one, newer brokers leave this header to whatever the client wrote.
             if self.redelivered:
-                # On RabbitMQ 4.3 a dead letter keeps the delivery count of the queue where it died.
-                acquired = exchange in names.DEAD_QUEUES and properties.number("x-acquired-count")
-                self.delivery_count = acquired or properties.number("x-delivery-count")
+                self.delivery_count = properties.number("x-delivery-count")
         self.raw_properties = b""
         if exchange == names.SHARD_EXCHANGE or (role is not _SHARD and role is not _UNKNOWN):
             self._read_hub_headers()

@@ -51,7 +51,7 @@ class Inputs:
         self._left = 0
         """How many of the taken ones were left to the broker."""
         self.to_requeue: list[int] = []
-        """Tags to reject before any acknowledgement: a cumulative one would settle them."""
+        """Tags to requeue before any acknowledgement: a cumulative one would settle them."""
 
     def __len__(self) -> int:
         """Count the inputs that are under way, without the pending and the held ones."""

@@ -15,6 +15,9 @@ ALONE_COUNT: Final = 3
 """From this delivery count on a message is decided alone, with a prefetch of 1."""
 POISON_COUNT: Final = 8
 """From this delivery count on a message is poison. After a worker was killed, it also needs one crash mark."""
+COUNTS_ACQUIRED_FROM: Final = (4, 3)
+"""From this series on RabbitMQ counts all earlier deliveries in `x-acquired-count`; before, that header is a client's.
+It writes `x-delivery-count` only after a failed one, so after a fail-over that header may be a client's."""
 DEAD_LETTERS_LATER_SECONDS: Final = 0.25
 """A worker subscribes to dead letters so long after its dispatch queues. In a run of crashes it dies before that, so
 the run raises no dead letter's delivery count to the limit."""
@@ -43,13 +46,17 @@ class Suspects:
         self._requeued: set[int] = set()
         """The fingerprints of dead letters that this channel has requeued and not got again."""
 
-    def triage(self, delivery: Delivery, prefetch: int) -> Triage:
-        """Return what to do with a redelivered message, and correct the count of a dead letter.
+    def triage(self, delivery: Delivery, prefetch: int, broker_series: tuple[int, ...]) -> Triage:
+        """Return what to do with a redelivered message, and correct its delivery count.
 
         A dead letter's first delivery shows the count of the queue where it died, and looks like any redelivery. From
         the second one on the broker counts anew. So every channel requeues it once, and half of that count is real.
         """
-        if delivery.exchange in names.DEAD_QUEUES:
+        is_dead_letter = delivery.exchange in names.DEAD_QUEUES
+        if broker_series >= COUNTS_ACQUIRED_FROM and delivery.properties is not None:
+            acquired = delivery.properties.number("x-acquired-count") or delivery.delivery_count
+            delivery.delivery_count = acquired if is_dead_letter else min(acquired, delivery.delivery_count)
+        if is_dead_letter:
             fingerprint = _fingerprint(delivery)
             if fingerprint not in self._requeued:
                 self._requeued.add(fingerprint)

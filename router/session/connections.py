@@ -101,6 +101,7 @@ class Connections:
         await self._consuming.open()
         await self._publishing.open()
         self.flow.shared.max_frame_bytes = self._publishing.max_frame_bytes
+        self.flow.shared.broker_series = self._consuming.broker_series
         self.scope.spawn(self._check_often())
         await self._prove_stored()
 

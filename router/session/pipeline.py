@@ -94,7 +94,7 @@ class Pipeline:
 
     def _passes_triage(self) -> bool:
         """Return whether the first pending delivery, a redelivered one, is to be decided on now."""
-        triage = self._suspects.triage(self.inputs.pending[0], self.prefetch)
+        triage = self._suspects.triage(self.inputs.pending[0], self.prefetch, self._shared.broker_series)
         if triage is Triage.REQUEUE:
             self.inputs.requeue()
             self._acknowledge()

@@ -88,5 +88,6 @@ class Shared:
         self.fleets = Fleets() if fleets is None else fleets
         self.outbox = Outbox(relay, observer.write_records)
         self.max_frame_bytes = OFFERED_FRAME_BYTES
+        self.broker_series: tuple[int, ...] = ()
         self.stopping = False
         self.sizes = Sizes()

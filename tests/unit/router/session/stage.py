@@ -169,7 +169,7 @@ class Stage:
         """Those that want to know what others told of vehicles."""
         self.broken: list[Failure] = []
         self.requeued: list[tuple[int, int]] = []
-        """Channel and tag of each rejected delivery."""
+        """Channel and tag of each requeued delivery."""
         self.blocks: list[bool] = []
         self.pauses: list[bool] = []
         self.failures: list[str] = []
@@ -213,7 +213,8 @@ class Stage:
         while data:
             length, channel, method = frame.unmarshal(data)
             data = data[length:]
-            if isinstance(method, Basic.Reject):
+            if isinstance(method, Basic.Nack):
+                assert not method.multiple
                 covered = [tag for number, tag, multiple in self.acked if number == channel and multiple]
                 assert method.requeue and method.delivery_tag > max(covered, default=0), "it is acknowledged: lost"
                 self.requeued.append((channel, method.delivery_tag))

@@ -166,3 +166,30 @@ def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
 def test_a_message_that_may_have_overtaken_is_marked(stage: Stage, priority: int | None, is_marked: bool) -> None:
     stage.deliver(stage.pipelines[0], priority=priority)
     assert stage.kinds == ["forward"] and stage.last.possible_duplicate is is_marked
+
+
+@pytest.mark.parametrize(
+    "series, failed, acquired, first",
+    (((4, 3), 99, 1, "forward"), ((4, 3), 8, 9, "park"), ((4, 3), 1, 9, "forward"), ((4, 2), 8, 1, "park")),
+)
+def test_a_delivery_count_that_a_client_wrote_decides_nothing(
+    series: tuple[int, int], failed: int, acquired: int, first: str
+) -> None:
+    stage = Stage()
+    stage.shared.broker_series = series
+    headers = {"x-delivery-count": failed, "x-acquired-count": acquired}
+    stage.deliver(stage.pipeline(), message("a"), redelivered=True, headers=headers)
+    assert stage.kinds == [first]
+
+
+@pytest.mark.parametrize("series, failed, acquired", (((4, 3), 21, 1), ((4, 2), 1, 99)))
+def test_the_first_report_about_a_dead_letter_has_no_duplicate_mark_on_either_series(
+    series: tuple[int, int], failed: int, acquired: int
+) -> None:
+    stage = Stage()
+    stage.shared.broker_series = series
+    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
+    dead_letter(stage, pipeline, 21)
+    headers = published_by() | {"x-delivery-count": failed, "x-acquired-count": acquired}
+    stage.deliver(pipeline, message("a"), exchange=names.DEAD_INBOX, redelivered=True, headers=headers)
+    assert stage.kinds == ["report"] and not stage.last.possible_duplicate
