@@ -1,8 +1,8 @@
 """The versions of RabbitMQ that the hub refuses, and why. Pure."""
 
-import re
 from typing import Final
 
+from router.broker.objects import series_of
 from router.names import LOCAL_CLUSTER_NAME
 from router.settings.strict import SettingsFault
 
@@ -12,7 +12,7 @@ INSTEAD: Final = "RabbitMQ 4.3 (docs/operation.md#move-to-a-new-broker)"
 
 
 def version_faults(version: str, cluster_name: str) -> list[SettingsFault]:
-    """Return the reasons against a broker, from what it says of itself. `version` is like "4.2.5" or "4.3.0-rc.1"."""
-    is_too_old = (0,) <= tuple(map(int, re.findall(r"\d+", version)[:2])) < OLDEST
+    """Return the reasons against a broker, from what it says of itself."""
+    is_too_old = (0,) <= series_of(version) < OLDEST
     is_refused = is_too_old and cluster_name != LOCAL_CLUSTER_NAME
     return [SettingsFault(f"RabbitMQ {version}", WHY, INSTEAD)] if is_refused else []

@@ -10,7 +10,8 @@ The order lets a command die after any step without stopping the hub:
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Container, Iterable, Mapping, Sequence, Set
+from functools import partial
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -104,17 +105,11 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     known = {*config.own_users, *(served.keys() - _logins_that_gain(version, before))}
     making = list(_unique_users(making))
     new = {name for name, now in actual.vhosts.items() if all(each.name != names.ENTRANCE for each in now.exchanges)}
-
-    def is_late(operation: Operation) -> bool:
-        # RabbitMQ 4.3 refuses topic rights on an exchange that is not there yet, and the rights must follow them.
-        if isinstance(operation, operations.SetTopicRights | operations.SetRights) and operation.vhost in new:
-            return _lets_in(operation, set(config.own_users))
-        return _lets_in(operation, known)
-
+    lets_in = partial(_lets_in, known=known, own_users=config.own_users, new_vhosts=new)
     return Plan(
         lock_out=tuple(lock_out),
-        make=tuple(operation for operation in making if not is_late(operation)),
-        let_in=tuple(operation for operation in making if is_late(operation)),
+        make=tuple(operation for operation in making if not lets_in(operation)),
+        let_in=tuple(operation for operation in making if lets_in(operation)),
         take_away=tuple(take_away),
         faults=(*faults, *overruling),
         overruled=tuple(overruling),
@@ -143,7 +138,7 @@ def _logins_that_gain(version: Version, before: Version | None) -> set[str]:
     return {login for login, _, _ in has - had}
 
 
-def _lets_in(operation: Operation, known: Set[str]) -> bool:
+def _lets_in(operation: Operation, known: Set[str], own_users: Container[str], new_vhosts: Set[str]) -> bool:
     """Return whether an operation would admit a client or reader before the directory's version is written."""
     match operation:
         case operations.PutShovel():
@@ -157,7 +152,8 @@ def _lets_in(operation: Operation, known: Set[str]) -> bool:
         case operations.SetRights(rights=rights) if rights.read == DIRECTORY_READ:
             return True  # see `has_directory`
         case operations.SetTopicRights(rights=rights) | operations.SetRights(rights=rights):
-            return rights.user not in known
+            # RabbitMQ 4.3 refuses topic rights on an exchange that is not there yet, and the rights must follow them.
+            return rights.user not in (own_users if operation.vhost in new_vhosts else known)
     return False
 
 
