@@ -157,11 +157,18 @@ class TestPilot:
         assert hub.on("mq1", f"{settings}; {start} &>/dev/null; {look}") == "haproxy"
         assert "would stay root" in hub.on("mq1", f"{settings}; ! NOTIFY_SOCKET=/run/none {start} 2>&1")
 
-    def test_routers_and_pages_read_only_their_own_secrets(self, hub: Machines) -> None:
+    def test_watch_and_pages_read_only_their_own_secrets(self, hub: Machines) -> None:
         files = "$(find /etc/hubex /etc/rabbitmq/tls /var/lib/rabbitmq/.erlang.cookie -type f ! -name audit.log)"
-        own = "ca.pem clients.toml hubex-router.pem hubex-watch.pem hubex.toml monitor.password watch.token"
+        own = "ca.pem clients.toml hubex-watch.pem hubex.toml monitor.password watch.token"
         for readable in hub.on_each(f"runuser -u hubex -- grep -ls . {files} || true"):
             assert sorted(Path(each).name for each in readable.split()) == own.split()
+
+    def test_the_pages_serve_the_directory_and_cannot_enter_a_router(self, hub: Machines) -> None:
+        pages, router = (processes(hub, unit)[0] for unit in ("hubex-ihm", "hubex"))
+        as_pages = f"nsenter --target {pages} --user --mount --setuid $(id -u hubex) --setgid $(id -g hubex)"
+        assert "Permission denied" in hub.on("mq1", f"! {as_pages} cat /proc/{router}/environ 2>&1")
+        ask = "import urllib.request as u; print(u.urlopen('http://127.0.0.1:9449/annuaire/api/clients').read())"
+        assert SENDER in hub.on("mq1", f'python3 -c "{ask}"')
 
     def test_a_second_run_changes_nothing_and_leaves_the_directory_alone(self, hub: Machines) -> None:
         hub.on("mq2", 'sed -i \'s/editor = "X"/editor = "not applied yet"/\' /etc/hubex/clients.toml')

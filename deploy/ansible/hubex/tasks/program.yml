@@ -11,6 +11,9 @@
     apt-get install --yes --download-only --no-install-recommends {{ ('rabbitmq-server=' ~ hubex_rabbitmq) | quote }}
   when: not found.has_version
 
+- name: Make the group that reads the router's key
+  ansible.builtin.group: {name: hubex-router, system: true}
+
 - name: Make the accounts
   ansible.builtin.user:
     name: "{{ item.name }}"

@@ -39,6 +39,7 @@ certificates: [ca.pem, broker.pem, hubex-router.pem, hubex-watch.pem, hubex-admi
 readers:
   broker: {owner: rabbitmq, group: rabbitmq, mode: "0400"}
   services: {owner: hubex-admin, group: hubex, mode: "0640"}
+  router: {owner: hubex-admin, group: hubex-router, mode: "0640"}
   administrator: {owner: hubex-admin, group: hubex, mode: "0600"}
 secret_files:
   - [erlang.cookie, broker, /var/lib/rabbitmq/.erlang.cookie]
@@ -47,7 +48,7 @@ secret_files:
   - [ca.pem, broker, /etc/rabbitmq/tls/ca.pem]
   - [broker.pem, broker, /etc/rabbitmq/tls/server.pem]
   - [ca.pem, services, /etc/hubex/tls/ca.pem]
-  - [hubex-router.pem, services, /etc/hubex/tls/hubex-router.pem]
+  - [hubex-router.pem, router, /etc/hubex/tls/hubex-router.pem]
   - [hubex-watch.pem, services, /etc/hubex/tls/hubex-watch.pem]
   - [monitor.password, services, /etc/hubex/monitor.password]
   - [watch.token, services, /etc/hubex/watch.token]
