@@ -128,7 +128,9 @@ properties = st.builds(
     message_type=st.none() | short,
     user_id=st.none() | short,
     app_id=st.none() | short,
-    cluster_id=st.just(""),  # pamqp lets it be nothing else; `test_of_all_properties_three_are_kept` has one
+    cluster_id=st.just(
+        ""
+    ),  # pamqp lets it be nothing else; `test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_properties` has one
 )
 
 
@@ -141,7 +143,7 @@ def is_stripped(name: str) -> bool:
 
 
 @given(properties)
-def test_only_the_content_type_the_ids_and_text_headers_are_published_again(sent: Basic.Properties) -> None:
+def test_forwarding_keeps_only_the_content_type_the_ids_and_the_text_headers(sent: Basic.Properties) -> None:
     raw = encoded(sent)
     came = decoded(raw)
     texts = {
@@ -155,20 +157,22 @@ def test_only_the_content_type_the_ids_and_text_headers_are_published_again(sent
 
 
 @given(properties, st.none() | st.integers(1, 86_400_000))
-def test_the_expiration_is_the_hubs_alone(sent: Basic.Properties, expiration_ms: int | None) -> None:
+def test_forwarding_replaces_the_clients_expiration_with_that_of_the_hub(
+    sent: Basic.Properties, expiration_ms: int | None
+) -> None:
     out = decoded(forwarded(encoded(sent), expiration_ms=expiration_ms))
     assert out.get("expiration") == (None if expiration_ms is None else str(expiration_ms))
 
 
 @given(properties)
-def test_forwarding_twice_changes_nothing_more(sent: Basic.Properties) -> None:
+def test_forwarding_twice_gives_the_same_properties_as_forwarding_once(sent: Basic.Properties) -> None:
     once = forwarded(encoded(sent))
     assert decoded(forwarded(once)) == decoded(once)
     assert parse(forwarded(once)).persistent
 
 
 @pytest.mark.parametrize("name", STRIPPED)
-def test_a_header_of_the_hub_or_the_broker_never_travels_on(name: str) -> None:
+def test_forwarding_strips_headers_reserved_for_the_hub_or_the_broker(name: str) -> None:
     for value in ("forged", True, 7, ["a", "b"], {"deep": ["x"]}, None):
         raw = encoded(Basic.Properties(headers={"before": "1", name: value, "behind": "2"}))
         found = parse(raw)
@@ -176,18 +180,18 @@ def test_a_header_of_the_hub_or_the_broker_never_travels_on(name: str) -> None:
         assert found.value(name) == value
 
 
-def test_of_two_headers_the_first_counts() -> None:
+def test_the_first_of_two_headers_with_the_same_name_is_used() -> None:
     """The broker writes its own count over the first and leaves another, which a client made up, behind it."""
     assert parse(table(entry("x-delivery-count", 1), entry("x-delivery-count", 8))).number("x-delivery-count") == 1
 
 
 @pytest.mark.parametrize("name", ALMOST)
-def test_a_header_that_only_looks_alike_travels_on(name: str) -> None:
+def test_a_header_that_only_resembles_a_reserved_one_is_forwarded(name: str) -> None:
     raw = encoded(Basic.Properties(headers={name: "mine"}))
     assert decoded(forwarded(raw))["headers"] == {name: "mine", "x-hub-publish": NUMBER}
 
 
-def test_hub_headers_are_written_behind_the_clients() -> None:
+def test_forwarding_replaces_forged_hub_headers_and_keeps_client_headers() -> None:
     raw = encoded(Basic.Properties(headers={"a": "1", "x-hub-key": "forged", "x-hub-possible-duplicate": True}))
     written = entry("x-hub-key", "fr.x.out.message") + entry("x-hub-first-seen", 1_700_000_000_123)
     assert decoded(forwarded(raw, written))["headers"] == {
@@ -199,7 +203,9 @@ def test_hub_headers_are_written_behind_the_clients() -> None:
 
 
 @pytest.mark.parametrize("mode, expected", ((None, False), (0, False), (1, False), (2, True), (3, False)))
-def test_only_delivery_mode_2_is_persistent_and_all_becomes_so(mode: int | None, expected: bool) -> None:
+def test_only_delivery_mode_2_is_read_as_persistent_and_forwarding_always_sets_it(
+    mode: int | None, expected: bool
+) -> None:
     for priority in (None, 9):
         flags = (0x1000 if mode is not None else 0) | (0x0800 if priority is not None else 0)
         raw = struct.pack(">H", flags) + bytes(octet for octet in (mode, priority) if octet is not None)
@@ -207,13 +213,13 @@ def test_only_delivery_mode_2_is_persistent_and_all_becomes_so(mode: int | None,
         assert decoded(forwarded(raw)) == {"delivery_mode": 2, "headers": {"x-hub-publish": NUMBER}}
 
 
-def test_no_properties_at_all_are_properties() -> None:
+def test_a_message_without_properties_is_parsed_and_forwarded_as_persistent() -> None:
     found = parse(b"\x00\x00")
     assert (found.content_type, found.persistent, found.headers) == (None, False, ({}, {}))
     assert decoded(forwarded(b"\x00\x00")) == {"delivery_mode": 2, "headers": {"x-hub-publish": NUMBER}}
 
 
-def test_of_all_properties_three_are_kept() -> None:
+def test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_properties() -> None:
     """Written by hand: pamqp writes no empty text, no cluster id, no delivery mode 0."""
 
     def text(value: bytes) -> bytes:
@@ -234,7 +240,7 @@ def test_of_all_properties_three_are_kept() -> None:
 
 
 @pytest.mark.parametrize("value", (b"\xe9", b"a\x00b", b"a\nb", b"\xed\xa0\x80", b"x" * (MAX_TEXT_BYTES + 1)))
-def test_what_is_no_short_text_is_not_published_again(value: bytes) -> None:
+def test_forwarding_drops_headers_and_ids_that_are_not_short_text(value: bytes) -> None:
     raws = [table(header(b"a", b"S" + struct.pack(">I", len(value)) + value))]
     raws += [flags + bytes((len(value),)) + value for flags in (b"\x04\x00", b"\x00\x80") if len(value) < 256]
     for raw in raws:
@@ -242,14 +248,14 @@ def test_what_is_no_short_text_is_not_published_again(value: bytes) -> None:
 
 
 @given(st.text(min_size=1, max_size=60))
-def test_the_content_type_is_read(text: str) -> None:
+def test_the_content_type_is_parsed_byte_for_byte(text: str) -> None:
     raw = encoded(Basic.Properties(content_type=text))
     found = parse(raw)
     assert found.content_type is not None
     assert found.content_type.encode("latin-1") == text.encode("utf-8")
 
 
-def test_another_content_type_changes_no_shared_properties() -> None:
+def test_changing_the_content_type_does_not_modify_the_cached_properties() -> None:
     raw = encoded(Basic.Properties(content_type="text/xml", message_id="m"))
     first, last = encode_halves(with_content_type(parse(raw), "application/xml"), b"", None)
     read = decoded(first + pack_number(1) + last)
@@ -269,43 +275,45 @@ def test_properties_of_the_hubs_own_messages_are_json_and_persistent() -> None:
 
 
 @given(st.integers(-(2**63), 2**63 - 1))
-def test_an_integer_is_read_back(value: int) -> None:
+def test_an_integer_header_survives_encoding_and_parsing(value: int) -> None:
     assert parse(table(entry("x-hub-attempt", value))).number("x-hub-attempt") == value
 
 
 @given(st.text())
-def test_a_text_is_read_back(text: str) -> None:
+def test_a_text_header_survives_encoding_and_parsing(text: str) -> None:
     assert parse(table(entry("x-hub-key", text))).text("x-hub-key") == text
 
 
 @given(st.binary(max_size=255))
-def test_a_key_that_is_not_utf8_is_written_as_the_bytes_it_was(key: bytes) -> None:
+def test_a_non_utf8_routing_key_keeps_its_bytes_in_the_hub_header(key: bytes) -> None:
     written = entry("x-hub-key", key.decode("utf-8", "surrogateescape"))
     assert written.endswith(struct.pack(">I", len(key)) + key)
     assert parse(table(written)).text("x-hub-key") == key.decode("utf-8", "replace")
 
 
 @pytest.mark.parametrize("value", (True, False))
-def test_a_mark_is_read_back(value: bool) -> None:
+def test_the_possible_duplicate_header_survives_encoding_and_parsing(value: bool) -> None:
     assert parse(table(entry("x-hub-possible-duplicate", value))).value("x-hub-possible-duplicate") is value
 
 
 @pytest.mark.parametrize("value", ("7", True, None, 1.0, [7], {"a": 7}, bytearray(b"7")))
-def test_what_is_no_integer_counts_as_none_given(value: object) -> None:
+def test_a_numeric_header_of_another_type_is_read_as_zero(value: object) -> None:
     raw = encoded(Basic.Properties(headers={"x-hub-attempt": value}))  # type: ignore[dict-item]
     assert parse(raw).number("x-hub-attempt") == 0
     assert parse(raw).number("x-hub-first-seen") == 0
 
 
 @pytest.mark.parametrize("value", (7, True, None, ["a"], {"a": "b"}))
-def test_what_is_no_text_counts_as_none_given(value: object) -> None:
+def test_a_text_header_of_another_type_is_read_as_empty(value: object) -> None:
     raw = encoded(Basic.Properties(headers={"x-hub-key": value}))  # type: ignore[dict-item]
     assert parse(raw).text("x-hub-key") == ""
     assert parse(b"\x00\x00").text("x-hub-key") == ""
 
 
 @given(st.integers(1, 2**63 - 1), properties)
-def test_the_publish_number_is_read_back_from_what_was_published(number: int, sent: Basic.Properties) -> None:
+def test_the_publish_sequence_number_is_read_back_from_the_published_properties(
+    number: int, sent: Basic.Properties
+) -> None:
     first, last = encode_halves(parse(encoded(sent)), b"", 5)
     assert publish_number(first + pack_number(number) + last) == number
 
@@ -322,7 +330,7 @@ def test_a_return_without_a_publish_number_is_malformed(value: object) -> None:
 
 
 @pytest.mark.parametrize("kind", EVERY_TYPE)
-def test_every_type_of_a_header_value_is_passed_over(kind: str) -> None:
+def test_the_parser_skips_header_values_of_every_amqp_type_and_detects_truncation(kind: str) -> None:
     value = kind.encode() + EVERY_TYPE[kind]
     raw = table(header(b"a", value), header(b"x-hub-key", value), header(b"z", value))
     assert parse(raw).all_client_headers() == (header(b"a", value) + header(b"z", value) if kind == "S" else b"")
@@ -332,7 +340,7 @@ def test_every_type_of_a_header_value_is_passed_over(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", sorted(set(map(chr, range(256))) - set(EVERY_TYPE)))
-def test_a_type_that_does_not_exist_is_malformed(kind: str) -> None:
+def test_a_header_of_an_unknown_amqp_type_is_malformed(kind: str) -> None:
     with pytest.raises(MalformedProperties):
         parse(table(header(b"a", kind.encode("latin-1") + bytes(16))))
 
@@ -348,7 +356,7 @@ def deep(kind: bytes, levels: int) -> bytes:
 
 
 @pytest.mark.parametrize("kind", (b"F", b"A"))
-def test_deep_nesting_is_never_followed(kind: bytes) -> None:
+def test_the_parser_does_not_descend_into_deeply_nested_headers(kind: bytes) -> None:
     within = deep(kind, (MAX_HEADER_BYTES - 100) // 6)
     assert parse(table(header(b"deep", within))).headers == ({}, {})
     hostile = deep(kind, 10_000)
@@ -359,7 +367,7 @@ def test_deep_nesting_is_never_followed(kind: bytes) -> None:
     assert (found.value("x-hub-key"), found.number("x-hub-key"), found.text("x-hub-key")) == (None, 0, "")
 
 
-def test_client_headers_are_bounded_so_that_the_hubs_own_still_fit_in_a_frame() -> None:
+def test_client_headers_are_limited_in_size_so_that_hub_headers_still_fit_in_the_frame() -> None:
     """A content header is one frame: a client that fills it would make the hub write one that the broker cuts the
     connection for, again and again."""
     room = MAX_HEADER_BYTES - len(header(b"big", b"S\x00\x00\x00\x00"))
@@ -370,7 +378,7 @@ def test_client_headers_are_bounded_so_that_the_hubs_own_still_fit_in_a_frame() 
         parse(table(at_most, header(b"", b"V")))
 
 
-def test_hub_headers_are_bounded_by_themselves_so_that_a_retried_message_stays_readable() -> None:
+def test_hub_headers_have_a_size_limit_separate_from_that_of_client_headers() -> None:
     full = header(b"own", b"S" + struct.pack(">I", MAX_HEADER_BYTES - 9) + b"o" * (MAX_HEADER_BYTES - 9))
     forged = header(b"x-hub-x", b"S" + struct.pack(">I", MAX_HEADER_BYTES - 13) + b"f" * (MAX_HEADER_BYTES - 13))
     assert forwarded(table(full, forged))
@@ -402,29 +410,29 @@ def survive(raw: bytes) -> Properties | None:
 
 
 @given(st.binary(max_size=200))
-def test_random_bytes_are_malformed_or_readable(raw: bytes) -> None:
+def test_random_bytes_do_not_crash_the_properties_parser(raw: bytes) -> None:
     survive(raw)
 
 
 @given(st.integers(0, 0xFFFF), st.binary(max_size=200))
-def test_random_values_behind_random_flags_are_malformed_or_readable(flags: int, rest: bytes) -> None:
+def test_random_flags_and_values_do_not_crash_the_properties_parser(flags: int, rest: bytes) -> None:
     survive(struct.pack(">H", flags) + rest)
 
 
 @given(st.lists(st.tuples(names, st.sampled_from(sorted(EVERY_TYPE)), st.binary(max_size=40)), max_size=6))
-def test_random_header_values_are_malformed_or_readable(entries: list[tuple[str, str, bytes]]) -> None:
+def test_random_header_values_do_not_crash_the_properties_parser(entries: list[tuple[str, str, bytes]]) -> None:
     survive(table(*(header(name.encode(), kind.encode() + value) for name, kind, value in entries)))
 
 
 @given(st.sampled_from(sorted(EVERY_TYPE)), st.binary(max_size=40))
-def test_a_trusted_value_that_cannot_be_read_counts_as_none_given(kind: str, value: bytes) -> None:
+def test_reading_a_corrupt_hub_header_as_number_or_text_does_not_raise(kind: str, value: bytes) -> None:
     found = Properties(headers=Table({}, {"x-hub-key": kind.encode() + value}))
     assert type(found.number("x-hub-key")) is int
     assert type(found.text("x-hub-key")) is str
 
 
 @given(properties, st.lists(st.tuples(st.integers(0, 10_000), st.integers(0, 7)), min_size=1, max_size=3))
-def test_flipped_bits_are_malformed_or_readable(sent: Basic.Properties, flips: list[tuple[int, int]]) -> None:
+def test_flipped_bits_do_not_crash_the_properties_parser(sent: Basic.Properties, flips: list[tuple[int, int]]) -> None:
     spoilt = bytearray(encoded(sent))
     for at, bit in flips:
         spoilt[at % len(spoilt)] ^= 1 << bit
@@ -441,12 +449,12 @@ def test_properties_cut_short_or_too_long_are_malformed(sent: Basic.Properties, 
 
 
 @pytest.mark.parametrize("flags", (0x0001, 0x0002, 0x8001, 0xFFFF))
-def test_flags_that_do_not_exist_are_malformed(flags: int) -> None:
+def test_unknown_property_flags_are_rejected_as_malformed(flags: int) -> None:
     with pytest.raises(MalformedProperties):
         parse(struct.pack(">H", flags) + bytes(300))
 
 
-def test_the_same_table_in_two_messages_is_told_apart_by_its_message() -> None:
+def test_two_messages_that_share_a_cached_header_table_keep_their_own_properties() -> None:
     """Sorted tables are shared between messages; nothing of one may show in the other."""
     first = parse(encoded(Basic.Properties(content_type="a", headers={"x-hub-key": "k", "n": 1}, user_id="u")))
     second = parse(encoded(Basic.Properties(content_type="b", headers={"x-hub-key": "k", "n": 1}, delivery_mode=2)))
@@ -455,7 +463,7 @@ def test_the_same_table_in_two_messages_is_told_apart_by_its_message() -> None:
     assert first.headers is second.headers
 
 
-def test_what_is_read_once_is_kept_within_its_bound() -> None:
+def test_the_caches_of_parsed_properties_stay_within_their_size_limit() -> None:
     def kept() -> tuple[int, int]:
         return _read_once.cache_info().currsize, sorted_once.cache_info().currsize
 

@@ -48,26 +48,26 @@ def made_frame(kind: int, channel: int, payload: bytes, end: int = 0xCE) -> byte
 # ---- cuts ----------------------------------------------------------------------------------------
 
 
-def test_a_whole_stream_gives_its_events_and_leaves_aiormq_its_frames() -> None:
+def test_the_frame_reader_emits_events_and_passes_the_other_frames_to_aiormq() -> None:
     assert fed(STREAM) == (EVENTS, PASSED)
 
 
-def test_a_stream_cut_in_two_at_any_position_gives_the_same() -> None:
+def test_a_frame_stream_split_in_two_at_any_byte_gives_the_same_events() -> None:
     for at in range(len(STREAM) + 1):
         assert fed(STREAM[:at], STREAM[at:]) == (EVENTS, PASSED), at
 
 
-def test_a_stream_byte_by_byte_gives_the_same() -> None:
+def test_a_frame_stream_fed_byte_by_byte_gives_the_same_events() -> None:
     assert fed(*(STREAM[at : at + 1] for at in range(len(STREAM)))) == (EVENTS, PASSED)
 
 
 @given(st.lists(st.integers(0, len(STREAM)), max_size=40))
-def test_a_stream_cut_anywhere_gives_the_same(cuts: list[int]) -> None:
+def test_a_frame_stream_split_at_random_positions_gives_the_same_events(cuts: list[int]) -> None:
     edges = [0, *sorted(cuts), len(STREAM)]
     assert fed(*(STREAM[a:b] for a, b in zip(edges, edges[1:], strict=False))) == (EVENTS, PASSED)
 
 
-def test_events_come_with_the_last_byte_of_their_frame_and_no_later() -> None:
+def test_the_frame_reader_emits_each_event_on_the_last_byte_of_its_frame() -> None:
     parser, events, passed = wire.inbound(), [], b""
     for data, event, _ in STEPS:
         before = len(events)
@@ -79,21 +79,21 @@ def test_events_come_with_the_last_byte_of_their_frame_and_no_later() -> None:
     assert wire.held_bytes(parser) == 0
 
 
-def test_several_streams_on_end_give_their_events_on_end() -> None:
+def test_concatenated_frame_streams_give_their_events_in_order() -> None:
     assert fed(STREAM * 3) == (EVENTS * 3, PASSED * 3)
 
 
 # ---- what is ours and what is aiormq's -----------------------------------------------------------
 
 
-def test_a_channel_that_was_not_taken_passes_whole() -> None:
+def test_frames_of_a_channel_that_the_reader_has_not_claimed_all_go_to_aiormq() -> None:
     parser = Inbound(FRAME_MAX_BYTES, BODY_MAX_BYTES)
     events, passed = fed(STREAM, parser=parser)
     assert wire.unwrapped(passed) == STREAM
     assert events == [Blocked(True), Blocked(False)]
 
 
-def test_a_channel_is_taken_from_the_next_frame_on_and_left_again() -> None:
+def test_claiming_or_releasing_a_channel_takes_effect_from_the_next_frame() -> None:
     parser = Inbound(FRAME_MAX_BYTES, BODY_MAX_BYTES)
     data, event = wire.deliver(1, b"abc")
     events, passed = fed(data, parser=parser)
@@ -104,7 +104,7 @@ def test_a_channel_is_taken_from_the_next_frame_on_and_left_again() -> None:
     assert fed(data, parser=parser) == ([], passed)
 
 
-def test_a_channel_taken_anew_forgets_what_was_in_the_making() -> None:
+def test_claiming_a_channel_again_discards_its_partly_read_delivery() -> None:
     parser = wire.inbound()
     data, event = wire.deliver(1, b"x" * 600)
     fed(data[: 8 + int.from_bytes(data[3:7], "big")], parser=parser)
@@ -113,7 +113,7 @@ def test_a_channel_taken_anew_forgets_what_was_in_the_making() -> None:
     assert fed(data, parser=parser) == ([event], b"")
 
 
-def test_a_channel_left_in_the_middle_of_a_content_keeps_nothing_of_it() -> None:
+def test_releasing_a_channel_during_a_delivery_frees_the_buffered_body() -> None:
     parser = wire.inbound()
     data, _ = wire.deliver(1, b"x" * 1000)
     fed(data[:-1], parser=parser)
@@ -137,27 +137,29 @@ def test_a_channel_left_in_the_middle_of_a_content_keeps_nothing_of_it() -> None
         Connection.Close(320, "CONNECTION_FORCED", 0, 0),
     ),
 )
-def test_every_other_method_is_aiormqs_on_a_taken_channel_too(method: Basic.ConsumeOk) -> None:
+def test_methods_that_the_frame_reader_does_not_handle_go_to_aiormq_on_a_claimed_channel(
+    method: Basic.ConsumeOk,
+) -> None:
     data = frame.marshal(method, CONSUMING)
     assert fed(data) == ([], data)
 
 
-def test_blocked_is_told_and_also_passed_on() -> None:
+def test_connection_blocked_emits_an_event_and_is_also_passed_to_aiormq() -> None:
     data = frame.marshal(Connection.Blocked("disk"), 0) + frame.marshal(Connection.Unblocked(), 0)
     assert fed(data) == ([Blocked(True), Blocked(False)], data)
 
 
-def test_a_channel_that_the_broker_closes_is_told_and_also_passed_on() -> None:
+def test_a_channel_close_by_the_broker_emits_an_event_and_is_also_passed_to_aiormq() -> None:
     data = frame.marshal(Channel.Close(406, "held too long", 0, 0), CONSUMING)
     assert fed(data) == ([Closed(CONSUMING)], data)
 
 
-def test_blocked_is_only_that_on_channel_zero() -> None:
+def test_connection_blocked_emits_no_event_outside_channel_zero() -> None:
     data = frame.marshal(Connection.Blocked("disk"), COLD)
     assert fed(data) == ([], data)
 
 
-def test_a_heartbeat_is_what_pamqp_calls_one() -> None:
+def test_pamqp_decodes_our_heartbeat_frame_as_a_heartbeat() -> None:
     assert frame.unmarshal(HEARTBEAT_FRAME)[2].name == "Heartbeat"
 
 
@@ -180,7 +182,7 @@ NACK = frame.marshal(Basic.Nack(7, True, True), PUBLISHING)[7:-1]
 
 @pytest.mark.parametrize("payload", (DELIVER, RETURN, ACK, NACK), ids=("deliver", "return", "ack", "nack"))
 @pytest.mark.parametrize("behind", (b"", HEARTBEAT_FRAME * 64), ids=("alone", "with more behind"))
-def test_a_hot_method_of_a_wrong_length_is_refused(payload: bytes, behind: bytes) -> None:
+def test_the_frame_reader_rejects_a_method_frame_of_the_wrong_length(payload: bytes, behind: bytes) -> None:
     for length in range(4, len(payload)):
         with pytest.raises(FrameError):
             fed(made_frame(1, CONSUMING, payload[:length]) + behind)
@@ -189,7 +191,7 @@ def test_a_hot_method_of_a_wrong_length_is_refused(payload: bytes, behind: bytes
             fed(made_frame(1, CONSUMING, payload + more) + behind)
 
 
-def test_strings_inside_a_hot_method_may_not_reach_past_it() -> None:
+def test_the_frame_reader_rejects_a_deliver_frame_with_a_wrong_string_length() -> None:
     for at in (4, 4 + 4 + 8 + 1, len(DELIVER) - 4):  # the length octets of consumer tag, exchange, routing key
         longer = DELIVER[:at] + bytes((DELIVER[at] + 1,)) + DELIVER[at + 1 :]
         shorter = DELIVER[:at] + bytes((DELIVER[at] - 1,)) + DELIVER[at + 1 :]
@@ -212,7 +214,7 @@ def test_a_frame_larger_than_the_bound_is_refused_from_its_header_alone() -> Non
             fed(pack(">BHI", 3, channel, 2**32 - 1) + b"x")
 
 
-def test_the_bound_follows_what_is_negotiated() -> None:
+def test_the_frame_reader_accepts_a_body_frame_above_frame_max_within_the_body_limit() -> None:
     """A broker with a larger frame_max sends larger frames; the frame reader would end every connection to it."""
     method = made_frame(1, CONSUMING, DELIVER)
     size = FRAME_MAX_BYTES + SLACK_BYTES + 1
@@ -232,7 +234,7 @@ def test_a_header_frame_that_the_broker_made_a_little_larger_than_frame_max_is_r
     assert fed(data) == ([event], b"")
 
 
-def test_a_delivery_must_be_followed_by_its_header_and_body_alone() -> None:
+def test_a_deliver_frame_not_followed_by_its_header_and_body_is_a_frame_error() -> None:
     method = made_frame(1, CONSUMING, DELIVER)
     head = frame.marshal(header.ContentHeader(0, 5, wire.properties()), CONSUMING)
     piece = frame.marshal(ContentBody(b"abc"), CONSUMING)
@@ -269,7 +271,7 @@ def test_a_body_larger_than_the_bound_is_refused_from_its_header_alone() -> None
         fed(method + too_large)
 
 
-def test_a_delivery_without_a_tag_is_refused() -> None:
+def test_a_delivery_with_tag_zero_is_a_frame_error() -> None:
     """Tag 0 means every delivery when it is acknowledged; no broker gives it."""
     data, _ = wire.deliver(0, b"")
     with pytest.raises(FrameError):
@@ -297,7 +299,7 @@ def survive(pieces: list[bytes]) -> None:
 
 
 @given(st.lists(st.binary(max_size=600), max_size=8))
-def test_random_bytes_end_in_a_frame_error_or_nothing(pieces: list[bytes]) -> None:
+def test_the_frame_reader_raises_only_frame_errors_on_random_bytes(pieces: list[bytes]) -> None:
     survive(pieces)
 
 
@@ -312,19 +314,19 @@ def almost_frames(draw: st.DrawFn) -> bytes:
 
 
 @given(st.lists(almost_frames(), max_size=12))
-def test_frames_with_random_insides_end_in_a_frame_error_or_nothing(frames: list[bytes]) -> None:
+def test_the_frame_reader_raises_only_frame_errors_on_random_frame_payloads(frames: list[bytes]) -> None:
     survive(frames)
 
 
 @given(st.lists(st.tuples(st.integers(0, len(STREAM) - 1), st.integers(0, 7)), min_size=1, max_size=4))
-def test_a_stream_with_flipped_bits_ends_in_a_frame_error_or_nothing(flips: list[tuple[int, int]]) -> None:
+def test_the_frame_reader_raises_only_frame_errors_on_randomly_flipped_bits(flips: list[tuple[int, int]]) -> None:
     spoilt = bytearray(STREAM)
     for at, bit in flips:
         spoilt[at] ^= 1 << bit
     survive([bytes(spoilt[at : at + 97]) for at in range(0, len(spoilt), 97)])
 
 
-def test_every_single_flipped_bit_ends_in_a_frame_error_or_nothing() -> None:
+def test_the_frame_reader_raises_only_frame_errors_on_a_single_flipped_bit() -> None:
     for at in range(len(STREAM)):
         for bit in (0, 3, 7):
             spoilt = bytearray(STREAM)
@@ -333,7 +335,9 @@ def test_every_single_flipped_bit_ends_in_a_frame_error_or_nothing() -> None:
 
 
 @given(st.lists(st.one_of(almost_frames(), st.sampled_from([data for data, _, _ in STEPS])), max_size=12), st.data())
-def test_garbage_is_judged_the_same_wherever_it_is_cut(frames: list[bytes], data: st.DataObject) -> None:
+def test_corrupt_frames_give_the_same_result_wherever_the_stream_is_split(
+    frames: list[bytes], data: st.DataObject
+) -> None:
     stream = b"".join(frames)
     at = data.draw(st.integers(0, len(stream)))
 
@@ -349,7 +353,7 @@ def test_garbage_is_judged_the_same_wherever_it_is_cut(frames: list[bytes], data
     assert judged(stream) == judged(stream[:at], stream[at:])
 
 
-def test_a_stream_that_never_ends_a_frame_is_held_to_one_frame() -> None:
+def test_the_frame_reader_buffers_a_bounded_amount_of_a_stream_without_frame_ends() -> None:
     parser, events = wire.inbound(), []
     with pytest.raises(FrameError):
         for _ in range(10_000):
@@ -357,7 +361,7 @@ def test_a_stream_that_never_ends_a_frame_is_held_to_one_frame() -> None:
             assert wire.held_bytes(parser) <= HELD_MAX_BYTES
 
 
-def test_bodies_in_tiny_frames_on_every_channel_are_held_to_their_bound() -> None:
+def test_bodies_sent_in_one_byte_frames_buffer_no_more_than_their_size() -> None:
     channels = tuple(range(1, 9))
     parser, events = wire.inbound(*channels), []
     for channel in channels:
@@ -372,7 +376,7 @@ def test_bodies_in_tiny_frames_on_every_channel_are_held_to_their_bound() -> Non
     assert wire.held_bytes(parser) == 0
 
 
-def test_a_return_on_the_publishing_channel_is_told_from_a_delivery() -> None:
+def test_the_frame_reader_distinguishes_a_basic_return_from_a_delivery() -> None:
     data, event = wire.returned(b"body")
     (seen,), _ = fed(data)
     assert seen == event and isinstance(seen, Content)
@@ -396,7 +400,9 @@ ODD = {
 @pytest.mark.parametrize(
     "method", [Basic.Deliver("c", 1, False, "", "k"), Basic.GetOk(1, False, "", "k", 0)], ids=["deliver", "get"]
 )
-def test_aiormq_decodes_no_property(raw: bytes, method: Basic.Deliver | Basic.GetOk) -> None:
+def test_properties_are_passed_to_aiormq_as_raw_bytes_that_it_does_not_decode(
+    raw: bytes, method: Basic.Deliver | Basic.GetOk
+) -> None:
     header_frame = made_frame(2, COLD, b"\x00\x3c\x00\x00" + pack(">Q", 4) + raw)
     body_frame = frame.marshal(ContentBody(b"body"), COLD)
     data = frame.marshal(method, COLD) + header_frame + body_frame
@@ -409,7 +415,7 @@ def test_aiormq_decodes_no_property(raw: bytes, method: Basic.Deliver | Basic.Ge
         assert read.properties.headers == {RAW_HEADER: raw}
 
 
-def test_aiormq_knows_what_comes_back_to_it() -> None:
+def test_a_basic_return_on_an_aiormq_channel_is_passed_on_unchanged() -> None:
     back, _ = wire.returned(b"own", channel=COLD, values=wire.properties(message_id="its own"))
     delivered, _ = wire.deliver(1, b"x", channel=COLD)
     assert fed(back) == ([], back)

@@ -39,7 +39,9 @@ def written(channel: int, properties: bytes, body: bytes, frame_max_bytes: int =
     "exchange, key",
     (("hub.inbox", "fr.health.hub.samu050.in.message"), ("", ""), ("hub.parked", "é" * 127), ("x" * 255, "k" * 255)),
 )
-def test_a_publish_method_says_where_to_and_is_mandatory_unless_told(channel: int, exchange: str, key: str) -> None:
+def test_a_publish_frame_has_its_exchange_and_routing_key_and_is_mandatory_by_default(
+    channel: int, exchange: str, key: str
+) -> None:
     ((read_channel, method, _),) = unmarshalled(writer.publish_method(channel, exchange, key))
     assert read_channel == channel and isinstance(method, Basic.Publish)
     assert (method.exchange, method.routing_key, method.mandatory, method.immediate) == (exchange, key, True, False)
@@ -53,7 +55,7 @@ def test_a_routing_key_that_is_not_utf8_is_written_as_the_bytes_it_was() -> None
 
 
 @pytest.mark.parametrize("key", ("k" * 256, "é" * 128))
-def test_a_routing_key_too_long_for_a_short_string_is_our_error(key: str) -> None:
+def test_writing_an_overlong_routing_key_raises_a_hub_error(key: str) -> None:
     with pytest.raises(HubError):
         writer.publish_method(1, "hub.inbox", key)
 
@@ -73,7 +75,7 @@ def test_a_body_is_split_at_frame_max_and_an_empty_one_has_no_frame(size: int) -
 
 
 @given(st.binary(max_size=2_000), st.integers(9, 3_000))
-def test_any_body_at_any_frame_max_comes_back_whole(body: bytes, frame_max_bytes: int) -> None:
+def test_a_written_body_is_reassembled_whole_for_any_frame_max(body: bytes, frame_max_bytes: int) -> None:
     (_, head, _), *pieces = unmarshalled(written(1, wire.raw(wire.properties()), body, frame_max_bytes))
     assert isinstance(head, ContentHeader) and head.body_size == len(body)
     assert all(length <= frame_max_bytes for _, _, length in pieces)
@@ -82,14 +84,14 @@ def test_any_body_at_any_frame_max_comes_back_whole(body: bytes, frame_max_bytes
 
 @pytest.mark.parametrize("tag", (1, 2**32, 2**63 - 1))
 @pytest.mark.parametrize("multiple", (True, False))
-def test_an_acknowledgement_names_its_tag(tag: int, multiple: bool) -> None:
+def test_an_ack_frame_carries_its_delivery_tag_and_multiple_flag(tag: int, multiple: bool) -> None:
     ((channel, method, _),) = unmarshalled(writer.ack(5, tag, multiple))
     assert channel == 5 and isinstance(method, Basic.Ack)
     assert (method.delivery_tag, method.multiple) == (tag, multiple)
 
 
 @pytest.mark.parametrize("number", (1, 255, 2**40))
-def test_the_publish_number_joins_the_halves_and_comes_back_from_a_return(number: int) -> None:
+def test_the_publish_sequence_number_is_written_as_a_header_and_read_from_a_return(number: int) -> None:
     values = wire.properties(content_type="application/json", message_id="m", headers={"own": "x"}, delivery_mode=2)
     first, last = encode_halves(parse(wire.raw(values)), entry("x-hub-key", "k"), None)
     (_, head, _), *_ = unmarshalled(written(1, first + pack_number(number) + last, b""))
@@ -102,7 +104,7 @@ def test_the_publish_number_joins_the_halves_and_comes_back_from_a_return(number
     assert publish_number(events[0].raw_properties) == number  # type: ignore[attr-defined]
 
 
-def test_what_the_lane_writes_the_lane_reads() -> None:
+def test_the_frame_reader_reads_back_the_content_frames_of_the_frame_writer() -> None:
     """A publish is laid out as a delivery is, but for its method."""
     raw = wire.raw(wire.properties(headers={"a": 1}))
     _, event = wire.deliver(1, b"z" * 700, values=wire.properties(headers={"a": 1}))

@@ -1,17 +1,17 @@
 from router.broker.backoff import HEALTHY_SECONDS, SHORT_PAUSES, Backoff
 
 
-def test_after_the_first_ones_each_pause_is_up_to_twice_as_long_until_the_most() -> None:
+def test_the_reconnect_backoff_doubles_after_the_first_attempts_up_to_its_maximum() -> None:
     backoff = Backoff(3.0, lambda: 0.0)
     for most in (*[0.4] * SHORT_PAUSES, 0.8, 1.6, 3.0, 3.0):
         assert most / 2 <= backoff.seconds() <= most
 
 
-def test_nobody_comes_back_at_the_same_moment() -> None:
+def test_the_reconnect_backoff_has_random_jitter() -> None:
     assert len({Backoff().seconds() for _ in range(10)}) == 10
 
 
-def test_who_was_connected_for_a_while_starts_anew_and_the_pause_is_no_such_while() -> None:
+def test_the_reconnect_backoff_resets_only_after_a_lasting_connection() -> None:
     now = 0.0
     backoff = Backoff(100.0, lambda: now)
     for _ in range(SHORT_PAUSES + 8):

@@ -25,7 +25,7 @@ from router.errors import BrokerError
     ],
     ids=lambda error: type(error).__name__,
 )
-def test_it_is_a_broker_error(error: BaseException) -> None:
+def test_aiormq_and_network_exceptions_are_raised_as_broker_errors(error: BaseException) -> None:
     async def fail() -> None:
         async with broker_errors():
             raise error
@@ -34,7 +34,7 @@ def test_it_is_a_broker_error(error: BaseException) -> None:
         asyncio.run(fail())
 
 
-def test_a_cancel_of_the_caller_passes() -> None:
+def test_a_task_cancellation_is_not_turned_into_a_broker_error() -> None:
     async def fail() -> None:
         async with broker_errors():
             await asyncio.Event().wait()
@@ -49,7 +49,7 @@ def test_a_cancel_of_the_caller_passes() -> None:
     asyncio.run(cancelled())
 
 
-def test_a_channel_that_closes_takes_no_frames_from_the_next_one_of_its_number() -> None:
+def test_closing_a_channel_does_not_affect_a_new_channel_with_the_same_number() -> None:
     """Otherwise nobody would read what the broker delivers there, and its queue would stand still."""
 
     async def play() -> None:

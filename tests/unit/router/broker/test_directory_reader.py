@@ -24,7 +24,7 @@ VERSION = Version(number=7, by="me", at=NOW, content=Content((Client("a"),), sha
     ),
     ids=("empty", "another thing", "a client with a key that is not known here", "another type"),
 )
-def test_a_version_that_cannot_be_read_is_told_and_the_last_one_stays(newer: bytes) -> None:
+def test_an_unreadable_directory_version_is_reported_and_the_previous_one_stays_in_use(newer: bytes) -> None:
     taken: list[Version] = []
     failures: list[str] = []
     link = DirectoryLink(URL("amqp://nowhere"), lambda: None, taken.append, failures.append)

@@ -24,14 +24,14 @@ def told(*, others: tuple[Policy, ...] = (), operators: tuple[Policy, ...] = ())
 
 
 @pytest.mark.parametrize("key", HARMFUL)
-def test_each_key_of_an_operator_policy_is_named_for_each_queue(key: str) -> None:
+def test_each_harmful_key_of_an_operator_policy_is_reported_for_each_queue(key: str) -> None:
     for queue in QUORUM:
         policy = Policy("housekeeping", f"^{queue}$", "queues", 0, {key: HARMFUL[key]})
         (fault,) = told(operators=(policy,))
         assert fault.startswith(f"[v] operator policy housekeeping: sets {key}={HARMFUL[key]} for {queue}:")
 
 
-def test_one_for_all_queues_is_one_fault() -> None:
+def test_a_harmful_policy_that_matches_all_queues_is_reported_once() -> None:
     (fault,) = told(operators=(Policy("housekeeping", ".*", "queues", 0, {"expires": 15_000, "max-length": 10}),))
     more = len(QUORUM) - 1
     assert f"expires=15000 for dispatch.unknown and {more} more, max-length=10 for" in fault
@@ -40,7 +40,7 @@ def test_one_for_all_queues_is_one_fault() -> None:
 @pytest.mark.parametrize(
     "definition", [{"max-length-bytes": 1_000}, {"max-age": "1s"}, {"max-age": "1s", "consumer-timeout": 300_000}]
 )
-def test_the_stream_of_the_directory_is_a_queue_too(definition: dict[str, str | int]) -> None:
+def test_a_harmful_policy_on_the_directory_stream_is_reported(definition: dict[str, str | int]) -> None:
     """The hub has no policy for it: one of any priority rules it."""
     own, _ = desired_vhosts(config_in(), version(A))
     policy = Policy("weak", r"^hub\.dir", "all", 0, definition)
@@ -49,7 +49,7 @@ def test_the_stream_of_the_directory_is_a_queue_too(definition: dict[str, str | 
         assert "for hub.directory" in str(fault)
 
 
-def test_an_alternate_exchange_would_swallow_what_has_no_inbox() -> None:
+def test_a_policy_that_sets_an_alternate_exchange_is_reported_as_harmful() -> None:
     (fault,) = told(others=(Policy("weak", ".*", "exchanges", 0, {"alternate-exchange": "all"}),))
     assert "alternate-exchange=all for hub.unknown and" in fault
 
@@ -58,11 +58,11 @@ def test_an_alternate_exchange_would_swallow_what_has_no_inbox() -> None:
     "definition",
     [{"max-length-bytes": 1 << 50}, {"message-ttl": 1 << 40, "max-length-bytes": 1 << 50}, {"max-in-memory-length": 1}],
 )
-def test_limits_above_the_hubs_own_do_no_harm(definition: dict[str, str | int]) -> None:
+def test_an_operator_policy_with_higher_limits_than_the_hub_is_not_reported(definition: dict[str, str | int]) -> None:
     pattern = "^hub\\.(parked|retry)" if "message-ttl" in definition else ".*"
     assert told(operators=(Policy("roomy", pattern, "queues", 0, definition),)) == []
 
 
-def test_a_weak_policy_rules_nothing_that_has_the_hubs_own() -> None:
+def test_a_policy_of_lower_priority_than_the_hub_policies_is_not_reported() -> None:
     assert told(others=(Policy("weak", ".*", "queues", 99, HARMFUL),)) == []
     assert all(policy.name.startswith(POLICY_PREFIX) for policy in DESIRED.policies)

@@ -84,7 +84,7 @@ def tried(work: Callable[[ProbeLink], Awaitable[None]], monkeypatch: pytest.Monk
     "stored, is_returned, outcome",
     ((True, False, Outcome.CONFIRMED), (False, False, Outcome.NACKED), (True, True, Outcome.RETURNED)),
 )
-def test_the_answer_of_the_broker_is_the_outcome(
+def test_an_inbox_probe_returns_the_outcome_that_the_broker_answers(
     stored: bool, is_returned: bool, outcome: Outcome, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def work(probe: ProbeLink) -> None:
@@ -98,7 +98,7 @@ def test_the_answer_of_the_broker_is_the_outcome(
     tried(work, monkeypatch)
 
 
-def test_the_connection_is_kept_and_its_publishes_numbered_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_successive_inbox_probes_reuse_one_connection_and_its_sequence_numbers(monkeypatch: pytest.MonkeyPatch) -> None:
     async def work(probe: ProbeLink) -> None:
         for number in (1, 2, 3):
             task = asyncio.ensure_future(probe.attempt(output()))
@@ -117,7 +117,9 @@ def test_the_connection_is_kept_and_its_publishes_numbered_on(monkeypatch: pytes
     tried(work, monkeypatch)
 
 
-def test_silence_cuts_the_connection_and_the_next_probe_makes_another(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_inbox_probe_that_times_out_closes_its_connection_and_the_next_one_reconnects(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     async def work(probe: ProbeLink) -> None:
         assert await probe.attempt(output()) is Outcome.SILENT
         assert FakeLink.made[0].aborted == 1
@@ -131,7 +133,7 @@ def test_silence_cuts_the_connection_and_the_next_probe_makes_another(monkeypatc
     tried(work, monkeypatch, timeout=0.02)
 
 
-def test_a_broker_that_refuses_or_goes_is_a_loss(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_inbox_probe_fails_when_its_connection_is_refused_or_lost(monkeypatch: pytest.MonkeyPatch) -> None:
     async def work(probe: ProbeLink) -> None:
         FakeLink.refuses = True
         assert await probe.attempt(output()) is Outcome.FAILED
@@ -144,7 +146,7 @@ def test_a_broker_that_refuses_or_goes_is_a_loss(monkeypatch: pytest.MonkeyPatch
     tried(work, monkeypatch)
 
 
-def test_a_return_that_cannot_be_read_is_a_loss(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_inbox_probe_fails_on_an_unreadable_basic_return(monkeypatch: pytest.MonkeyPatch) -> None:
     async def work(probe: ProbeLink) -> None:
         task = asyncio.ensure_future(probe.attempt(output()))
         link = await until_written()
@@ -154,7 +156,7 @@ def test_a_return_that_cannot_be_read_is_a_loss(monkeypatch: pytest.MonkeyPatch)
     tried(work, monkeypatch)
 
 
-def test_a_cancel_cuts_the_connection(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cancelling_an_inbox_probe_aborts_its_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     async def work(probe: ProbeLink) -> None:
         task = asyncio.ensure_future(probe.attempt(output()))
         link = await until_written()
@@ -166,7 +168,7 @@ def test_a_cancel_cuts_the_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     tried(work, monkeypatch)
 
 
-def test_the_late_loss_of_a_connection_that_was_cut_is_not_the_next_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_late_close_of_an_old_connection_does_not_fail_the_next_inbox_probe(monkeypatch: pytest.MonkeyPatch) -> None:
     async def work(probe: ProbeLink) -> None:
         assert await probe.attempt(output()) is Outcome.SILENT
         probe._timeout_seconds = 5.0
@@ -181,7 +183,7 @@ def test_the_late_loss_of_a_connection_that_was_cut_is_not_the_next_ones(monkeyp
     tried(work, monkeypatch, timeout=0.02)
 
 
-def test_a_connection_that_ends_as_soon_as_it_is_open_counts_as_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_inbox_probe_fails_when_its_connection_closes_right_after_opening(monkeypatch: pytest.MonkeyPatch) -> None:
     """It ends after the broker's last answer, before the probe's task goes on."""
 
     async def ends(link: FakeLink, confirms: bool) -> Channel:

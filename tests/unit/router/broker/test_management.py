@@ -67,7 +67,7 @@ def server() -> Iterator[Server]:
         thread.join()
 
 
-def test_a_server_of_a_private_authority_is_trusted_by_its_file_alone(server: Server, tmp_path: Path) -> None:
+def test_the_management_client_trusts_a_private_ca_only_through_its_ca_file(server: Server, tmp_path: Path) -> None:
     authority = Authority(tmp_path / "pki")
     authority.init()
     shown = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
@@ -98,7 +98,7 @@ def failure(api: Management, server: Server, status: int, content: bytes = b"") 
     return caught.value
 
 
-def test_a_request_is_what_the_broker_wants(api: Management, server: Server) -> None:
+def test_the_management_client_sends_escaped_paths_json_bodies_and_credentials(api: Management, server: Server) -> None:
     server.answer = 200, b'[{"name": "q"}]'
     assert api.get("queues", "15/x y%é", "a.b") == [{"name": "q"}]
     server.answer = 204, b""
@@ -114,43 +114,49 @@ def test_a_request_is_what_the_broker_wants(api: Management, server: Server) -> 
     ]
 
 
-def test_a_refusal_has_the_brokers_reason(api: Management, server: Server) -> None:
+def test_a_refused_management_request_raises_with_the_reason_given_by_the_broker(
+    api: Management, server: Server
+) -> None:
     error = failure(api, server, 400, b'{"error":"bad_request","reason":"inequivalent arg\\n x"}')
     assert isinstance(error, Refused) and (error.status, error.reason) == (400, "inequivalent arg x")
     assert "PUT queues/v/q" in str(error)
 
 
 @pytest.mark.parametrize("content", [b"", b"<html>", b'["a"]', b'{"error":"x"}', b"\xff"])
-def test_a_refusal_without_a_reason_is_still_one(api: Management, server: Server, content: bytes) -> None:
+def test_a_management_refusal_without_a_reason_still_raises_refused(
+    api: Management, server: Server, content: bytes
+) -> None:
     assert isinstance(failure(api, server, 405, content), Refused)
 
 
 @pytest.mark.parametrize("status", [401, 403])
-def test_a_wrong_password_names_the_user(api: Management, server: Server, status: int) -> None:
+def test_a_failed_management_login_raises_an_error_that_names_the_user(
+    api: Management, server: Server, status: int
+) -> None:
     error = failure(api, server, status, b'{"error":"not_authorized","reason":"Login failed"}')
     assert isinstance(error, Unauthorized) and "'admin'" in str(error) and "Login failed" in str(error)
 
 
-def test_what_is_not_there(api: Management, server: Server) -> None:
+def test_a_management_api_404_raises_not_found(api: Management, server: Server) -> None:
     assert isinstance(failure(api, server, 404, b'{"reason":"Not Found"}'), NotFound)
 
 
-def test_a_failing_broker_is_not_a_refusal(api: Management, server: Server) -> None:
+def test_a_management_api_503_raises_unreachable(api: Management, server: Server) -> None:
     assert isinstance(failure(api, server, 503, b'{"reason":"x"}'), Unreachable)
 
 
-def test_a_redirect_is_not_followed_with_the_password(api: Management, server: Server) -> None:
+def test_the_management_client_does_not_follow_redirects(api: Management, server: Server) -> None:
     server.location = f"http://127.0.0.1:{server.server_port}/elsewhere"
     assert isinstance(failure(api, server, 302), Refused) and len(server.asked) == 1
 
 
-def test_an_answer_that_is_no_json(api: Management, server: Server) -> None:
+def test_a_management_response_that_is_not_json_raises_unreachable(api: Management, server: Server) -> None:
     server.answer = 200, b"<html>"
     with pytest.raises(Unreachable, match="does not answer as a management API"):
         api.get("overview")
 
 
-def test_nobody_there() -> None:
+def test_a_closed_management_port_raises_unreachable() -> None:
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         port = unused.getsockname()[1]
@@ -158,14 +164,14 @@ def test_nobody_there() -> None:
         Management(f"http://127.0.0.1:{port}", "u", SECRET).get("overview")
 
 
-def test_a_silent_peer_is_given_up_in_time() -> None:
+def test_a_management_request_to_a_silent_server_times_out() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         api = Management(f"http://127.0.0.1:{silent.getsockname()[1]}", "u", SECRET, timeout_seconds=0.1)
         with pytest.raises(Unreachable, match="no answer in time"):
             api.get("overview")
 
 
-def test_a_peer_that_is_no_http_server() -> None:
+def test_a_management_port_that_does_not_speak_http_raises_unreachable() -> None:
     with socket.create_server(("127.0.0.1", 0)) as peer:
 
         def answer() -> None:
@@ -180,12 +186,12 @@ def test_a_peer_that_is_no_http_server() -> None:
         thread.join()
 
 
-def test_proxies_of_the_environment_are_not_used(
+def test_the_management_client_ignores_proxy_environment_variables(
     api: Management, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
     assert Management(api.url, "u", "p").get("overview") == {}
 
 
-def test_the_repr_hides_the_password(api: Management) -> None:
+def test_the_repr_of_the_management_client_hides_the_password(api: Management) -> None:
     assert SECRET not in repr(api) and "admin" in repr(api)

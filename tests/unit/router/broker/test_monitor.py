@@ -25,14 +25,14 @@ class Api(Management):
 
 
 @pytest.mark.parametrize("count, deletions", [(0, 0), (PAGE_SIZE, 0), (2 * PAGE_SIZE + 1, 0), (PAGE_SIZE + 9, 1)])
-def test_every_inbox_is_listed_also_when_one_goes_between_two_pages(count: int, deletions: int) -> None:
+def test_the_inbox_listing_is_complete_when_a_queue_is_deleted_during_pagination(count: int, deletions: int) -> None:
     api = Api(count, deletions)
     inboxes = Monitor(api).inboxes("v")
     assert [inbox.name for inbox in inboxes] == api.names
     assert all(inbox.messages is None for inbox in inboxes), "not counted is not empty"
 
 
-def test_a_list_that_changes_all_the_time_is_an_error() -> None:
+def test_the_inbox_listing_fails_when_the_queues_change_on_every_attempt() -> None:
     with pytest.raises(ManagementError, match="changed each time"):
         Monitor(Api(PAGE_SIZE + 99, 99)).inboxes("v")
 
@@ -40,7 +40,7 @@ def test_a_list_that_changes_all_the_time_is_an_error() -> None:
 @pytest.mark.parametrize(
     "ahead, request_seconds, said", [(4, 0, 0), (-4, 0, 0), (6, 0, 6), (-3600, 0, -3600), (12, 9, 0), (60, 9, 60)]
 )
-def test_clocks_agree_within_the_tolerance_and_the_requests_time(
+def test_clock_skew_with_the_broker_is_reported_only_beyond_tolerance_and_request_time(
     monkeypatch: pytest.MonkeyPatch, ahead: int, request_seconds: int, said: int
 ) -> None:
     with monkeypatch.context() as patch:

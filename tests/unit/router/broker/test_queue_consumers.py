@@ -30,7 +30,7 @@ def consumer(queue: str, tag: str, active: bool = False, channel: Any = None) ->
     }
 
 
-def test_the_hubs_workers_by_queue() -> None:
+def test_the_consumer_listing_gives_the_subscribed_and_active_workers_of_each_queue() -> None:
     answer = [
         consumer("dispatch.00", "hubex.a-0.dispatch.00", True),
         consumer("dispatch.00", "hubex.a-1.dispatch.00"),
@@ -45,7 +45,7 @@ def test_the_hubs_workers_by_queue() -> None:
     assert seen([]) == {}
 
 
-def test_a_workers_tag_makes_no_worker_of_another_users_consumer() -> None:
+def test_a_consumer_of_another_user_with_a_worker_tag_is_not_counted_as_a_worker() -> None:
     answer = [
         consumer("x.in.info", "hubex.ghost-0.x", True, {"user": "fr.health.x"}),
         consumer("x.in.info", "hubex.ghost-1.x", True),  # it has just come: the broker does not know its user yet
@@ -64,7 +64,7 @@ def test_a_consumer_whose_queue_was_deleted_is_not_taken_for_the_active_one() ->
 
 
 @pytest.mark.parametrize("answer", (None, {}, [{}], [{"consumer_tag": "t", "active": True}], "x"))
-def test_an_answer_that_lists_no_consumers_is_refused(answer: Any) -> None:
+def test_a_management_response_that_is_not_a_consumer_list_raises_unreachable(answer: Any) -> None:
     with pytest.raises(Unreachable):
         seen(answer)
 
@@ -94,7 +94,7 @@ def test_a_consumer_that_stays_without_a_channel_is_forgotten() -> None:
     assert asyncio.run(consumers.read()) == {"dispatch.00": QueueConsumers(frozenset(("new-0",)), "new-0")}
 
 
-def test_a_long_silence_is_told_once_and_its_end_too() -> None:
+def test_a_long_management_api_outage_is_reported_once_and_so_is_its_recovery() -> None:
     told: list[str] = []
     now = 100.0
     away = Unreachable("no answer in time")

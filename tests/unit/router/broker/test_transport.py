@@ -64,7 +64,7 @@ def staged(work: Callable[[Ends], None]) -> None:
     asyncio.run(run())
 
 
-def test_hot_frames_are_told_in_the_call_that_brought_them_and_the_rest_is_aiormqs() -> None:
+def test_the_transport_handles_deliveries_synchronously_and_passes_other_frames_to_aiormq() -> None:
     def work(ends: Ends) -> None:
         data, event = wire.deliver(1, b"body")
         other = frame.marshal(Basic.QosOk(), wire.CONSUMING)
@@ -76,7 +76,7 @@ def test_hot_frames_are_told_in_the_call_that_brought_them_and_the_rest_is_aiorm
     staged(work)
 
 
-def test_a_call_without_an_event_tells_nothing() -> None:
+def test_a_heartbeat_frame_goes_to_aiormq_without_emitting_an_event() -> None:
     def work(ends: Ends) -> None:
         ends.protocol.data_received(HEARTBEAT_FRAME)
         assert ends.told == [] and ends.read() == HEARTBEAT_FRAME
@@ -84,7 +84,7 @@ def test_a_call_without_an_event_tells_nothing() -> None:
     staged(work)
 
 
-def test_under_hot_traffic_aiormq_gets_a_heartbeat_a_second() -> None:
+def test_aiormq_gets_one_heartbeat_a_second_while_all_traffic_bypasses_it() -> None:
     def work(ends: Ends) -> None:
         hot, _ = wire.ack(1)
         beats = 0
@@ -98,7 +98,7 @@ def test_under_hot_traffic_aiormq_gets_a_heartbeat_a_second() -> None:
     staged(work)
 
 
-def test_garbage_cuts_the_connection_and_says_so_once() -> None:
+def test_a_corrupt_frame_aborts_the_connection_and_is_reported_once() -> None:
     def work(ends: Ends) -> None:
         ends.protocol.data_received(b"\x01\x00\x01\x00\x00\x00\x02ab\x00")
         assert ends.socket.aborted == 1
@@ -113,7 +113,7 @@ def test_garbage_cuts_the_connection_and_says_so_once() -> None:
 @pytest.mark.parametrize(
     "error, why", ((None, "connection lost"), (ConnectionResetError("secret"), "ConnectionResetError"))
 )
-def test_a_lost_connection_is_told_once_by_its_class(error: Exception | None, why: str) -> None:
+def test_a_lost_connection_is_reported_once_with_its_exception_class(error: Exception | None, why: str) -> None:
     def work(ends: Ends) -> None:
         ends.protocol.connection_lost(error)
         assert ends.told == [why]
@@ -121,7 +121,7 @@ def test_a_lost_connection_is_told_once_by_its_class(error: Exception | None, wh
     staged(work)
 
 
-def test_a_full_socket_is_told_and_an_empty_one_too() -> None:
+def test_the_transport_reports_when_socket_writing_pauses_and_resumes() -> None:
     def work(ends: Ends) -> None:
         ends.protocol.pause_writing()
         ends.protocol.resume_writing()
@@ -130,7 +130,7 @@ def test_a_full_socket_is_told_and_an_empty_one_too() -> None:
     staged(work)
 
 
-def test_events_are_handled_before_the_loop_does_anything_else() -> None:
+def test_the_transport_handles_frame_events_before_other_event_loop_callbacks() -> None:
     async def run() -> None:
         order: list[str] = []
         loop = asyncio.get_running_loop()

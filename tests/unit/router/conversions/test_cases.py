@@ -120,7 +120,7 @@ def _is_as_written(case: dict[str, Any]) -> bool:
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case['case']}-{case['title']}")
-def test_a_case_gives_what_is_written_unless_the_page_lists_it(case: dict[str, Any]) -> None:
+def test_conversions_match_the_national_converter_except_for_documented_differences(case: dict[str, Any]) -> None:
     assert _is_as_written(case) == (case["case"] not in DIFFERENT)
 
 
@@ -128,7 +128,7 @@ def _own_answers() -> dict[str, Any]:
     return {str(case["case"]): _result(case) for case in CASES if case["case"] in DIFFERENT}
 
 
-def test_a_case_that_differs_gives_the_reviewed_answer() -> None:
+def test_conversions_that_differ_from_the_national_converter_match_their_reviewed_output() -> None:
     assert _own_answers() == json.loads(OURS.read_text("utf-8"))
 
 

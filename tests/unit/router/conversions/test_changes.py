@@ -131,7 +131,9 @@ SIDES = (Side("v1"), Side("v2"), Side("v3"), FIRE, Side("v1", FIRE_PERIMETER))
 @pytest.mark.parametrize(
     ("source", "target"), list(permutations(SIDES, 2)), ids=lambda side: str(side).replace(" ", "_")
 )
-def test_each_filled_field_and_each_changed_code_has_a_row(source: Side, target: Side, scale: Scale) -> None:
+def test_each_field_that_a_conversion_fills_and_each_code_it_changes_is_documented(
+    source: Side, target: Side, scale: Scale
+) -> None:
     delivered = 0
     for root, model in pack(source.generation).classes()[2].items():
         if source.is_fire and root not in BY_ROOT:
@@ -150,7 +152,7 @@ def test_each_filled_field_and_each_changed_code_has_a_row(source: Side, target:
     assert delivered > 100
 
 
-def test_the_page_lists_what_the_rules_fill_and_change() -> None:
+def test_the_table_of_converted_values_in_the_docs_matches_the_conversion_rules() -> None:
     assert PAGE.read_text("utf-8").partition(BEGIN)[2].partition(END)[0] == build_table()
 
 

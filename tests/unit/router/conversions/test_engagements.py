@@ -230,7 +230,7 @@ class Judge:
 
 
 @pytest.mark.parametrize("generation", GENERATIONS)
-def test_the_fire_service_reads_only_given_statuses_and_the_sender_hears_of_the_rest(
+def test_the_fire_service_gets_only_vehicle_statuses_that_were_sent_and_omissions_are_reported(
     generation: str, scale: Scale
 ) -> None:
     way, seen = conversion(Side(generation), Side("v3", PERIMETERS[1])), Counter[str]()

@@ -72,7 +72,7 @@ def vehicle(name: str, kind: str, **more: Any) -> Body:
     return {"datetime": SENT, "resourceId": f"{SAMU_A}.resource.{name}", "vehicleType": kind, "state": STATE, **more}
 
 
-def test_a_vehicle_keeps_its_mission_where_the_fire_service_has_no_operation() -> None:
+def test_a_vehicle_keeps_its_mission_id_when_the_target_schema_has_no_operation_id() -> None:
     smur = vehicle("V1", "SMUR", missionId="M1")
     listed = {"resourcesInfo": {"caseId": CASE, "resource": [smur | {"state": [STATE]}]}}
     made = convert(listed, pack("v3"), like_release("3.3.2"), end=FIRE)
@@ -82,7 +82,9 @@ def test_a_vehicle_keeps_its_mission_where_the_fire_service_has_no_operation() -
 @pytest.mark.parametrize(
     ("name", "types"), (("3.3.2", ["SIS", "SMUR", "AUTRE"]), ("3.4.1", ["SIS", "VECTEUR_SANTE", "VECTEUR_SANTE"]))
 )
-def test_a_vehicle_gets_the_most_exact_type_that_the_fire_service_has(name: str, types: list[str]) -> None:
+def test_a_converted_vehicle_gets_the_most_specific_type_in_the_fire_service_schema(
+    name: str, types: list[str]
+) -> None:
     own = [vehicle(f"V{at}", kind, state=[STATE]) for at, kind in enumerate(("SIS.VSAV", "SMUR.VLM", "TSU.AMB"))]
     made = convert({"resourcesInfo": {"caseId": CASE, "resource": own}}, pack("v3"), like_release(name), end=FIRE)
     told = body_of(made)["resource"]
@@ -91,14 +93,14 @@ def test_a_vehicle_gets_the_most_exact_type_that_the_fire_service_has(name: str,
 
 
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
-def test_a_health_vehicle_of_the_fire_services_list_reaches_each_samu(generation: str) -> None:
+def test_a_health_vehicle_listed_by_the_fire_service_is_converted_for_each_samu_version(generation: str) -> None:
     listed = {"resourcesInfoCisu": {"caseId": CASE, "resource": [vehicle("V1", "SIS"), vehicle("V2", "VECTEUR_SANTE")]}}
     made = convert(listed, like_release("3.4.1"), pack(generation), start=FIRE)
     assert len(made.messages) == 3 and b"Type de vecteur : VECTEUR_SANTE" in made.messages[0]
     assert "resource.vehicleType" in made.lost
 
 
-def test_between_two_releases_of_one_perimeter_a_missing_field_becomes_text() -> None:
+def test_a_field_missing_from_the_target_schema_release_becomes_free_text() -> None:
     position = {"datetime": SENT, "coord": {"lat": 46.2, "lon": 5.2}}
     sent = vehicle("V1", "VECTEUR_SANTE", operationId="O1", position=position)
     made = convert(
@@ -110,7 +112,7 @@ def test_between_two_releases_of_one_perimeter_a_missing_field_becomes_text() ->
     assert made.lost == ("resource.vehicleType", "resource.operationId", "resource.position")
 
 
-def test_between_two_releases_a_vehicle_without_a_type_there_is_reported() -> None:
+def test_a_vehicle_whose_type_the_target_schema_lacks_is_left_out_and_reported() -> None:
     engine, health = vehicle("V1", "SIS"), vehicle("V2", "VECTEUR_SANTE")
     both, alone = (
         convert({"resourcesInfoCisu": {"caseId": CASE, "resource": own}}, like_release("3.4.1"), pack("v3"), FIRE, FIRE)
@@ -120,7 +122,7 @@ def test_between_two_releases_a_vehicle_without_a_type_there_is_reported() -> No
     assert alone.messages == () and "not delivered" in alone.left_out
 
 
-def test_a_message_that_fits_another_pack_keeps_its_bytes() -> None:
+def test_a_message_already_valid_in_the_target_schema_pack_is_not_rewritten() -> None:
     envelope = orjson.loads(whole({"createCase": FIRE_CASE}))
     text = orjson.dumps(envelope | {"content": envelope["content"] * 2}, option=orjson.OPT_INDENT_2)
     side = Side("v3", FIRE)
@@ -128,7 +130,7 @@ def test_a_message_that_fits_another_pack_keeps_its_bytes() -> None:
 
 
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
-def test_a_field_without_a_free_text_near_it_becomes_a_note_about_its_patient(generation: str) -> None:
+def test_a_patient_field_missing_from_the_target_schema_becomes_a_medical_note(generation: str) -> None:
     patient = {"patientId": f"{SAMU_A}.patient.1", "detail": {"weight": 72}}
     target = without("createCaseHealth", "weight", generation)
     made = convert({"createCaseHealth": HEALTH_CASE | {"patient": [patient]}}, pack("v3"), target)
@@ -137,7 +139,7 @@ def test_a_field_without_a_free_text_near_it_becomes_a_note_about_its_patient(ge
     assert "patient.detail.weight" in made.lost
 
 
-def test_a_field_is_filled_only_where_the_target_requires_it() -> None:
+def test_conversion_fills_a_missing_field_only_if_the_target_schema_requires_it() -> None:
     optional = change("createCase", "country", lambda holder: holder["required"].remove("country"))
     required = change("createCase", "locLabel", lambda holder: holder["required"].append("locLabel"))
     case = {"createCaseHealth": HEALTH_CASE | {"location": {"name": "Gare"}}}
@@ -146,7 +148,7 @@ def test_a_field_is_filled_only_where_the_target_requires_it() -> None:
     assert body_of(made)["location"]["locLabel"] == "INCONNU" and "location.locLabel" in made.filled
 
 
-def test_a_cancellation_without_a_field_becomes_text() -> None:
+def test_a_cancelled_status_becomes_free_text_when_the_target_schema_has_no_status_field() -> None:
     request = {"requestId": f"{SAMU_A}.request.1", "datetime": SENT, "purpose": "SMUR"}
     asked = {"resourcesRequest": {"caseId": CASE, "request": request, "status": "ANNULEE"}}
     made = convert(asked, pack("v3"), without("resourcesRequest", "status"))
@@ -154,7 +156,7 @@ def test_a_cancellation_without_a_field_becomes_text() -> None:
 
 
 @pytest.mark.parametrize("said", ({"refused": True}, {"step": "ERREUR"}))
-def test_a_refusal_that_the_target_cannot_say_is_not_delivered_as_an_acknowledgement(said: Body) -> None:
+def test_a_refusal_that_the_target_schema_cannot_express_is_not_converted_to_an_ack(said: Body) -> None:
     answer = {"reference": {"distributionID": f"{SAMU_B}_1", **said}}
     with pytest.raises(NotConvertible) as refused:
         convert(answer, pack("v3"), without("reference", "refused", "v2"))
@@ -162,7 +164,7 @@ def test_a_refusal_that_the_target_cannot_say_is_not_delivered_as_an_acknowledge
 
 
 @pytest.mark.parametrize("generation", ("v2", "v3"))
-def test_a_field_of_a_later_release_does_not_leave_the_health_force_as_text(generation: str) -> None:
+def test_a_field_from_a_newer_schema_release_does_not_leak_to_the_fire_service_as_text(generation: str) -> None:
     def add(holder: Schema) -> None:
         holder["properties"]["occupant"] = {"type": "string"}
 
@@ -172,14 +174,14 @@ def test_a_field_of_a_later_release_does_not_leave_the_health_force_as_text(gene
         assert b"Verdurel" not in made.messages[0] and "location.occupant" in made.lost
 
 
-def test_a_custom_map_does_not_become_text_in_a_model_that_may_leave() -> None:
+def test_a_custom_map_missing_from_the_target_schema_is_dropped_instead_of_becoming_text() -> None:
     custom = {"additionalInformation": {"customMap": [{"key": "nom", "value": "Verdurel"}]}}
     target = without("createCase", "additionalInformation")
     made = convert({"createCase": FIRE_CASE | custom}, pack("v3"), target, FIRE, FIRE)
     assert body_of(made) == FIRE_CASE and made.lost == ("additionalInformation",)
 
 
-def test_a_class_that_contains_itself_is_fitted() -> None:
+def test_conversion_to_a_recursive_target_schema_loses_nothing() -> None:
     def nest(holder: Schema) -> None:
         holder["properties"]["inner"] = {"$ref": "#/definitions/location"}
 
@@ -187,7 +189,7 @@ def test_a_class_that_contains_itself_is_fitted() -> None:
     assert convert({"createCaseHealth": HEALTH_CASE | {"location": {"name": "A"}}}, pack("v3"), target).lost == ()
 
 
-def test_an_urgent_call_that_the_target_can_hold_nowhere_is_not_delivered_as_an_ordinary_case() -> None:
+def test_conversion_is_refused_when_the_target_schema_cannot_express_that_a_call_is_urgent() -> None:
     def narrow(holder: Schema) -> None:
         for field in {"initialAlert", "freetext"} - set(holder.get("required", ())):
             holder["properties"].pop(field, None)
@@ -199,7 +201,7 @@ def test_an_urgent_call_that_the_target_can_hold_nowhere_is_not_delivered_as_an_
     assert "would change its meaning" in refused.value.cause
 
 
-def test_an_assumed_flag_never_replaces_the_senders_own() -> None:
+def test_conversion_never_replaces_the_senders_attention_flag_with_the_default() -> None:
     def narrow(holder: Schema) -> None:
         holder["properties"]["reporting"] = {"type": "string", "enum": ["STANDARD"]}
 
@@ -208,25 +210,25 @@ def test_an_assumed_flag_never_replaces_the_senders_own() -> None:
     assert b"ATTENTION" in message and b"STANDARD" not in message
 
 
-def test_a_persons_text_about_a_country_is_not_read_as_its_code() -> None:
+def test_conversion_leaves_free_text_that_names_a_country_unchanged() -> None:
     sent = {"createCaseHealth": HEALTH_CASE | {"location": {"freetext": "Pays : SUISSE"}}}
     assert body_of(convert(sent, pack("v3"), pack("v3"), end=FIRE))["location"]["freetext"] == "Pays : SUISSE"
 
 
-def test_a_note_of_the_hub_has_a_valid_id_whoever_owns_the_case() -> None:
+def test_a_medical_note_added_by_conversion_has_a_valid_id_for_any_case_owner() -> None:
     sent = {"createCaseHealth": HEALTH_CASE | {"owner": "samu74", "perimeter": "PSY"}}
     (note,) = body_of(convert(sent, pack("v3"), without("createCaseHealth", "perimeter")))["medicalNote"]
     assert note["medicalNoteId"].startswith(f"{SAMU_A}.medicalNote.")
 
 
-def test_a_status_for_a_fire_service_without_a_list_of_vehicles_is_not_told_to_send_one() -> None:
+def test_a_vehicle_status_for_a_schema_without_vehicle_lists_is_refused_as_not_convertible() -> None:
     sent = {"resourcesStatus": {"caseId": CASE, "resourceId": f"{SAMU_A}.resource.V1", "state": STATE}}
     with pytest.raises(NotConvertible) as refused:
         convert(sent, pack("v3"), pack("v2"), end=FIRE)
     assert "RS-SR has no conversion" in refused.value.cause
 
 
-def test_a_medical_note_that_the_target_lacks_becomes_no_text_that_goes_on_to_the_fire_service() -> None:
+def test_a_medical_note_missing_from_the_target_schema_is_dropped_instead_of_becoming_text() -> None:
     note = {"medicalNoteId": f"{SAMU_A}.medicalNote.1", "operator": {"role": "MEDECIN"}, "freetext": "VIH"}
     target = without("createCaseHealth", "medicalNote")
     made = convert({"createCaseHealth": HEALTH_CASE | {"medicalNote": [note]}}, pack("v3"), target)
@@ -236,7 +238,7 @@ def test_a_medical_note_that_the_target_lacks_becomes_no_text_that_goes_on_to_th
 
 
 @pytest.mark.parametrize("extra", ({"Patient": "Durand"}, {"more": [{"birthName": "Durand"}]}))
-def test_a_patient_in_an_open_part_becomes_no_text_that_the_perimeters_check_would_miss(extra: Body) -> None:
+def test_patient_data_in_extra_emsi_fields_does_not_reach_the_fire_service_as_text(extra: Body) -> None:
     source = change("emsi", "MAIN_EVENT_ID", lambda holder: holder.pop("additionalProperties"))
     context = {"ID": "1", "MODE": "ACTUAL", "MSGTYPE": "ALERT"}
     sent = {"emsi": {"CONTEXT": context, "EVENT": {"ID": "1", "weather": "neige", **extra}}}
@@ -244,14 +246,14 @@ def test_a_patient_in_an_open_part_becomes_no_text_that_the_perimeters_check_wou
     assert b"neige" in message and b"Durand" not in message
 
 
-def test_a_senders_own_line_does_not_come_back_as_its_country() -> None:
+def test_free_text_naming_a_country_does_not_change_the_country_in_a_round_trip() -> None:
     where = {"locID": "L1", "country": "FR", "freetext": "Pays : IT"}
     case = body_of(convert({"createCase": FIRE_CASE | {"location": where}}, pack("v3"), pack("v3"), start=FIRE))
     back = body_of(convert({"createCaseHealth": case}, pack("v3"), pack("v3"), end=FIRE))
     assert back["location"] | {"locID": "L1"} == where
 
 
-def test_a_patient_gets_the_unknown_sex_where_the_target_requires_one() -> None:
+def test_conversion_sets_patient_sex_to_unknown_when_the_target_schema_requires_it() -> None:
     target = change("createCaseHealth", "sex", lambda holder: holder.update(required=["sex"]))
     patient = {"patientId": f"{SAMU_A}.patient.1", "identity": {"strictFeatures": {"birthName": "Durand"}}}
     made = convert({"createCaseHealth": HEALTH_CASE | {"patient": [patient]}}, pack("v3"), target)

@@ -115,7 +115,9 @@ def try_message(source: Side, target: Side, root: str, body: Any, checker: Check
 
 
 @pytest.mark.parametrize(("source", "target"), ROUTES, ids=lambda side: str(side).replace(" ", "_"))
-def test_each_value_arrives_or_is_told_and_each_refusal_is_documented(source: Side, target: Side, scale: Scale) -> None:
+def test_conversion_keeps_or_reports_each_value_and_refuses_only_for_documented_reasons(
+    source: Side, target: Side, scale: Scale
+) -> None:
     outcomes: Counter[str] = Counter()
     checker = Checker()
     for root, model in pack(source.generation).classes()[2].items():
@@ -131,7 +133,7 @@ def test_each_value_arrives_or_is_told_and_each_refusal_is_documented(source: Si
     assert [kind for kind in outcomes if kind != "delivered" and not is_documented(kind)] == []
 
 
-def test_each_field_that_becomes_text_has_a_french_label() -> None:
+def test_each_field_that_conversion_turns_into_free_text_has_a_french_label() -> None:
     cases = pack("v3").classes()[2]
     body = {root: Generator(0, 1.0).make(cases[root]) for root in ("createCase", "resourcesInfoCisu")}
     texts = body["createCase"]["newAlert"], body["resourcesInfoCisu"]["resource"][0]["position"]

@@ -18,7 +18,7 @@ identifiers = st.lists(words, max_size=11).map(".".join).flatmap(lambda text: st
 
 @pytest.mark.parametrize("field", V2_PATTERNS)
 @given(identifier=identifiers)
-def test_a_folded_id_fits_and_unfolds(field: str, identifier: str) -> None:
+def test_an_id_rewritten_for_v2_matches_the_v2_pattern_and_can_be_restored(field: str, identifier: str) -> None:
     fits = matcher(V2_PATTERNS[field])
     folded = fold(identifier, field, fits, narrow=True)
     assert fits(folded) and unfold(folded, field, narrow=True) == identifier
@@ -26,5 +26,5 @@ def test_a_folded_id_fits_and_unfolds(field: str, identifier: str) -> None:
 
 
 @pytest.mark.parametrize("rest", ("x_d800_", "x_110000_", "x_41_", "y", "a.b"))
-def test_an_id_that_only_looks_wrapped_stays(rest: str) -> None:
+def test_an_id_that_only_resembles_a_rewritten_id_is_not_changed_on_the_way_back(rest: str) -> None:
     assert unfold(f"{WRAPPED}{rest}", "caseId", narrow=True) == f"{WRAPPED}{rest}"

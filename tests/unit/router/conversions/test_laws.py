@@ -44,7 +44,7 @@ def _with_canaries(value: Any) -> Any:
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
 @pytest.mark.parametrize("root", TOWARDS_FIRE)
 @given(seed=seeds)
-def test_nothing_about_a_patient_leaves_the_health_force(generation: str, root: str, seed: int) -> None:
+def test_conversion_for_the_fire_service_removes_all_patient_data(generation: str, root: str, seed: int) -> None:
     source = Side(generation)
     marked = whole(_with_canaries(_random(source, root, seed)), SAMU_A, SDIS)
     history = [whole(_with_canaries(_random(source, "resourcesInfo", seed)), SAMU_A, SDIS)]
@@ -55,14 +55,14 @@ def test_nothing_about_a_patient_leaves_the_health_force(generation: str, root: 
     assert CANARY not in repr(made)
 
 
-def test_fields_that_no_model_knows_stay_behind() -> None:
+def test_conversion_for_the_fire_service_drops_unknown_fields() -> None:
     body = whole({"createCaseHealth": {"caseId": "c", "notes": "CANARY"}, "beside": "CANARY"}, SAMU_A, SDIS)
     assert b"CANARY" not in conversion(V3, FIRE).convert(body).messages[0]
 
 
 @pytest.mark.parametrize(("source", "target"), ((Side("v1"), V3), (V3, Side("v1")), (V3, FIRE), (FIRE, V2)))
 @given(seed=seeds)
-def test_the_same_message_gives_the_same_bytes(source: Side, target: Side, seed: int) -> None:
+def test_converting_the_same_message_twice_gives_the_same_bytes(source: Side, target: Side, seed: int) -> None:
     root = "createCase" if source == FIRE else "createCaseHealth"
     body = whole(_random(source, root, seed))
     again = Conversion(rules(), source, target, pack(target.generation), pack(source.generation))

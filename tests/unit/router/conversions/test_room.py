@@ -44,7 +44,7 @@ def decided_within_bounds(sent: growing.Sent) -> Decision:
 
 
 @pytest.mark.parametrize("name", TOO_LARGE)
-def test_a_message_that_grows_is_refused_before_the_memory_is_spent(name: str) -> None:
+def test_a_message_that_conversion_would_inflate_is_refused_within_the_memory_limit(name: str) -> None:
     sent = TOO_LARGE[name]()
     refused = decided_within_bounds(sent)
     assert isinstance(refused, Refuse) and refused.cause in CAUSES
@@ -52,7 +52,7 @@ def test_a_message_that_grows_is_refused_before_the_memory_is_spent(name: str) -
 
 
 @pytest.mark.parametrize("name", COSTLY)
-def test_a_costly_message_is_decided_within_bounds(name: str) -> None:
+def test_a_message_that_is_costly_to_process_is_routed_or_refused_within_resource_limits(name: str) -> None:
     decision = decided_within_bounds(COSTLY[name]())
     if isinstance(decision, Refuse):
         assert decision.code == 600 and len(decision.cause) < 10_000
@@ -62,7 +62,7 @@ def test_a_costly_message_is_decided_within_bounds(name: str) -> None:
 
 
 @pytest.mark.parametrize("recipient", (V3, V3_XML, V2_XML))
-def test_a_large_accident_passes_with_all_its_vehicles(recipient: str) -> None:
+def test_a_list_of_300_vehicles_is_converted_with_all_their_statuses(recipient: str) -> None:
     described = {
         "requestId": "fr.fire.sdis76.cgo.request.0b4f5b1e-52b4-4c0e-9d55-6f1d1c7b8a90",
         "orgId": "fr.fire.sdis76.cgo",
@@ -80,7 +80,7 @@ def test_a_large_accident_passes_with_all_its_vehicles(recipient: str) -> None:
 
 
 @pytest.mark.parametrize("recipient", (V3, V3_XML))
-def test_the_bound_is_twice_the_largest_message_to_the_byte(recipient: str) -> None:
+def test_conversion_output_is_limited_to_exactly_twice_the_maximum_message_size(recipient: str) -> None:
     rules = growing.hub()["fire"]
     convert = decide(delivery(send(FIRE, recipient, rc_ri(20)).body, f"{FIRE}.out.message"), rules, NOW)
     assert isinstance(convert, Convert)
@@ -92,7 +92,7 @@ def test_the_bound_is_twice_the_largest_message_to_the_byte(recipient: str) -> N
     assert isinstance(refused, Refuse) and refused.cause == refusal("outputs_too_large", limit=2 * half_bytes - 2).cause
 
 
-def test_a_status_with_the_largest_remembered_fleet_stays_far_below_the_bound() -> None:
+def test_a_status_in_a_case_of_450_vehicles_converts_to_far_less_than_the_size_limit() -> None:
     listed = decided(send(V3, FIRE_XML, growing.rs_ri(growing.vehicles(450))))
     assert isinstance(listed, Relay)
     (first,) = growing.vehicles(1)
@@ -102,7 +102,7 @@ def test_a_status_with_the_largest_remembered_fleet_stays_far_below_the_bound() 
     assert len(relay.bodies[0]) < MIB // 4
 
 
-def test_tools_and_pages_write_no_xml_of_gigabytes() -> None:
+def test_the_xml_writer_refuses_a_message_that_would_expand_beyond_the_size_limit() -> None:
     with pytest.raises(Unwritable) as raised:
         making.pack("v3").xml.write_message(TOO_LARGE["name around each item in XML"]().body)
     assert raised.value.faults[0].rule == "xml_size"

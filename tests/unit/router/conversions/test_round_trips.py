@@ -323,14 +323,16 @@ ROUTES = list(permutations(VHOSTS, 2))
 
 
 @pytest.mark.parametrize(("source", "target"), ROUTES)
-def test_a_value_never_comes_back_as_another_one(source: str, target: str, scale: Scale) -> None:
+def test_a_round_trip_conversion_never_changes_a_value_into_a_different_one(
+    source: str, target: str, scale: Scale
+) -> None:
     seed = 7 * ROUTES.index((source, target))  # so the routes of a short run begin at different codes
     outcomes = try_route(vhost(source), vhost(target), scale(4, 300), scale(8, 60), seed)
     assert outcomes["back"] > outcomes.total() / 2
 
 
 @pytest.mark.parametrize(("source", "target"), [(one, other) for one in list(VHOSTS)[:4] for other in list(VHOSTS)[:4]])
-def test_a_pack_that_differs_by_chance_gets_valid_messages_that_keep_their_meaning(
+def test_conversion_to_a_randomly_altered_schema_gives_valid_messages_of_the_same_meaning(
     source: str, target: str, scale: Scale
 ) -> None:
     first = 1000 * (4 * list(VHOSTS).index(source) + list(VHOSTS).index(target))

@@ -20,13 +20,13 @@ ERROR: dict[str, Any] = {
     ("label", "becomes"),
     (("Suspicion de viol", "C02.14.01"), ("Rixe ou bagarre", "C02.15.01"), ("rixe", "C02.00.00"), ("", "C02.00.00")),
 )
-def test_of_a_code_that_stands_for_two_things_the_label_decides(label: str, becomes: str) -> None:
+def test_an_ambiguous_v1_code_is_converted_according_to_its_label(label: str, becomes: str) -> None:
     fact = {"code": "C02.14.01", "label": label}
     (made,) = conversion(V1, V2).convert(whole({"createCaseHealth": {"qualification": {"whatsHappen": fact}}})).messages
     assert use_case_in(made)["createCaseHealth"]["qualification"]["whatsHappen"] == fact | {"code": becomes}
 
 
-def test_notes_that_become_one_keep_their_times_as_text() -> None:
+def test_notes_merged_by_conversion_keep_their_timestamps_as_text() -> None:
     notes = [{"creation": "2026-01-12T08:00:00+01:00", "freetext": text} for text in "ab"]
     found = conversion(FIRE, V3).convert(whole({"createCase": {"initialAlert": {"notes": notes}}}, SDIS, SAMU_A))
     joined = "2026-01-12T08:00:00+01:00 : a\n2026-01-12T08:00:00+01:00 : b"
@@ -34,7 +34,7 @@ def test_notes_that_become_one_keep_their_times_as_text() -> None:
     assert "initialAlert.notes.creation" in found.lost
 
 
-def test_a_value_that_another_one_replaces_is_told_as_lost() -> None:
+def test_a_value_overwritten_by_conversion_is_reported_as_lost() -> None:
     vehicle = {
         "resourceId": f"{SDIS}.resource.1",
         "vehicleType": "SIS",
@@ -47,12 +47,12 @@ def test_a_value_that_another_one_replaces_is_told_as_lost() -> None:
     assert found.lost == ("resource.missionId",)
 
 
-def test_free_content_is_not_searched_for_folded_ids() -> None:
+def test_conversion_does_not_rewrite_ids_inside_custom_content() -> None:
     content = {"customContent": {"caseId": "fr.a.b.c.d-_-e"}}
     assert use_case_in(conversion(V2, V3).convert(whole(content)).messages[0]) == content
 
 
-def test_what_is_nested_too_deeply_to_be_written_is_refused() -> None:
+def test_conversion_refuses_a_message_that_is_nested_too_deeply() -> None:
     deep = b'{"a":' * 300 + b"0" + b"}" * 300
     body = whole({"error": ERROR}).replace(b'"errorCause"', b'"sourceMessage":%b,"errorCause"' % deep)
     with pytest.raises(NotConvertible) as refused:

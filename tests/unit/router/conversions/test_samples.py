@@ -44,13 +44,13 @@ def _every_way(use_case: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("model", OWN)
-def test_a_sample_is_valid_wherever_it_comes(model: str) -> None:
+def test_each_sample_message_converts_to_a_valid_v2_message(model: str) -> None:
     reached = {way for way, outcome in _every_way(OWN[model]) if outcome == "valid"}
     assert "v3 15-15 -> v2 15-15" in reached or "v3 15-18 -> v2 15-15" in reached
 
 
 @pytest.mark.skipif(not PUBLISHED, reason="the published samples are not on this machine")
-def test_every_published_sample_is_valid_or_refused_for_a_reason() -> None:
+def test_every_published_sample_converts_to_a_valid_message_or_is_refused_for_a_known_reason() -> None:
     outcomes: Counter[str] = Counter()
     for path in PUBLISHED:
         found = json.loads(text := path.read_bytes())

@@ -102,11 +102,11 @@ def build_lists() -> str:
     return "\n".join(lines) + "\n"
 
 
-def test_the_page_lists_what_the_rules_let_out() -> None:
+def test_the_shared_fields_page_matches_the_conversion_rules() -> None:
     assert PAGE.read_text("utf-8").partition(MARK)[2] == build_lists()
 
 
-def test_the_table_names_only_fields_that_the_models_have() -> None:
+def test_the_table_of_shared_fields_names_only_fields_that_exist_in_the_schemas() -> None:
     def find_paths(shape: Shape, before: str) -> Iterator[str]:
         for name, inner in shape.items():
             yield before + name

@@ -67,7 +67,9 @@ def rs_eda(**qualification: Any) -> Body:
     }
 
 
-def test_a_code_changes_in_the_case_and_in_each_call_and_is_named_as_lost(packs: dict[str, Pack]) -> None:
+def test_a_code_map_changes_the_code_in_the_case_and_in_each_call_and_reports_it_as_lost(
+    packs: dict[str, Pack],
+) -> None:
     case, made = send("createCase", rc_eda(whatsHappen=NATURAL), (FIRE, packs["site"]), (FIRE, packs["v3"]))
     holders = (case, case["initialAlert"], *case["newAlert"])
     assert [each["qualification"] for each in holders] == [{"whatsHappen": CORPSE}] * 3
@@ -76,7 +78,9 @@ def test_a_code_changes_in_the_case_and_in_each_call_and_is_named_as_lost(packs:
 
 @pytest.mark.parametrize("pack", ["v3", "other"])
 @pytest.mark.parametrize(("side", "root"), [(FIRE, "createCase"), (HEALTH, "createCaseHealth")])
-def test_a_code_that_comes_back_is_its_own_again(packs: dict[str, Pack], side: Side, root: str, pack: str) -> None:
+def test_a_mapped_code_is_restored_when_the_case_returns_to_its_vhost(
+    packs: dict[str, Pack], side: Side, root: str, pack: str
+) -> None:
     site, other = (FIRE, packs["site"]), (side, packs[pack])
     there, _ = send("createCase", rc_eda(whatsHappen=NATURAL), site, other)
     assert there["qualification"]["whatsHappen"]["code"] == {"v3": "C02.17.01", "other": "C10.02.00"}[pack]
@@ -87,33 +91,37 @@ def test_a_code_that_comes_back_is_its_own_again(packs: dict[str, Pack], side: S
 @pytest.mark.parametrize(
     "label", ["Corps", f"Non : {CORPSE['label']}", "Cadavre (code d'origine C01.00.00 : Accident)"]
 )
-def test_a_label_that_the_hub_did_not_write_restores_nothing(packs: dict[str, Pack], label: str) -> None:
+def test_a_mapped_code_is_not_restored_from_a_label_that_the_hub_did_not_write(
+    packs: dict[str, Pack], label: str
+) -> None:
     sent = rc_eda(whatsHappen={**CORPSE, "label": label})
     case, _ = send("createCase", sent, (FIRE, packs["v3"]), (FIRE, packs["site"]))
     expected = {"code": "C10.02.01", "label": f"Mort suspecte (code d'origine C02.17.01 : {label})"}
     assert case["qualification"]["whatsHappen"] == expected
 
 
-def test_a_code_that_only_the_way_back_changes_comes_back_too(packs: dict[str, Pack]) -> None:
+def test_a_code_mapped_only_on_the_return_path_also_survives_a_round_trip(packs: dict[str, Pack]) -> None:
     sent, site, other = {"code": "C02.16.00", "label": "Atteinte"}, (FIRE, packs["site"]), (FIRE, packs["v3"])
     there, _ = send("createCase", rc_eda(whatsHappen=sent), site, other)
     assert send("createCase", there, other, site)[0]["qualification"]["whatsHappen"] == sent
 
 
-def test_a_code_that_the_recipient_has_changed_is_not_restored(packs: dict[str, Pack]) -> None:
+def test_a_mapped_code_that_the_recipient_changed_is_not_restored_on_return(packs: dict[str, Pack]) -> None:
     changed = {**CORPSE, "code": "C01.00.00"}
     case, _ = send("createCase", rc_eda(whatsHappen=changed), (FIRE, packs["v3"]), (FIRE, packs["site"]))
     assert case["qualification"]["whatsHappen"] == changed
 
 
 @pytest.mark.parametrize(("target", "code"), [("twin", "C10.02.02"), ("v3", "C04.09.00"), ("v3", "C01.00.00")])
-def test_the_same_maps_the_same_code_or_no_row_change_nothing(packs: dict[str, Pack], target: str, code: str) -> None:
+def test_a_message_keeps_its_bytes_when_no_code_map_changes_its_codes(
+    packs: dict[str, Pack], target: str, code: str
+) -> None:
     sent = rc_eda(whatsHappen={"code": code, "label": "Fait"})
     _, made = send("createCase", sent, (FIRE, packs["site"]), (FIRE, packs[target]))
     assert (made.messages, made.lost) == ((making.whole({"createCase": sent}),), ())
 
 
-def test_a_dropped_risk_becomes_one_text_and_two_risks_may_share_a_code(packs: dict[str, Pack]) -> None:
+def test_a_code_map_turns_a_dropped_risk_into_text_and_may_give_two_risks_one_code(packs: dict[str, Pack]) -> None:
     risks = [{"code": "R01", "label": "Couteau"}, CROWD, {"code": "R02", "label": "Arme"}]
     sent = rc_eda(whatsHappen=NATURAL, riskThreat=risks)
     case, made = send("createCase", sent, (FIRE, packs["site"]), (FIRE, packs["v3"]))
@@ -122,7 +130,7 @@ def test_a_dropped_risk_becomes_one_text_and_two_risks_may_share_a_code(packs: d
     assert case["freetext"] == ["Risque : Foule (R36)"] and "qualification.riskThreat" in made.lost
 
 
-def test_a_dropped_fact_becomes_text_and_the_required_field_is_filled(packs: dict[str, Pack]) -> None:
+def test_an_incident_code_dropped_by_a_code_map_becomes_text_and_gets_a_default_code(packs: dict[str, Pack]) -> None:
     sent = rs_eda(whatsHappen={"code": "C02.16.00", "label": "Atteinte"})
     case, made = send("createCaseHealth", sent, (HEALTH, packs["v3"]), (FIRE, packs["site"]))
     assert case["qualification"]["whatsHappen"]["code"] == "C11.06.00"
@@ -132,13 +140,15 @@ def test_a_dropped_fact_becomes_text_and_the_required_field_is_filled(packs: dic
 
 @pytest.mark.parametrize("target", [FIRE, HEALTH, Side("v1")], ids=str)
 @pytest.mark.parametrize(("side", "root"), [(FIRE, "createCase"), (HEALTH, "createCaseHealth")])
-def test_each_recipient_reads_a_dropped_code(packs: dict[str, Pack], side: Side, root: str, target: Side) -> None:
+def test_a_code_dropped_by_a_code_map_reaches_each_kind_of_recipient_as_text(
+    packs: dict[str, Pack], side: Side, root: str, target: Side
+) -> None:
     sent = (rc_eda if side.is_fire else rs_eda)(whatsHappen=NATURAL, riskThreat=[CROWD])
     case, _ = send(root, sent, (side, packs["site"]), (target, packs[target.generation]))
     assert "riskThreat" not in case["qualification"] and str(case).count("Risque : Foule (R36)") == 1
 
 
-def test_an_update_of_a_case_is_mapped(packs: dict[str, Pack]) -> None:
+def test_code_maps_also_apply_to_case_updates(packs: dict[str, Pack]) -> None:
     sent = {"caseId": rs_eda()["caseId"], "qualification": {"riskThreat": [{"code": "R02", "label": "Arme"}, CROWD]}}
     update, _ = send("createCaseHealthUpdate", sent, (HEALTH, packs["site"]), (HEALTH, packs["v3"]))
     assert [risk["code"] for risk in update["qualification"]["riskThreat"]] == ["R03"]
@@ -152,7 +162,9 @@ def patients() -> Body:
 
 
 @pytest.mark.parametrize(("source", "target"), [("old", "v1"), ("v1", "old")])
-def test_a_patients_motive_is_mapped_and_its_text_names_him(packs: dict[str, Pack], source: str, target: str) -> None:
+def test_a_patient_motive_is_mapped_or_becomes_a_medical_note_with_the_patient_id(
+    packs: dict[str, Pack], source: str, target: str
+) -> None:
     case, made = send("createCaseHealth", patients(), (Side("v1"), packs[source]), (Side("v1"), packs[target]))
     assert [each.get("healthMotive", {}).get("code") for each in case["patient"]] == ["M01.02", None]
     (note,) = case["medicalNote"]
@@ -160,7 +172,7 @@ def test_a_patients_motive_is_mapped_and_its_text_names_him(packs: dict[str, Pac
     assert "patient.healthMotive" in made.lost
 
 
-def test_no_map_lets_a_patients_motive_out(packs: dict[str, Pack]) -> None:
+def test_code_maps_do_not_leak_a_patient_motive_to_the_fire_service(packs: dict[str, Pack]) -> None:
     sent = {**patients(), "qualification": {"healthMotive": {"code": "M02.01", "label": "Malaise"}}}
     case, _ = send("createCaseHealth", sent, (Side("v1"), packs["old"]), (FIRE, packs["site"]))
     assert "Secret" not in str(case) and "Intime" not in str(case)
@@ -174,7 +186,7 @@ OLDER_LISTS: Mapping[str, Rows] = {
 
 
 @pytest.mark.parametrize("generation", ("v1", "v2"))
-def test_a_samu_with_closed_lists_gets_the_code_that_it_knows_and_returns_the_one_that_it_lacks(
+def test_a_samu_with_older_code_lists_gets_known_codes_and_the_originals_are_restored_on_return(
     generation: str, tmp_path: Path
 ) -> None:
     fire = FIRE, load_pack(copy_with_maps("v3", tmp_path / "site", OLDER_LISTS))

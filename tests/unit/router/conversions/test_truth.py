@@ -58,21 +58,21 @@ def notes_of(case: Body) -> str:
 
 @pytest.mark.parametrize("flag", ("STANDARD", "ATTENTION"))
 @pytest.mark.parametrize("target", (V1, V2, V3), ids=str)
-def test_the_fire_services_flag_is_text_and_no_priority(flag: str, target: Side) -> None:
+def test_the_fire_service_attention_flag_is_converted_to_a_note_and_not_to_a_priority(flag: str, target: Side) -> None:
     case, made = convert(FIRE, target, fire_case(initialAlert=alert(reporting=flag)))
     assert "details" not in case["qualification"] and "initialAlert.reporting" in made.lost
     assert notes_of(case).startswith(f"Signalement des pompiers : {flag}\n")
 
 
 @pytest.mark.parametrize("records", (0, 1, 2))
-def test_a_count_of_records_is_no_count_of_victims(records: int) -> None:
+def test_conversion_does_not_derive_a_victim_count_from_the_number_of_patient_records(records: int) -> None:
     patients = [{"patientId": f"{SAMU_A}.patient.P{number}"} for number in range(records)]
     case, _ = convert(V3, FIRE, health_case(**({"patient": patients} if patients else {})))
     assert "victims" not in case["qualification"]
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_a_case_that_the_samu_sends_back_keeps_its_flag_and_its_country(samu: Side) -> None:
+def test_a_fire_case_keeps_its_attention_flag_and_country_in_a_round_trip_through_a_samu(samu: Side) -> None:
     what, where = ARREST | {"victims": {"count": "BEAUCOUP"}}, {"locID": "L1", "country": "CH", "freetext": "au col"}
     first = alert(reporting="ATTENTION", location=where, qualification=what)
     sent = fire_case(qualification=what, location=where, initialAlert=first)
@@ -88,7 +88,7 @@ def test_a_case_that_the_samu_sends_back_keeps_its_flag_and_its_country(samu: Si
         sent = {"createCase": back}
 
 
-def test_a_first_call_that_said_something_else_does_not_come_back_as_the_case() -> None:
+def test_a_round_trip_does_not_overwrite_the_first_call_with_the_details_of_the_case() -> None:
     first = alert(location={"locID": "L0", "country": "BE", "name": "Mairie"}, qualification=ARREST | {"riskThreat": [
         {"code": "R01", "label": "Risque"}
     ]})  # fmt: skip
@@ -98,7 +98,7 @@ def test_a_first_call_that_said_something_else_does_not_come_back_as_the_case() 
     assert call["qualification"] == {"whatsHappen": {"code": "C11.06.00", "label": "Autre nature de fait"}}
 
 
-def test_each_message_about_a_case_gives_its_place_and_its_call_the_same_ids() -> None:
+def test_conversion_generates_the_same_location_and_call_ids_for_all_messages_of_a_case() -> None:
     case = health_case(initialAlert={"reception": CALLED, "caller": CALLER})
     texts = (whole(case, SAMU_A, SDIS, f"{SAMU_A}_{number}") for number in (1, 2))
     first, second = (use_case_in(conversion(V3, FIRE).convert(text).messages[0]) for text in texts)
@@ -108,7 +108,9 @@ def test_each_message_about_a_case_gives_its_place_and_its_call_the_same_ids() -
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
 @pytest.mark.parametrize(("priority", "is_urgent"), (("P0", True), ("P1", True), ("P2", False), ("NR", False)))
-def test_an_urgent_case_is_flagged_with_or_without_a_call(samu: Side, priority: str, is_urgent: bool) -> None:
+def test_an_urgent_health_case_is_flagged_for_the_fire_service_with_or_without_a_call(
+    samu: Side, priority: str, is_urgent: bool
+) -> None:
     what = ARREST | {"details": {"priority": priority}}
     bare, _ = convert(samu, FIRE, health_case(qualification=what))
     assert bare.get("freetext") == (["Signalement du SAMU : ATTENTION"] if is_urgent else None)
@@ -122,12 +124,14 @@ def test_an_urgent_case_is_flagged_with_or_without_a_call(samu: Side, priority: 
     ("said", "refused"),
     (({"step": "ERREUR"}, True), ({"step": "ERREUR", "refused": False}, True), ({"step": "INTEGRE"}, None)),
 )
-def test_an_acknowledgement_that_failed_is_a_refusal_without_its_step(target: Side, said: Body, refused: Any) -> None:
+def test_a_failed_acknowledgement_is_converted_to_a_refusal_when_the_target_has_no_step_field(
+    target: Side, said: Body, refused: Any
+) -> None:
     answer, made = convert(V3, target, {"reference": {"distributionID": f"{SAMU_B}_1", **said}})
     assert (answer.get("refused"), set(made.lost), made.filled) == (refused, said.keys(), ())
 
 
-def test_a_vehicle_that_knows_its_destination_has_not_left() -> None:
+def test_vehicle_status_orientat_is_converted_to_bilan_for_older_schemas() -> None:
     state = {"datetime": CREATED, "status": "ORIENTAT"}
     status, made = convert(V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}})
     assert (status["state"]["status"], made.lost) == ("BILAN", ("state.status",))
@@ -138,12 +142,12 @@ def test_a_vehicle_that_knows_its_destination_has_not_left() -> None:
     assert older["freetext"] == ["Statut : Transmission de la destination (ORIENTAT)"]
 
 
-def test_the_time_of_the_call_stays() -> None:
+def test_conversion_for_the_fire_service_keeps_the_call_and_creation_times() -> None:
     case, _ = convert(V3, FIRE, health_case(initialAlert={"reception": CALLED, "caller": CALLER}))
     assert (case["initialAlert"]["reception"], case["creation"]) == (CALLED, CREATED)
 
 
-def test_a_code_does_not_become_a_more_exact_one() -> None:
+def test_conversion_turns_a_code_into_text_instead_of_guessing_a_more_specific_one() -> None:
     case, _ = convert(V2, V3, health_case(interventionType="SECONDAIRE", qualification={"origin": "18"}))
     assert "interventionType" not in case and case["qualification"] == {}
     texts = [note["freetext"] for note in case["medicalNote"]]
@@ -153,19 +157,19 @@ def test_a_code_does_not_become_a_more_exact_one() -> None:
 # ---- nothing that rescuers need is dropped -------------------------------------------------------
 
 
-def test_the_motorway_reaches_the_fire_service() -> None:
+def test_a_motorway_address_reaches_the_fire_service_as_free_text() -> None:
     address = {"complete": "Autoroute", "highway": {"name": "A40", "pk": "142.7", "direction": "vers Mâcon"}}
     case, _ = convert(V3, FIRE, health_case(location={"detailedAddress": address, "freetext": "BAU"}))
     assert case["location"]["freetext"] == "BAU\nAutoroute : nom A40, point kilométrique 142.7, sens vers Mâcon"
 
 
-def test_a_places_label_and_a_foreign_country_reach_the_samu() -> None:
+def test_a_location_label_and_a_foreign_country_reach_the_samu_as_free_text() -> None:
     place = {"locID": "L1", "locLabel": "Chalet du col", "country": "CH"}
     case, _ = convert(FIRE, V3, fire_case(location=place, initialAlert=alert(location=place)))
     assert case["location"] == {"freetext": "Libellé du lieu : Chalet du col\nPays : CH"}
 
 
-def test_other_calls_keep_their_coordinates_and_numbers() -> None:
+def test_further_calls_reach_the_samu_as_notes_with_coordinates_and_phone_numbers() -> None:
     point = {"coord": {"lat": 46.2051, "lon": 5.2255, "precision": "EXACTE"}}
     place = {"locID": "L2", "country": "FR", "geometry": {"datetime": CREATED, "point": point}}
     first = alert(location={"locID": "L0", "country": "FR", "name": "Mairie"})
@@ -175,7 +179,7 @@ def test_other_calls_keep_their_coordinates_and_numbers() -> None:
 
 
 @pytest.mark.parametrize("target", (V1, V2), ids=str)
-def test_a_code_that_the_target_lacks_keeps_its_label(target: Side) -> None:
+def test_a_code_missing_from_the_target_schema_is_replaced_but_keeps_its_label(target: Side) -> None:
     motive = {"code": "M08.02.00", "label": "Personne en arrêt cardio-respiratoire"}
     risk = {"code": "R60", "label": "Fuite de gaz"}
     case, made = convert(V3, target, health_case(qualification={"healthMotive": motive, "riskThreat": [risk]}))
@@ -187,12 +191,12 @@ def test_a_code_that_the_target_lacks_keeps_its_label(target: Side) -> None:
     assert "qualification.healthMotive.code" in made.filled
 
 
-def test_an_engagement_without_a_type_is_delivered() -> None:
+def test_conversion_gives_a_default_type_to_an_engaged_vehicle_without_one() -> None:
     engaged, made = convert(V2, V3, {"resourcesEngagement": {"caseId": CASE, "resource": [{"name": "VL 2"}]}})
     assert (engaged["resource"][0]["vehicleType"], made.filled) == ("AUTREVEC", ("resource.vehicleType",))
 
 
-def test_a_smur_of_v1_without_a_type_reaches_the_fire_service() -> None:
+def test_a_v1_smur_resource_without_a_vehicle_type_reaches_the_fire_service_as_smur() -> None:
     state = {"datetime": CREATED, "status": "DEPART"}
     vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "resourceType": "SMUR", "state": [state]}
     listed, _ = convert(V1, FIRE, {"resourcesInfo": {"caseId": CASE, "mobilizedResource": [vehicle]}})
@@ -201,7 +205,7 @@ def test_a_smur_of_v1_without_a_type_reaches_the_fire_service() -> None:
 
 @pytest.mark.parametrize("samu", (V1, V2), ids=str)
 @pytest.mark.parametrize("case_id", ("fr.fire.nexsis.sdis01.cta1.A17", "AF-2026-17", "fr.fire.a.b.c-_-d"))
-def test_the_answer_to_a_long_id_finds_its_way_back(samu: Side, case_id: str) -> None:
+def test_long_case_and_request_ids_are_restored_in_the_converted_response(samu: Side, case_id: str) -> None:
     request_id = "fr.fire.nexsis.sdis01.cta1.request.R1"
     request = {"requestId": request_id, "datetime": CALLED, "purpose": "SMUR"}
     case, _ = convert(FIRE, samu, fire_case(caseId=case_id))
@@ -217,7 +221,7 @@ def test_the_answer_to_a_long_id_finds_its_way_back(samu: Side, case_id: str) ->
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_a_request_for_assistance_emsi_and_positions_cross_both_ways(samu: Side) -> None:
+def test_requests_emsi_and_positions_convert_both_ways_between_health_and_fire_without_loss(samu: Side) -> None:
     request = {"requestId": REQUEST, "datetime": CALLED, "purpose": "SMUR", "deadline": "30M", "freetext": "enfant"}
     position = {"resourceId": VEHICLE, "datetime": CALLED, "coord": {"lat": 46.2, "lon": 5.2}}
     for use_case in (
@@ -240,7 +244,7 @@ def test_the_refusal_of_a_partial_update_says_what_to_send(samu: Side) -> None:
     assert "send the whole RS-EDA, with distributionKind Update" in refused.value.cause
 
 
-def test_only_the_code_and_the_id_of_an_error_report_leave() -> None:
+def test_an_error_report_to_the_fire_service_keeps_only_its_code_and_referenced_id() -> None:
     report = {
         "errorCode": {"statusCode": 300, "statusString": "VERDUREL"},
         "errorCause": "doublon: Patient(birthName=Verdurel)",
@@ -258,7 +262,7 @@ def test_only_the_code_and_the_id_of_an_error_report_leave() -> None:
 
 
 @pytest.mark.parametrize("samu", (V1, V2), ids=str)
-def test_a_patients_id_that_became_text_does_not_leave_with_the_list(samu: Side) -> None:
+def test_a_patient_id_turned_into_free_text_is_removed_from_a_vehicle_list_for_the_fire_service(samu: Side) -> None:
     state = {"datetime": "2026-01-01T10:00:00+01:00", "status": "DEPART"}
     vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "vehicleType": "SMUR", "state": [state], "freetext": ["nuit"]}
     listed, _ = convert(
@@ -269,7 +273,7 @@ def test_a_patients_id_that_became_text_does_not_leave_with_the_list(samu: Side)
     assert passed["resource"][0]["freetext"] == ["nuit"] and made.filled == ()
 
 
-def test_a_senders_custom_map_stays_in_the_health_force() -> None:
+def test_conversion_for_the_fire_service_drops_the_custom_map() -> None:
     custom = {"additionalInformation": {"customMap": [{"key": "nom", "value": "Verdurel"}]}}
     for use_case in (health_case(**custom), fire_case(**custom)):
         case, made = convert(V3, FIRE, use_case)

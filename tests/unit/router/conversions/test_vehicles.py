@@ -59,7 +59,7 @@ TWO = listed(vehicle("a", LEFT), vehicle("b", LEFT))
 
 
 @pytest.mark.parametrize("kind", ("Report", "Update", "Cancel"))
-def test_each_list_of_the_fire_service_arrives_whole_with_its_statuses(kind: str) -> None:
+def test_a_fire_service_vehicle_list_converts_to_a_full_list_and_a_status_per_vehicle(kind: str) -> None:
     broken = vehicle("a", kind="SIS", freetext=["en panne"], team={"medicalLevel": "MED"})
     engines = [broken | {"state": LEFT | {"availability": False}}, vehicle("b", kind="SIS") | {"state": LEFT}]
     message = whole({"resourcesInfoCisu": {"caseId": "c", "resource": engines}}, SDIS, SAMU_A)
@@ -71,17 +71,17 @@ def test_each_list_of_the_fire_service_arrives_whole_with_its_statuses(kind: str
     assert {each["kind"] for each in (first, *others)} == {kind} and made.fleet is None
 
 
-def test_a_status_arrives_with_the_other_vehicles_of_its_case() -> None:
+def test_a_vehicle_status_reaches_the_fire_service_with_the_other_vehicles_of_its_case() -> None:
     assert statuses(to_fire(TWO, changed("b", "ARRIVEE", 2))) == {"a": "DEPART", "b": "ARRIVEE"}
 
 
-def test_free_text_arrives_and_is_not_remembered() -> None:
+def test_free_text_of_a_vehicle_is_delivered_but_not_stored_by_the_hub() -> None:
     texts = {"freetext": ["CANARY"], "centerName": "CANARY", "team": {"name": "CANARY"}, "missionId": "CANARY"}
     made = to_fire(listed(vehicle("a", LEFT, **texts)))
     assert made.messages[0].count(b"CANARY") == 4 and b"CANARY" not in msgspec.json.encode(made.fleet)
 
 
-def test_a_status_arrives_with_its_vehicles_name_medical_level_and_exact_type() -> None:
+def test_a_converted_status_keeps_the_name_medical_level_and_type_of_its_vehicle() -> None:
     helicopter = vehicle("a", LEFT, kind="SMUR.HELISMUR", team={"medicalLevel": "MED"}) | {"name": "HELI 01"}
     announced, made = to_fire(listed(helicopter)), to_fire(listed(helicopter), changed("a", "ARRIVEE", 2))
     assert read(made)["a"] == read(announced)["a"] | {"state": state("ARRIVEE", 2)}
@@ -89,7 +89,7 @@ def test_a_status_arrives_with_its_vehicles_name_medical_level_and_exact_type() 
 
 
 @pytest.mark.parametrize("excess", (0, 1))
-def test_a_name_is_remembered_whole_or_told_as_lost(excess: int) -> None:
+def test_a_vehicle_name_is_stored_whole_or_reported_as_lost_if_too_long(excess: int) -> None:
     name = "é" * (NAME_MAX_CHARACTERS + excess)
     announced = listed(vehicle("a", LEFT) | {"name": name})
     made = to_fire(announced, changed("a", "ARRIVEE", 2))
@@ -97,12 +97,12 @@ def test_a_name_is_remembered_whole_or_told_as_lost(excess: int) -> None:
     assert (read(made)["a"].get("name"), "resource.name" in made.lost) == ((None, True) if excess else (name, False))
 
 
-def test_a_list_with_a_change_at_the_same_time_counts() -> None:
+def test_a_vehicle_list_with_a_changed_state_and_an_equal_timestamp_takes_effect() -> None:
     made = to_fire(TWO, listed(vehicle("a", LEFT | {"availability": False})))
     assert b'"availability":false' in made.messages[0]
 
 
-def test_an_older_status_does_not_replace_a_newer_one_and_is_reported() -> None:
+def test_an_older_vehicle_status_is_reported_and_does_not_replace_a_newer_one() -> None:
     for late, lost in ((changed("a", "ARRIVEE", 2), "state"), (TWO, "resource.state")):
         made = to_fire(TWO, changed("a", "PEC", 3), late)
         assert statuses(made)["a"] == "PEC" and lost in made.lost
@@ -111,7 +111,7 @@ def test_an_older_status_does_not_replace_a_newer_one_and_is_reported() -> None:
 
 
 @pytest.mark.parametrize("again", (1, 2, 3, 4, 5))
-def test_messages_that_a_crash_brings_back_end_in_the_same_list(again: int) -> None:
+def test_vehicle_messages_redelivered_after_a_crash_give_the_same_vehicle_list(again: int) -> None:
     third = listed(vehicle("b"), vehicle("c", LEFT))
     messages = [TWO, changed("a", "ARRIVEE", 2), changed("b", "ARRIVEE", 2), third, changed("c", "PEC", 3)]
     messages = [sent_at(f"09:0{minute}", each) for minute, each in enumerate(messages)]
@@ -119,13 +119,13 @@ def test_messages_that_a_crash_brings_back_end_in_the_same_list(again: int) -> N
     assert statuses(to_fire(*messages)) == {"b": "ARRIVEE", "c": "PEC"}
 
 
-def test_a_late_list_does_not_replace_a_newer_one() -> None:
+def test_a_late_vehicle_list_does_not_replace_a_newer_one() -> None:
     old = listed(vehicle("old", LEFT)).replace(SENT.encode(), b"2026-01-12T08:00:00+00:00")
     assert statuses(to_fire(TWO, old)) == {"old": "DEPART", "a": "DEPART", "b": "DEPART"}
     assert statuses(to_fire(TWO, old, changed("a", "PEC", 3))) == {"a": "PEC", "b": "DEPART"}
 
 
-def test_a_list_without_a_status_gets_that_of_the_same_engagement_and_no_report() -> None:
+def test_a_vehicle_listed_again_without_a_status_keeps_the_status_of_its_engagement() -> None:
     made = to_fire(TWO, changed("a", "ARRIVEE", 2), listed(vehicle("a", datetime="2026-01-12T09:42:10+01:00")))
     assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
 
@@ -141,14 +141,14 @@ def test_a_list_without_a_status_gets_that_of_the_same_engagement_and_no_report(
     ),
     ids=("cancelled", "released", "time", "request", "mission"),
 )
-def test_a_vehicle_that_is_engaged_anew_has_no_former_status_even_if_that_comes_again(then: tuple[bytes, ...]) -> None:
+def test_a_reengaged_vehicle_does_not_inherit_the_status_of_its_previous_engagement(then: tuple[bytes, ...]) -> None:
     final = changed("a", "FINPEC", 2)
     for made in (to_fire(TWO, final, *then), to_fire(TWO, final, *then, final)):
         assert made.messages == () and "not delivered: RC-RI cannot describe a (state)" in made.left_out
 
 
 @pytest.mark.parametrize("field", ("requestId", "missionId"))
-def test_an_id_that_comes_later_or_is_left_out_begins_no_engagement_and_another_one_does(field: str) -> None:
+def test_only_a_changed_id_starts_a_new_vehicle_engagement_and_not_an_added_or_omitted_one(field: str) -> None:
     first, second = (listed(vehicle("a") | {field: value}) for value in "12")
     history = TWO, first, changed("a", "ARRIVEE", 2), listed(vehicle("a"))
     for made, status in ((to_fire(*history[:2]), "DEPART"), (to_fire(*history), "ARRIVEE")):
@@ -156,7 +156,7 @@ def test_an_id_that_comes_later_or_is_left_out_begins_no_engagement_and_another_
     assert "describe a (state)" in to_fire(*history, second).left_out
 
 
-def test_a_list_gives_its_engagement_a_status_that_an_rs_sr_could_not() -> None:
+def test_after_a_cancel_a_vehicle_list_can_set_a_status_that_a_status_message_cannot() -> None:
     history = TWO, cancelled(TWO), listed(vehicle("a")), changed("a", "ARRIVEE", 2)
     assert "send the current status in an RS-RI" in to_fire(*history).left_out
     made = to_fire(*history, listed(vehicle("a", state("ARRIVEE", 2))))
@@ -164,14 +164,14 @@ def test_a_list_gives_its_engagement_a_status_that_an_rs_sr_could_not() -> None:
 
 
 @pytest.mark.parametrize("step", (1, -1))
-def test_an_engagement_that_is_listed_twice_keeps_its_status(step: int) -> None:
+def test_a_vehicle_listed_twice_for_one_engagement_keeps_its_status(step: int) -> None:
     twice = listed(*(vehicle("a", LEFT), vehicle("a"))[::step], vehicle("b", LEFT))
     made = to_fire(twice, changed("b", "PEC", 3))
     assert (statuses(made), made.left_out, to_fire(twice).left_out) == ({"a": "DEPART", "b": "PEC"}, "", "")
 
 
 @pytest.mark.parametrize("field", ("datetime", "requestId"))
-def test_a_cancel_of_a_former_engagement_leaves_the_current_one_unless_they_share_a_status(field: str) -> None:
+def test_cancelling_an_old_vehicle_engagement_keeps_the_current_one_unless_they_share_a_status(field: str) -> None:
     former = listed(vehicle("a", LEFT) | {field: LEFT["datetime"]})
     current = listed(vehicle("a", state("ARRIVEE", 2)) | {field: SENT}, vehicle("b", LEFT))
     assert statuses(to_fire(former, current, cancelled(former))) == {"a": "DEPART"}
@@ -181,7 +181,7 @@ def test_a_cancel_of_a_former_engagement_leaves_the_current_one_unless_they_shar
     assert statuses(to_fire(former, repeats, cancelled(former), changed("b", "PEC", 3))) == {"b": "PEC"}
 
 
-def test_a_cancel_with_a_later_date_of_its_own_takes_back_what_it_names() -> None:
+def test_a_cancel_dated_after_the_original_still_withdraws_the_vehicle_or_status_it_names() -> None:
     made = to_fire(TWO, cancelled(listed(vehicle("a", datetime="2026-01-12T08:42:11+00:00"))))
     assert (read(made), made.left_out) == ({"a": read(to_fire(TWO))["a"]}, "")
     made = to_fire(TWO, cancelled(changed("a", "DEPART", 2)), changed("b", "PEC", 3))
@@ -196,7 +196,7 @@ def test_a_status_of_a_vehicle_that_is_no_longer_engaged_is_refused(end: bytes) 
     assert "not delivered: a has no current engagement" in refused.value.cause
 
 
-def test_a_vehicle_that_is_listed_for_two_engagements_has_its_next_status_in_the_later_one() -> None:
+def test_a_status_of_a_vehicle_with_two_engagements_applies_to_the_later_engagement() -> None:
     second = vehicle("a", state("DEPART", 20), datetime=state("", 20)["datetime"])
     both = listed(second, vehicle("a", state("FINPEC", 9), datetime=LEFT["datetime"]))
     told = use_case_in(to_fire(both, both).messages[0])["resourcesInfoCisu"]["resource"]
@@ -212,13 +212,13 @@ def test_a_vehicle_whose_status_was_cancelled_is_reported_with_each_list_that_la
     assert statuses(made) == {"b": "ARRIVEE"} and "was delivered, but without a (state)" in made.left_out
 
 
-def test_a_cancel_that_a_newer_list_overtook_takes_back_the_status_and_leaves_the_vehicle_engaged() -> None:
+def test_a_cancel_overtaken_by_a_newer_list_clears_the_status_but_keeps_the_vehicle_engaged() -> None:
     history = TWO, sent_at("08:51", listed(vehicle("a"))), sent_at("08:50", cancelled(TWO))
     assert "describe a (state)" in to_fire(*history, history[1]).left_out
     assert statuses(to_fire(*history, sent_at("08:52", changed("a", "PEC", 3)))) == {"a": "PEC"}
 
 
-def test_a_status_that_is_dated_ahead_hides_no_real_one() -> None:
+def test_a_vehicle_status_dated_in_the_future_does_not_hide_the_real_status() -> None:
     made = to_fire(listed(vehicle("a", AHEAD)), changed("a", "ARRIVEE", 2))
     assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
     made = to_fire(listed(vehicle("a", AHEAD)), changed("a", "ARRIVEE", 2), listed(vehicle("a", AHEAD)))
@@ -228,7 +228,7 @@ def test_a_status_that_is_dated_ahead_hides_no_real_one() -> None:
         assert statuses(made) == {"a": "ARRIVEE"} and "says of a:" in made.left_out
 
 
-def test_a_status_from_a_clock_that_was_ahead_hides_no_real_one() -> None:
+def test_a_vehicle_status_from_a_sender_with_a_fast_clock_does_not_hide_the_real_status() -> None:
     way, now = conversion(HERE, THERE), parse_date_time(SENT)
     fleet = way.convert(sent_at("10:42", listed(vehicle("a", AHEAD))), now=now).fleet
     for real in (changed("a", "ARRIVEE", 2), listed(vehicle("a", state("ARRIVEE", 2)))):
@@ -236,7 +236,7 @@ def test_a_status_from_a_clock_that_was_ahead_hides_no_real_one() -> None:
         assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
 
 
-def test_workers_of_version_1_0_0_and_of_this_one_read_each_others_records() -> None:
+def test_stored_vehicle_records_are_compatible_with_version_1_0_0_in_both_directions() -> None:
     class Former(msgspec.Struct, array_like=True):
         id: str
         engaged_at: str | None
@@ -254,13 +254,13 @@ def test_workers_of_version_1_0_0_and_of_this_one_read_each_others_records() -> 
 
 
 @pytest.mark.parametrize("message", (listed(vehicle("a", LEFT)), changed("a", "DEPART", 1)), ids=("RS-RI", "RS-SR"))
-def test_a_cancel_names_its_own_vehicle_alone_and_no_later_message_repeats_it(message: bytes) -> None:
+def test_a_converted_cancel_lists_only_its_vehicle_and_later_lists_omit_that_vehicle(message: bytes) -> None:
     made = to_fire(TWO, cancelled(message))
     assert statuses(made) == {"a": "DEPART"} and message_in(made.messages[0])["kind"] == "Cancel"
     assert statuses(to_fire(TWO, cancelled(message), changed("b", "PEC", 2))) == {"b": "PEC"}
 
 
-def test_a_vehicle_without_a_type_there_is_reported_each_time() -> None:
+def test_a_vehicle_whose_type_the_fire_service_lacks_is_reported_with_each_message() -> None:
     ambulance = vehicle("private", LEFT, kind="TSU.AMB")
     alone, mixed = to_fire(listed(ambulance)), listed(ambulance, vehicle("a", LEFT))
     assert alone.messages == () and "not delivered: RC-RI cannot describe private (vehicleType)" in alone.left_out
@@ -271,13 +271,13 @@ def test_a_vehicle_without_a_type_there_is_reported_each_time() -> None:
     assert status.left_out == to_fire(mixed, changed("a", "ARRIVEE", 2)).left_out == to_fire(mixed).left_out
 
 
-def test_a_vehicle_without_a_status_is_reported_and_arrives_with_its_first() -> None:
+def test_a_vehicle_without_a_status_is_reported_and_then_delivered_with_its_first_status() -> None:
     announced = listed(vehicle("a"))
     assert to_fire(announced).messages == () and "describe a (state)" in to_fire(announced).left_out
     assert statuses(to_fire(announced, changed("a", "DEPART", 1))) == {"a": "DEPART"}
 
 
-def test_a_case_is_bounded_by_forgetting_unlisted_vehicles_or_else_refused() -> None:
+def test_an_oversized_vehicle_record_drops_unlisted_vehicles_or_the_message_is_refused() -> None:
     third = "x" * (FLEET_MAX_BYTES // 3)
     made = to_fire(*(listed(vehicle(f"{third}{number}", LEFT)) for number in range(6)))
     assert made.messages and len(msgspec.json.encode(made.fleet)) <= FLEET_MAX_BYTES
@@ -286,7 +286,7 @@ def test_a_case_is_bounded_by_forgetting_unlisted_vehicles_or_else_refused() -> 
     assert "too many vehicles" in refused.value.cause
 
 
-def test_a_case_of_350_usual_vehicles_is_remembered() -> None:
+def test_a_case_with_350_typical_vehicles_fits_in_the_vehicle_record() -> None:
     usual = {"requestId": f"{SDIS}.request.2026-000123", "missionId": "M1", "team": {"medicalLevel": "PARAMED"}}
     one = vehicle("", LEFT | {"availability": False}, **usual) | {"name": "SMUR Bourg-en-Bresse 1"}
     many = listed(*(one | {"resourceId": f"{SAMU_A}.resource.VLM{number}"} for number in range(350)))

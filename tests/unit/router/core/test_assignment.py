@@ -29,7 +29,9 @@ queues_strategy = st.integers(1, 24).map(lambda count: [f"dispatch.{shard:02d}" 
 
 
 @given(queues_strategy, workers_strategy)
-def test_every_queue_has_an_owner_and_a_stand_by_and_loads_are_even(queues: list[str], workers: set[str]) -> None:
+def test_queue_assignment_is_balanced_and_gives_every_queue_an_owner_and_a_standby(
+    queues: list[str], workers: set[str]
+) -> None:
     found = readers(queues, workers, "v")
     assert list(sorted(found)) == queues
     loads = Counter({worker: 0 for worker in workers})
@@ -42,7 +44,7 @@ def test_every_queue_has_an_owner_and_a_stand_by_and_loads_are_even(queues: list
 
 
 @given(queues_strategy, workers_strategy.filter(lambda workers: len(workers) > 1), st.randoms())
-def test_the_stand_by_owns_the_queue_when_the_owner_is_gone(
+def test_the_standby_worker_gets_the_queue_when_its_owner_is_gone(
     queues: list[str], workers: set[str], chance: Random
 ) -> None:
     found = readers(queues, workers, "v")
@@ -54,7 +56,7 @@ def test_the_stand_by_owns_the_queue_when_the_owner_is_gone(
 
 
 @given(queues_strategy, workers_strategy, st.randoms())
-def test_the_order_in_which_workers_were_seen_does_not_matter(
+def test_queue_assignment_does_not_depend_on_the_order_of_the_workers(
     queues: list[str], workers: set[str], chance: Random
 ) -> None:
     shuffled = sorted(workers)
@@ -63,14 +65,14 @@ def test_the_order_in_which_workers_were_seen_does_not_matter(
 
 
 @given(st.sets(st.integers(0, 10_000).map(lambda number: f"w{number}"), min_size=9, max_size=30))
-def test_a_worker_that_ranks_nowhere_changes_no_rank(workers: set[str]) -> None:
+def test_removing_a_worker_without_queues_does_not_change_the_assignment(workers: set[str]) -> None:
     """It subscribes to nothing, so the others do not see it."""
     found = readers(QUEUES, workers, "v")
     ranking = {each for rank in found.values() for each in (rank.owner, rank.standby) if each}
     assert readers(QUEUES, ranking, "v") == found
 
 
-def test_a_new_worker_takes_little_more_than_its_share() -> None:
+def test_adding_a_worker_moves_few_queues_beyond_those_it_takes() -> None:
     """Equal loads cost some further changes of owner: a quarter of the queues at most here, on average."""
     further = []
     for run in range(200):
@@ -81,7 +83,7 @@ def test_a_new_worker_takes_little_more_than_its_share() -> None:
     assert min(further) == 0 and sum(further) / len(further) < len(QUEUES) / 4
 
 
-def test_vhosts_share_their_queues_differently() -> None:
+def test_queue_assignment_differs_between_vhosts() -> None:
     workers = [f"w{index}" for index in range(3)]
     assert readers(QUEUES, workers, "one") != readers(QUEUES, workers, "two")
 
@@ -94,7 +96,7 @@ def test_a_consumer_tag_names_its_worker() -> None:
 
 
 @pytest.mark.parametrize("tag", ("", "hubex", "hubex.a", "ctag1.a.b", "amq.ctag-x.y.z", "hubex-x.a.b"))
-def test_a_consumer_that_is_not_the_hubs_names_none(tag: str) -> None:
+def test_a_foreign_consumer_tag_is_not_attributed_to_a_worker(tag: str) -> None:
     assert worker_of(tag) is None
 
 
@@ -125,11 +127,13 @@ CASES = (
 
 
 @pytest.mark.parametrize(("who", "subscribed", "seen", "active", "expected"), CASES)
-def test_what_a_worker_does(who: str, subscribed: bool, seen: str, active: str | None, expected: Move | None) -> None:
+def test_a_worker_chooses_its_subscription_change_from_its_role_and_the_current_consumers(
+    who: str, subscribed: bool, seen: str, active: str | None, expected: Move | None
+) -> None:
     assert move(who, RANK, QueueConsumers(frozenset(seen.split()), active), subscribed) == expected
 
 
-def test_a_worker_alone_leaves_what_others_have_left() -> None:
+def test_an_unassigned_worker_leaves_a_queue_whose_owner_is_the_active_consumer() -> None:
     assert move("me", Readers("owner", None), QueueConsumers(frozenset(("me", "owner")), "owner"), True) is Move.LEAVE
 
 
@@ -218,7 +222,7 @@ class Play:
 
 @given(st.integers(1, 5), st.lists(st.booleans(), min_size=1, max_size=4), st.randoms(use_true_random=False))
 @pytest.mark.slow
-def test_any_change_of_membership_ends_in_the_ranks_with_few_hand_overs(
+def test_queue_assignment_converges_with_few_handovers_when_workers_join_or_leave(
     workers: int, changes: list[bool], chance: Random
 ) -> None:
     play = Play(chance)

@@ -27,7 +27,7 @@ def all_of(worker: str) -> dict[str, QueueConsumers]:
     return {queue: QueueConsumers(frozenset((worker,)), worker) for queue in EVERYTHING}
 
 
-def test_workers_that_start_together_begin_with_their_own() -> None:
+def test_workers_that_start_together_first_subscribe_only_to_their_own_queues() -> None:
     mine = share().moves({}, set(), 100.0)
     assert mine == dict.fromkeys(owned_by("a-0", *PAIR), Move.OWN)
     assert len(mine.keys() & set(SHARDS)) == 4 and len(mine.keys() & set(OTHERS)) == 1
@@ -36,20 +36,20 @@ def test_workers_that_start_together_begin_with_their_own() -> None:
     assert made.owned() == 5
 
 
-def test_it_stands_in_for_a_sibling_that_does_not_come() -> None:
+def test_a_worker_subscribes_to_the_queues_of_a_sibling_worker_that_does_not_start() -> None:
     made, mine = share(), owned_by("a-0", *PAIR)
     made.moves({}, set(), 100.0)
     assert made.moves({}, mine, 101.0) == dict.fromkeys(EVERYTHING - mine, Move.STAND_IN)
 
 
-def test_a_sibling_that_was_not_seen_in_time_counts_no_more() -> None:
+def test_a_worker_takes_ownership_of_the_queues_of_a_sibling_absent_after_the_grace_period() -> None:
     made, mine = share(), owned_by("a-0", *PAIR)
     seen = {queue: QueueConsumers(frozenset(("a-0",)), "a-0") for queue in mine}
     assert not made.moves(seen, mine, 100.0 + YOUNG_SECONDS - 0.1)
     assert made.moves(seen, mine, 100.0 + YOUNG_SECONDS) == dict.fromkeys(EVERYTHING - mine, Move.OWN)
 
 
-def test_a_new_worker_subscribes_at_once_and_the_old_one_yields_at_the_second_reading() -> None:
+def test_a_new_worker_subscribes_at_once_and_the_old_one_hands_over_at_the_second_poll() -> None:
     new = share("b-0", frozenset(("b-0",)))
     theirs = owned_by("b-0", "a-0", "b-0")
     first = new.moves(all_of("a-0"), set(), 100.0)
@@ -61,7 +61,7 @@ def test_a_new_worker_subscribes_at_once_and_the_old_one_yields_at_the_second_re
     assert old.moves(seen, EVERYTHING, 201.0) == dict.fromkeys(theirs, Move.HAND_OVER)
 
 
-def test_a_hand_over_outlasts_readings_that_tell_nothing() -> None:
+def test_a_pending_queue_handover_survives_failed_polls_of_the_consumer_list() -> None:
     """With a sick node in the cluster every other reading may fail, and the queues are to be shared all the same."""
     old = share("a-0", frozenset(("a-0",)))
     seen = {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}
@@ -70,14 +70,14 @@ def test_a_hand_over_outlasts_readings_that_tell_nothing() -> None:
     assert old.moves(seen, EVERYTHING, 203.0) == dict.fromkeys(owned_by("b-0", "a-0", "b-0"), Move.HAND_OVER)
 
 
-def test_a_hand_over_that_a_reading_does_not_ask_for_again_is_forgotten() -> None:
+def test_a_queue_handover_is_dropped_when_the_next_poll_does_not_confirm_it() -> None:
     old = share("a-0", frozenset(("a-0",)))
     seen = {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}
     for at, reading in enumerate((seen, all_of("a-0"), seen)):
         assert old.moves(reading, EVERYTHING, 200.0 + at) == {}
 
 
-def test_a_queue_is_handed_over_once_for_readings_that_are_late_or_list_an_owner_that_is_gone() -> None:
+def test_a_stale_consumer_list_does_not_repeat_a_queue_handover_at_every_poll() -> None:
     """Each would stop the queue for a moment, and a busy broker may show what was 5 s ago."""
     old = share("a-0", frozenset(("a-0",)))
     seen = {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}
@@ -90,7 +90,7 @@ def test_a_queue_is_handed_over_once_for_readings_that_are_late_or_list_an_owner
     assert found == [{}, theirs, *[{}] * 9, theirs, {}]
 
 
-def test_a_queue_that_came_back_is_handed_over_again() -> None:
+def test_a_queue_that_falls_back_to_the_old_worker_is_handed_over_again() -> None:
     old = share("a-0", frozenset(("a-0",)))
     both, queue = frozenset(("a-0", "b-0")), min(owned_by("b-0", "a-0", "b-0"))
     mine, theirs = {queue: QueueConsumers(both, "a-0")}, {queue: QueueConsumers(both, "b-0")}
@@ -102,7 +102,7 @@ def test_a_queue_that_came_back_is_handed_over_again() -> None:
     assert old.moves(mine, EVERYTHING, 204.0)[queue] is Move.HAND_OVER
 
 
-def test_while_nobody_tells_it_keeps_what_it_has_and_then_subscribes_to_all() -> None:
+def test_a_worker_subscribes_to_all_queues_when_the_consumer_list_stays_unavailable() -> None:
     made = share("a-0", frozenset(("a-0",)))
     held = EVERYTHING - {"dispatch.03"}
     there = all_of("a-0") | {"dispatch.03": QueueConsumers(frozenset(("b-0", "c-0")), "b-0")}
@@ -113,7 +113,7 @@ def test_while_nobody_tells_it_keeps_what_it_has_and_then_subscribes_to_all() ->
     assert made.moves(None, EVERYTHING, 200.0 + AWAY_SECONDS + 1) == {}
 
 
-def test_without_anybody_to_tell_from_the_beginning() -> None:
+def test_a_worker_without_a_consumer_list_starts_with_its_own_queues_and_later_takes_all() -> None:
     """A hub without a monitoring user: its own workers, and all queues after 10 s."""
     made, mine = share(), owned_by("a-0", *PAIR)
     assert made.moves(None, set(), 100.0) == dict.fromkeys(mine, Move.OWN)
@@ -121,7 +121,7 @@ def test_without_anybody_to_tell_from_the_beginning() -> None:
     assert set(made.moves(None, mine, 100.0 + AWAY_SECONDS)) == EVERYTHING - mine
 
 
-def test_a_new_session_begins_anew() -> None:
+def test_a_new_broker_session_discards_pending_queue_handovers() -> None:
     made = share("a-0", frozenset(("a-0",)))
     seen = {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}
     made.moves(seen, EVERYTHING, 200.0)
@@ -130,7 +130,7 @@ def test_a_new_session_begins_anew() -> None:
     assert set(made.moves(None, set(), 202.0).values()) <= {Move.OWN, Move.STAND_IN}
 
 
-def test_a_queue_is_not_left_to_workers_that_are_listed_and_gone() -> None:
+def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
     """Where both its owner and its stand-by were such, nobody read it for as long as they were listed."""
     ghosts = {"hub.dead.shard": QueueConsumers(frozenset(("z-0", "z-1")), "z-0")}
     held: dict[str, set[str]] = {worker: set() for worker in PAIR}
@@ -150,7 +150,7 @@ def test_a_queue_is_not_left_to_workers_that_are_listed_and_gone() -> None:
     assert held["a-0"] | held["a-1"] == EVERYTHING
 
 
-def test_it_is_settled_when_each_queue_of_its_own_is_delivered_to_it() -> None:
+def test_an_assignment_is_settled_once_the_worker_is_the_active_consumer_of_all_its_queues() -> None:
     """Before, a hand-over may be due, and what is delivered meanwhile comes again."""
     new, theirs = share("b-0", frozenset(("b-0",))), owned_by("b-0", "a-0", "b-0")
     new.moves(all_of("a-0"), set(), 100.0)
@@ -162,7 +162,7 @@ def test_it_is_settled_when_each_queue_of_its_own_is_delivered_to_it() -> None:
         assert new.settled is settled
 
 
-def test_it_is_not_settled_while_a_queue_is_to_be_handed_over_or_stood_in_for() -> None:
+def test_an_assignment_is_not_settled_while_a_handover_or_takeover_is_pending() -> None:
     old = share("a-0", frozenset(("a-0",)))
     old.moves({queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}, EVERYTHING, 101.0)
     assert not old.settled
@@ -171,7 +171,7 @@ def test_it_is_not_settled_while_a_queue_is_to_be_handed_over_or_stood_in_for() 
     assert not made.settled
 
 
-def test_a_worker_alone_and_one_that_nobody_tells_anything_are_settled_at_once() -> None:
+def test_an_assignment_is_settled_at_once_for_a_single_worker_or_without_a_consumer_list() -> None:
     for siblings, seen in ((frozenset(("a-0",)), {}), (PAIR, None)):
         made = share("a-0", siblings)
         made.moves(seen, set(), 100.0)

@@ -27,18 +27,18 @@ def survive(memory: memoryview, body: bytes) -> int:
 
 
 @pytest.mark.parametrize("body", (b"", b"poison"))
-def test_crashes_are_counted_up_to_two_and_parking_does_not_forget_them(memory: memoryview, body: bytes) -> None:
+def test_the_crash_count_of_a_message_stops_at_two_and_survives_parking(memory: memoryview, body: bytes) -> None:
     assert [crash(memory, body) for _ in range(4)] == [0, 1, 2, 2]
     assert [survive(memory, body) for _ in range(2)] == [2, 2]
 
 
-def test_a_message_that_is_decided_on_after_a_crash_is_innocent(memory: memoryview) -> None:
+def test_processing_a_message_successfully_clears_its_crash_mark(memory: memoryview) -> None:
     crash(memory, b"innocent")
     assert survive(memory, b"innocent") == 1
     assert not any(memory)
 
 
-def test_a_decision_within_a_decision_leaves_no_mark(memory: memoryview) -> None:
+def test_nested_processing_of_messages_leaves_no_crash_mark(memory: memoryview) -> None:
     marks = CrashMarks(memory)
     assert [marks.mark(SEED, body) for body in (b"held", b"held", b"given up")] == [0, 0, 0]
     marks.survived()
@@ -46,12 +46,14 @@ def test_a_decision_within_a_decision_leaves_no_mark(memory: memoryview) -> None
     assert not any(memory)
 
 
-def test_the_same_body_in_another_queue_or_vhost_is_another_message(memory: memoryview) -> None:
+def test_crashes_on_the_same_body_are_counted_separately_per_queue_and_vhost(memory: memoryview) -> None:
     seeds = SEED, seed_of("15-15_v2.1", "dispatch.01"), seed_of("15-15_v2.0", "dispatch.00")
     assert [crash(memory, b"{}", seed) for seed in seeds] == [0, 0, 0]
 
 
-def test_a_message_in_the_slot_of_poison_is_not_blamed_and_does_not_remove_the_mark(memory: memoryview) -> None:
+def test_a_message_that_shares_a_hash_slot_with_poison_neither_gets_nor_clears_its_crash_mark(
+    memory: memoryview,
+) -> None:
     slot = crc32(b"poison", SEED) % SLOTS
     other = next(body for body in (b"%06d" % number for number in count()) if crc32(body, SEED) % SLOTS == slot)
     crash(memory, b"poison")

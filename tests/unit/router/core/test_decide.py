@@ -1,7 +1,4 @@
-"""The decision on a client's message: what passes, who may write for whom, and whose word counts.
-
-Numbers in names are those of the acceptance scenarios, at the level of the decision.
-"""
+"""The decision on a client's message: what passes, who may write for whom, and whose word counts."""
 
 from typing import Any
 
@@ -52,7 +49,7 @@ def test_a_valid_message_is_forwarded() -> None:
 
 
 @pytest.mark.parametrize("blocked", (SAMU, SDIS), ids=("sender", "recipient"))
-def test_what_a_blocked_client_sent_before_and_what_is_for_it_is_forwarded(blocked: Client) -> None:
+def test_queued_messages_from_and_to_a_blocked_client_are_still_forwarded(blocked: Client) -> None:
     clients = tuple(replace(each, blocked=True) if each is blocked else each for each in CLIENTS)
     assert isinstance(decide(delivery(body(), KEY), rules(clients=clients), NOW), Forward)
 
@@ -64,34 +61,36 @@ def test_what_a_blocked_client_sent_before_and_what_is_for_it_is_forwarded(block
     "kind, inbox_kind",
     (("Report", "message"), ("Update", "message"), ("Cancel", "message"), ("Ack", "ack"), ("Error", "info")),
 )
-def test_5_each_kind_goes_to_its_inbox(recipient: Client, inbox: str, kind: str, inbox_kind: str) -> None:
+def test_each_message_kind_is_routed_to_the_matching_inbox(
+    recipient: Client, inbox: str, kind: str, inbox_kind: str
+) -> None:
     payload = body(SAMU, recipient, distributionKind=kind, content=content_of(kind))
     assert forwarded(payload, f"{SAMU.id}.out.{inbox_kind}").queue == f"{inbox}.{inbox_kind}"
 
 
-def test_5_a_flat_client_sends_every_kind_with_its_one_key() -> None:
+def test_a_client_with_flat_naming_sends_every_message_kind_with_one_routing_key() -> None:
     for kind, inbox_kind in names.KIND_OF_DISTRIBUTION.items():
         payload = body(FLAT, SDIS, distributionKind=kind, content=content_of(kind))
         assert forwarded(payload, FLAT.id).queue == f"{SDIS.id}.in.{inbox_kind}"
 
 
 @pytest.mark.parametrize("seconds, most_ms", ((2, 2_000), (1, 1_000), (3600, 3_600_000), (DAY_SECONDS - 1, 86_399_000)))
-def test_6_an_expiry_within_a_day_becomes_the_expiration(seconds: float, most_ms: int) -> None:
+def test_an_expiry_date_within_a_day_becomes_the_amqp_expiration(seconds: float, most_ms: int) -> None:
     expiration_ms = forwarded(body(dateTimeExpires=when(seconds))).expiration_ms
     assert expiration_ms is not None and most_ms - 2 <= expiration_ms <= most_ms
 
 
-def test_6_a_fraction_of_a_millisecond_is_not_no_time_at_all() -> None:
+def test_an_expiry_under_a_millisecond_away_is_rounded_up_to_one_millisecond() -> None:
     payload = body(dateTimeExpires="2025-06-15T15:06:40.0004Z")
     assert forwarded(payload).expiration_ms == 1
 
 
 @pytest.mark.parametrize("seconds", (DAY_SECONDS, DAY_SECONDS + 1, 3 * DAY_SECONDS, 400 * DAY_SECONDS))
-def test_7_a_later_expiry_is_left_to_the_inbox(seconds: float) -> None:
+def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration(seconds: float) -> None:
     assert forwarded(body(dateTimeExpires=when(seconds))).expiration_ms is None
 
 
-def test_7_the_inbox_ttl_is_the_configured_one() -> None:
+def test_the_amqp_expiration_is_set_only_below_the_configured_inbox_ttl() -> None:
     short = rules(inbox_ttl_ms=10_000)
     late = decide(delivery(body(dateTimeExpires=when(11))), short, NOW)
     early = decide(delivery(body(dateTimeExpires=when(9))), short, NOW)
@@ -99,33 +98,33 @@ def test_7_the_inbox_ttl_is_the_configured_one() -> None:
     assert isinstance(early, Forward) and early.expiration_ms == 9_000
 
 
-def test_an_offset_is_reckoned_with() -> None:
+def test_the_expiry_check_respects_the_time_zone_offset() -> None:
     """17:06:40+02:00 is now."""
     assert refused(body(dateTimeExpires="2025-06-15T17:06:40+02:00")).code == 400
     assert forwarded(body(dateTimeExpires="2025-06-15T17:06:41+02:00")).expiration_ms == 1_000
 
 
 @pytest.mark.parametrize("content_type", ("application/json", "application/json; charset=utf-8", "Application/JSON"))
-def test_json_is_json_with_its_parameters_and_in_any_case(content_type: str) -> None:
+def test_the_json_content_type_is_accepted_with_parameters_and_in_any_letter_case(content_type: str) -> None:
     assert forwarded(body(), content_type=content_type)
 
 
-def test_20_a_partner_need_not_be_persistent() -> None:
+def test_a_transient_message_from_a_partner_hub_is_forwarded() -> None:
     for mode in (None, 1, 2):
         assert forwarded(body(SDIS, SAMU), SDIS.publish_keys[0], delivery_mode=mode)
 
 
-def test_21_a_partners_distribution_id_is_its_own_affair() -> None:
+def test_a_partner_hub_may_use_any_distribution_id() -> None:
     assert forwarded(body(SDIS, SAMU, distributionID="anything"), SDIS.publish_keys[0])
 
 
-def test_24_a_client_without_speaks_for_speaks_only_for_itself() -> None:
+def test_a_client_without_speaks_for_cannot_send_as_another_sender() -> None:
     for sender in ("fr.fire.nexsis.sdis-51", "fr.fire.x", FIRE.id, f"{SDIS.id}.x", "fr.police.x", "fr.fire", "fr", ""):
         decision = refused(body(sender, SAMU), SDIS.publish_keys[0])
         assert (decision.code, decision.client) == (Code.SENDER_INCONSISTENCY, SDIS)
 
 
-def test_24_no_partner_hub_speaks_for_a_health_sender() -> None:
+def test_a_partner_hub_cannot_send_on_behalf_of_a_health_sender() -> None:
     for client_id in ("fr", "fr.health", "fr.fire.hub"):
         partner = Client(client_id, naming=Naming.FLAT, format=Format.JSON)
         payload = body("fr.health.samu76", SAMU)
@@ -148,12 +147,14 @@ def test_24_no_partner_hub_speaks_for_a_health_sender() -> None:
         ("partage-affaire", ("fr",), "fr.health.hub.samu050", False),
     ],
 )
-def test_whom_a_partner_hub_speaks_for(client_id: str, speaks_for: tuple[str, ...], sender: str, may: bool) -> None:
+def test_speaks_for_decides_which_sender_ids_a_partner_hub_may_use(
+    client_id: str, speaks_for: tuple[str, ...], sender: str, may: bool
+) -> None:
     client = Client(client_id, speaks_for=speaks_for)
     assert Directory((client,), "test").routes.speaks_for(client, sender) == may
 
 
-def test_a_partner_hub_speaks_for_no_other_client_whatever_the_directory_lets_it() -> None:
+def test_a_partner_hub_cannot_send_as_another_registered_client_despite_speaks_for() -> None:
     hub = Client("partage-affaire", speaks_for=("fr.fire", "sga-nexsis"), format=Format.JSON)
     known = rules(EasyPack(), (SAMU, SDIS, hub))
     for sender, is_taken in (("sga-nexsis", False), ("fr.fire.other", False), (SDIS.id, True)):
@@ -184,13 +185,13 @@ def test_the_message_of_a_client_that_the_directory_does_not_know_yet_waits(key:
             assert decide(from_hub(payload, key), RULES, NOW) == Wait(client_id)
 
 
-def test_a_client_of_another_vhost_is_unknown_here() -> None:
+def test_a_message_from_a_client_of_another_vhost_waits_as_from_an_unknown_client() -> None:
     elsewhere = Client("fr.health.elsewhere", vhosts=("other",))
     decision = decide(delivery(body(elsewhere), elsewhere.publish_keys[0]), rules(clients=(*CLIENTS, elsewhere)), NOW)
     assert decision == Wait(elsewhere.id)
 
 
-def test_what_a_client_published_in_its_former_naming_is_its_own_and_reported_to_its_present_inbox() -> None:
+def test_a_message_with_the_routing_key_of_a_former_naming_is_attributed_to_its_client() -> None:
     for client, key in ((SAMU, SAMU.id), (FLAT, f"{FLAT.id}.out.message")):
         assert forwarded(body(client), key).client is client
         assert refused(body(client, dateTimeExpires=when(-1)), key).client is client
@@ -203,21 +204,21 @@ def without(*gone: Client, **changes: Any) -> Rules:
 
 
 @pytest.mark.parametrize("gone", (SAMU, FLAT))
-def test_what_a_removed_client_has_sent_is_delivered_or_reported_as_before(gone: Client) -> None:
+def test_queued_messages_of_a_removed_client_are_still_delivered_or_reported(gone: Client) -> None:
     key = gone.publish_keys[0]
     for payload in (body(gone), body(gone, dateTimeExpires=when(-1)), b"not json"):
         assert decide(delivery(payload, key), without(gone), NOW) == decided(payload, key)
 
 
 @pytest.mark.parametrize("sender", (SAMU, FLAT))
-def test_what_is_newly_sent_to_a_removed_client_is_refused_501(sender: Client) -> None:
+def test_a_new_message_to_a_removed_client_is_refused_with_501(sender: Client) -> None:
     """Its queues are still there, and nobody reads them."""
     decision = decide(delivery(body(sender, SAMU2), sender.publish_keys[0]), without(SAMU2), NOW)
     assert isinstance(decision, Refuse) and (decision.code, decision.client) == (Code.UNROUTABLE_MESSAGE, sender)
     assert decision.cause == cause("removed", recipient=SAMU2.id)
 
 
-def test_a_removed_client_that_came_back_is_a_client_like_any_other() -> None:
+def test_a_client_that_was_removed_and_added_again_receives_messages() -> None:
     back = rules(directory=Directory(CLIENTS, "test", (replace(SAMU2, naming=Naming.FLAT),)))
     decision = decide(delivery(body(SAMU, SAMU2)), back, NOW)
     assert isinstance(decision, Forward) and decision.queue == SAMU2.inboxes[0]
@@ -229,7 +230,7 @@ INFO_KEY = SAMU.publish_keys[2]
 
 
 @pytest.mark.parametrize("client, key", ((SAMU, INFO_KEY), (FLAT, FLAT.id)))
-def test_of_the_kind_error_is_an_error_report_alone(client: Client, key: str) -> None:
+def test_a_message_of_kind_error_may_contain_only_an_error_report(client: Client, key: str) -> None:
     assert forwarded(body(client, distributionKind="Error", content=[error()]), key).queue == SDIS.inbox("info")
     for content in ([reference()], [error(), reference()], [reference(), error()]):
         decision = refused(body(client, distributionKind="Error", content=content), key)
@@ -256,7 +257,7 @@ def reports() -> dict[str, tuple[bytes, str]]:
 
 
 @pytest.mark.parametrize("name", reports())
-def test_nobody_gets_a_report_about_an_error_report(name: str) -> None:
+def test_a_refused_or_parked_error_report_causes_no_further_error_report(name: str) -> None:
     """Two hubs that refuse each other's reports would never stop."""
     payload, content_type = reports()[name]
     decision = refused(payload, INFO_KEY, content_type=content_type)
@@ -265,13 +266,13 @@ def test_nobody_gets_a_report_about_an_error_report(name: str) -> None:
     assert (parked.client, parked.client_id) == (None, SAMU.id)
 
 
-def test_a_returned_error_report_is_not_reported() -> None:
+def test_an_unroutable_error_report_causes_no_further_error_report() -> None:
     payload = body(SAMU, SAMU2, distributionKind="Error", content=[error()])
     back = unroutable(forwarded(payload, INFO_KEY))
     assert (back.code, back.client, back.client_id) == (Code.UNROUTABLE_MESSAGE, None, SAMU.id)
 
 
-def test_what_only_speaks_of_an_error_report_is_reported() -> None:
+def test_a_refused_message_that_only_embeds_an_error_report_is_still_reported() -> None:
     """An envelope inside the content: the first kind that a message names is its own."""
     inner = {"distributionKind": "Error", "error": {"errorCode": {}}}
     told = refused(body(content=[reference(customContent=inner)]))
@@ -299,7 +300,7 @@ class BrokenPack(EasyPack):
         raise ZeroDivisionError
 
 
-def test_what_validates_and_cannot_be_read_is_refused_102() -> None:
+def test_a_schema_valid_message_with_an_unreadable_envelope_is_refused_with_102() -> None:
     for payload in (b'{"distributionID":"the-id"}', b"7", body(extra="field")):
         decision = decide(delivery(payload), rules(OpenPack()), NOW)
         assert isinstance(decision, Refuse)
@@ -307,17 +308,17 @@ def test_what_validates_and_cannot_be_read_is_refused_102() -> None:
         assert decision.client is SAMU
 
 
-def test_our_own_fault_is_an_exception_and_never_a_wrong_decision() -> None:
+def test_a_bug_in_validation_raises_instead_of_giving_a_routing_decision() -> None:
     with pytest.raises(ZeroDivisionError):
         decide(delivery(body()), rules(BrokenPack()), NOW)
 
 
-def test_a_content_is_looked_through_once_when_its_envelope_is_right() -> None:
+def test_invalid_content_in_a_valid_envelope_is_refused_with_300_and_its_distribution_id() -> None:
     decision = decide(delivery(body()), rules(PickyPack()), NOW)  # of which `check_message` would find nothing
     assert isinstance(decision, Refuse) and decision.code == 300 and decision.facts.distribution_id == REFERENCE
 
 
-def test_the_slow_path_forwards_what_the_fast_one_would_not_take(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_slow_envelope_parser_gives_the_same_decisions_as_the_fast_one(monkeypatch: pytest.MonkeyPatch) -> None:
     from router.core import envelope as module
 
     usual = forwarded(body())
@@ -343,7 +344,7 @@ FORGED: dict[str, Any] = {
 }
 
 
-def test_29_a_clients_hub_headers_change_nothing() -> None:
+def test_hub_headers_forged_by_a_client_do_not_change_the_routing_decision() -> None:
     plain, forged = decided(body()), decided(body(), headers=FORGED)
     assert plain == forged
     spoilt = body(distributionStatus="x")
@@ -351,7 +352,7 @@ def test_29_a_clients_hub_headers_change_nothing() -> None:
 
 
 @pytest.mark.parametrize("origin", (names.ORIGIN_CLIENT, names.ORIGIN_REPLAY))
-def test_the_day_that_the_hub_keeps_a_message_counts_from_when_it_first_saw_it(origin: str) -> None:
+def test_the_24_hour_lifetime_of_a_message_counts_from_when_the_hub_first_saw_it(origin: str) -> None:
     """A retry or a replay begins no new day."""
 
     def seen(hours: float) -> Decision:
@@ -365,14 +366,14 @@ def test_the_day_that_the_hub_keeps_a_message_counts_from_when_it_first_saw_it(o
     assert "24" in over.cause
 
 
-def test_the_client_of_what_the_hub_gives_back_is_in_its_header() -> None:
+def test_the_sender_of_a_retried_message_is_taken_from_the_hub_header() -> None:
     decision = decide(from_hub(body()), RULES, NOW)
     assert isinstance(decision, Forward) and (decision.client_id, decision.client) == (SAMU.id, SAMU)
     expired = decide(from_hub(body(dateTimeExpires=when(-1))), RULES, NOW)
     assert isinstance(expired, Refuse) and (expired.code, expired.client, expired.client_id) == (400, SAMU, SAMU.id)
 
 
-def test_what_the_hub_gives_back_is_decided_anew() -> None:
+def test_the_expiry_of_a_retried_message_is_checked_again() -> None:
     """Forty seconds in a retry queue: an expiration is less by that, or it is refused 400."""
     given = from_hub(body(dateTimeExpires=when(50)), headers={"x-hub-attempt": 2})
     later = decide(given, RULES, NOW + 40)
@@ -381,11 +382,11 @@ def test_what_the_hub_gives_back_is_decided_anew() -> None:
     assert isinstance(too_late, Refuse) and too_late.code == 400
 
 
-def test_parked_undecoded_is_a_park() -> None:
+def test_a_message_with_a_delivery_count_of_eight_is_parked_as_poison() -> None:
     decision = decided(body(), redelivered=True, headers={"x-delivery-count": 8})
     assert decision == Park(names.REASON_POISON, REFERENCE, SAMU, SAMU.id, decision.facts)
 
 
-def test_the_decision_is_the_same_each_time() -> None:
+def test_the_routing_decision_is_deterministic() -> None:
     for payload in (body(), b"x", orjson.dumps({})):
         assert decided(payload) == decided(payload)

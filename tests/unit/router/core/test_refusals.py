@@ -1,7 +1,4 @@
-"""Every check of the protocol in its order: what it refuses, with which code, and what it says.
-
-Numbers in names are those of the acceptance scenarios, at the level of the decision.
-"""
+"""Every check of the protocol in its order: what it refuses, with which code, and what it says."""
 
 from typing import Any
 
