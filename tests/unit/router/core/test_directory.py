@@ -18,7 +18,7 @@ def rules(*clients: Client, extra_ids: tuple[str, ...] = (), hub_id: str = HUB) 
     return [fault.rule for fault in faults_of(clients, IdRules(hub_id, extra_ids))]
 
 
-def test_keys_of_both_namings_have_their_owner() -> None:
+def test_the_directory_maps_routing_keys_of_both_naming_schemes_to_their_client() -> None:
     directory = Directory((SAMU, SDIS), "v")
     assert directory.owners.get("fr.health.hub.samu050.out.ack") == KeyOwner(SAMU, "ack", is_own=True)
     assert directory.owners.get("fr.fire.nexsis.sdis-50") == KeyOwner(SDIS, "", is_own=False)
@@ -26,13 +26,13 @@ def test_keys_of_both_namings_have_their_owner() -> None:
         assert directory.owners.get(stranger) is None
 
 
-def test_a_client_is_known_by_the_keys_of_its_former_naming_too() -> None:
+def test_the_directory_also_maps_the_routing_keys_of_the_other_naming_scheme_to_a_client() -> None:
     directory = Directory((SAMU, SDIS), "v")
     assert directory.owners.get("fr.health.hub.samu050") == KeyOwner(SAMU, "", is_own=True)
     assert directory.owners.get("fr.fire.nexsis.sdis-50.out.ack") == KeyOwner(SDIS, "ack", is_own=False)
 
 
-def test_a_removed_client_is_known_as_a_sender_alone() -> None:
+def test_the_directory_keeps_a_removed_client_as_a_sender_but_not_as_a_recipient() -> None:
     strict = Client("fr.health.gone", ordering=Ordering.STRICT)
     directory = Directory((SAMU,), "v", (strict, SDIS, Client("fr.health.elsewhere", vhosts=("w",)), SAMU))
     assert directory.removed == {strict.id, SDIS.id, "fr.health.elsewhere"}
@@ -41,7 +41,7 @@ def test_a_removed_client_is_known_as_a_sender_alone() -> None:
     assert directory.strict_ids == {strict.id}, "what it has sent keeps its order"
 
 
-def test_a_client_that_came_back_is_itself_and_not_what_it_was() -> None:
+def test_a_client_added_again_has_its_new_settings_and_not_its_former_ones() -> None:
     for other in (Client(SAMU.id, naming=Naming.FLAT, ordering=Ordering.STRICT), SAMU):
         directory = Directory((SAMU,), "v", (other,))
         assert directory.removed == frozenset() == directory.strict_ids
@@ -49,7 +49,7 @@ def test_a_client_that_came_back_is_itself_and_not_what_it_was() -> None:
         assert found is not None and found.client is SAMU
 
 
-def test_inboxes_follow_the_recipients_naming() -> None:
+def test_inbox_names_follow_the_naming_scheme_of_the_recipient() -> None:
     directory = Directory((SAMU, SDIS), "v")
     to_samu, to_sdis = directory.route(SAMU.id), directory.route(SDIS.id)
     assert to_samu is not None and to_samu.inboxes["message"] == "fr.health.hub.samu050.in.message"
@@ -57,7 +57,7 @@ def test_inboxes_follow_the_recipients_naming() -> None:
     assert directory.route("fr.health.nobody") is None
 
 
-def test_formats_default_to_json_for_health_with_its_dot() -> None:
+def test_the_default_format_is_json_for_health_clients_and_xml_for_others() -> None:
     assert SAMU.wire_format is Format.JSON
     assert SDIS.wire_format is Format.XML
     assert Client("fr.healthy.x").wire_format is Format.XML
@@ -71,7 +71,7 @@ def test_a_directory_holds_the_clients_of_its_vhost_only() -> None:
     assert Directory((SAMU, elsewhere), "w").by_id == {SAMU.id: SAMU, elsewhere.id: elsewhere}
 
 
-def test_two_clients_of_one_name_make_no_directory() -> None:
+def test_the_directory_rejects_duplicate_client_ids_and_colliding_inbox_names() -> None:
     with pytest.raises(DirectoryError) as caught:
         Directory((SAMU, SAMU, Client("fr.x"), Client("fr.x.in", naming=Naming.FLAT)), "v")
     assert [(fault.client_id, fault.rule) for fault in caught.value.faults] == [
@@ -81,49 +81,49 @@ def test_two_clients_of_one_name_make_no_directory() -> None:
 
 
 @pytest.mark.parametrize("client_id", ["fr.health.samu-57.a", "a", "9", "a-b.c-d"])
-def test_good_ids(client_id: str) -> None:
+def test_the_directory_accepts_well_formed_client_ids(client_id: str) -> None:
     assert rules(Client(client_id)) == []
 
 
-def test_an_id_may_have_capitals_and_a_login_is_any_common_name() -> None:
+def test_the_directory_accepts_capitals_in_ids_and_any_common_name_as_a_login() -> None:
     logins = ("SAMU_76 Rouen/é", SAMU.id)
     assert rules(SAMU, Client("fr.health.samu76A", logins=logins), Client("fr.health.samu76a", logins=logins)) == []
 
 
 @pytest.mark.parametrize("login", ["", " a", "a ", "a\nb", "a\0", "..", "\udcff", "é" * 128])
-def test_a_login_that_cannot_be_named_is_refused(login: str) -> None:
+def test_the_directory_rejects_an_invalid_login_name(login: str) -> None:
     assert rules(Client(SAMU.id, logins=("fine", login))) == [Rule.LOGIN]
 
 
 @pytest.mark.parametrize("client_id", ["fr_x", "fr..x", ".fr", "fr.", "fr.-x", "fr.é", "fr/x", "a{b}"])
-def test_an_odd_id_is_refused_by_its_name_unless_it_is_allowed_one_by_one(client_id: str) -> None:
+def test_a_client_id_with_unusual_characters_is_rejected_unless_listed_in_extra_ids(client_id: str) -> None:
     (fault,) = faults_of((Client(client_id),))
     assert fault.rule is Rule.CHARACTERS and client_id in str(fault) and "extra_ids" in str(fault)
     assert rules(Client(client_id), extra_ids=(client_id,)) == []
 
 
 @pytest.mark.parametrize("client_id", ["", "fr x", "fr.x\n", "fr\x00", "fr.\udcff", "fr.\uffff"])
-def test_blanks_and_control_characters_are_never_allowed(client_id: str) -> None:
+def test_a_client_id_with_spaces_or_control_characters_is_always_rejected(client_id: str) -> None:
     assert rules(Client(client_id), extra_ids=(client_id,)) == [Rule.CHARACTERS]
 
 
 @pytest.mark.parametrize("client_id", ["fr.*.x", "#"])
-def test_topic_wildcards_are_never_allowed(client_id: str) -> None:
+def test_a_client_id_with_a_topic_wildcard_is_always_rejected(client_id: str) -> None:
     assert rules(Client(client_id), extra_ids=(client_id,)) == [Rule.WILDCARD]
 
 
 @pytest.mark.parametrize("client_id", ["fr.health.hub", "hub.x", "dispatch.07"])
-def test_the_hubs_own_names_are_refused(client_id: str) -> None:
+def test_a_client_id_reserved_for_the_hub_is_rejected(client_id: str) -> None:
     assert rules(Client(client_id)) == [Rule.RESERVED]
 
 
-def test_another_forces_hub_is_a_client_and_its_own_name_is_not() -> None:
+def test_the_id_of_another_hub_is_a_valid_client_id_but_that_of_this_hub_is_not() -> None:
     assert rules(Client(HUB, speaks_for=("fr.health",)), hub_id="fr.fire.hub") == []
     assert rules(Client("fr.fire.hub", speaks_for=("fr.fire",)), hub_id="fr.fire.hub")[0] is Rule.RESERVED
 
 
 @pytest.mark.parametrize("kind", ("message", "ack", "info"))
-def test_an_id_that_ends_as_a_publish_key_does_is_refused(kind: str) -> None:
+def test_a_client_id_that_ends_like_a_publish_routing_key_is_rejected(kind: str) -> None:
     """Its messages would be another client's: a key names its client whatever the directory says."""
     for naming in Naming:
         (fault,) = faults_of((Client(f"fr.x.out.{kind}", naming=naming),))
@@ -131,13 +131,15 @@ def test_an_id_that_ends_as_a_publish_key_does_is_refused(kind: str) -> None:
     assert rules(Client("fr.x.out"), Client("fr.x.out.y"), Client(f"fr.{kind}")) == []
 
 
-def test_an_id_leaves_room_for_its_longest_key() -> None:
+def test_a_client_id_longer_than_243_characters_is_rejected() -> None:
     assert rules(Client("a" * 243)) == []
     assert rules(Client("a" * 244)) == [Rule.LENGTH]
 
 
 @pytest.mark.parametrize("namings", [*itertools.product(Naming, Naming)])
-def test_inboxes_that_collide_in_either_naming_are_named_with_both_clients(namings: tuple[Naming, Naming]) -> None:
+def test_an_inbox_name_collision_in_either_naming_scheme_is_reported_with_both_clients(
+    namings: tuple[Naming, Naming],
+) -> None:
     """A client's naming may change, and its old queues stay for a while: nobody else may read them."""
     clients = (Client("fr.x", naming=namings[0]), Client("fr.x.in", naming=namings[1]))
     faults = faults_of(clients)
@@ -145,7 +147,7 @@ def test_inboxes_that_collide_in_either_naming_are_named_with_both_clients(namin
     assert "'fr.x.in.ack'" in str(faults[1]) and "'fr.x'" in str(faults[1])
 
 
-def test_all_faults_are_listed_not_just_the_first() -> None:
+def test_directory_validation_lists_all_errors_and_not_only_the_first() -> None:
     assert rules(Client("a_"), Client("hub.b"), Client("c"), Client("c")) == [
         Rule.CHARACTERS,
         Rule.RESERVED,
@@ -168,20 +170,22 @@ def test_all_faults_are_listed_not_just_the_first() -> None:
         ("fr.health.hub.samu050", ("fr.fire",), "for partner hubs"),
     ],
 )
-def test_whom_a_client_cannot_speak_for(client_id: str, speaks_for: tuple[str, ...], said: str | None) -> None:
+def test_the_directory_rejects_invalid_speaks_for_prefixes(
+    client_id: str, speaks_for: tuple[str, ...], said: str | None
+) -> None:
     faults = faults_of([Client(client_id, speaks_for=speaks_for)])
     assert [said in str(fault) for fault in faults if said] == [True] * (said is not None) and bool(faults) == bool(
         said
     )
 
 
-def test_two_clients_never_speak_for_the_same_prefix() -> None:
+def test_the_directory_rejects_two_clients_with_the_same_speaks_for_prefix() -> None:
     """A message has one way to its recipient."""
     (fault,) = faults_of([Client("a", speaks_for=("fr.fire", "x")), Client("b", speaks_for=("fr.fire.sdis-50", "x"))])
     assert (fault.client_id, fault.rule) == ("b", Rule.SPEAKS_FOR) and "'x'" in str(fault) and "'a'" in str(fault)
 
 
-def test_the_longest_prefix_tells_the_hub_that_somebody_is_behind() -> None:
+def test_a_recipient_is_routed_to_the_partner_hub_with_the_longest_matching_prefix() -> None:
     fire = Client("fr.fire.hub", speaks_for=("fr.fire", "sga-nexsis"))
     paris = Client("bspp", speaks_for=("fr.fire.paris.north", "fr.fire.paris"))
     directory = Directory((SAMU, SDIS, fire, paris, Client("wide", speaks_for=("fr",))), "v")

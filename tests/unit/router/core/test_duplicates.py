@@ -35,7 +35,7 @@ def held_ids(window: DuplicateWindow) -> int:
     return sum(len(order) for _, order in window._ids.values())
 
 
-def test_a_repeat_within_the_window_is_seen_and_a_first_arrival_is_not() -> None:
+def test_a_message_id_repeated_within_the_window_is_marked_as_a_duplicate() -> None:
     window = DuplicateWindow()
     assert not repeated(window, "a", "id-1", 0.0)
     assert not repeated(window, "a", "id-2", 0.0)
@@ -43,13 +43,13 @@ def test_a_repeat_within_the_window_is_seen_and_a_first_arrival_is_not() -> None
     assert repeated(window, "a", "id-1", WINDOW_SECONDS)
 
 
-def test_an_id_of_another_client_is_another_id() -> None:
+def test_the_same_message_id_from_another_client_is_not_a_duplicate() -> None:
     window = DuplicateWindow()
     assert not repeated(window, "a", "id-1", 0.0)
     assert not repeated(window, "b", "id-1", 0.0)
 
 
-def test_ten_minutes_after_its_last_arrival_an_id_is_forgotten() -> None:
+def test_the_duplicate_window_forgets_an_id_ten_minutes_after_its_last_arrival() -> None:
     window = DuplicateWindow()
     repeated(window, "a", "id-1", 0.0)
     assert repeated(window, "a", "id-1", WINDOW_SECONDS - 1)  # seen again: remembered from here on
@@ -57,7 +57,7 @@ def test_ten_minutes_after_its_last_arrival_an_id_is_forgotten() -> None:
     assert not repeated(window, "a", "id-1", 4 * WINDOW_SECONDS)
 
 
-def test_ten_thousand_ids_later_an_id_is_forgotten() -> None:
+def test_the_duplicate_window_forgets_an_id_after_ten_thousand_newer_ones() -> None:
     """The newcomer is one of the ten thousand."""
     window = DuplicateWindow()
     repeated(window, "a", "first", 0.0)
@@ -69,7 +69,7 @@ def test_ten_thousand_ids_later_an_id_is_forgotten() -> None:
     assert not repeated(window, "a", "first", 0.0)
 
 
-def test_memory_is_bounded_by_ids_a_client() -> None:
+def test_the_duplicate_window_stores_a_bounded_number_of_ids_per_client() -> None:
     window = DuplicateWindow()
     for number in range(3 * WINDOW_IDS):
         repeated(window, "flood", f"id-{number}", 0.0)
@@ -78,7 +78,7 @@ def test_memory_is_bounded_by_ids_a_client() -> None:
     assert [len(seen) for seen, _ in window._ids.values()] == [WINDOW_IDS, 1]
 
 
-def test_idle_ids_are_forgotten_and_busy_ones_are_not() -> None:
+def test_the_duplicate_window_drops_the_ids_of_idle_clients_only() -> None:
     window = DuplicateWindow()
     repeated(window, "idle", "id", 0.0)
     repeated(window, "busy", "id", WINDOW_SECONDS)
@@ -94,7 +94,7 @@ arrivals = st.lists(
 
 
 @given(arrivals)
-def test_it_is_the_naive_window(sent: list[tuple[str, int, float]]) -> None:
+def test_the_duplicate_window_agrees_with_a_naive_reference_implementation(sent: list[tuple[str, int, float]]) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(duplicates, "WINDOW_IDS", 5)
         window, now = DuplicateWindow(), 0.0
@@ -114,19 +114,19 @@ def test_it_is_the_naive_window(sent: list[tuple[str, int, float]]) -> None:
 
 
 @pytest.mark.parametrize("clock_ahead_seconds", [0, 120, -120, 7200, -7200, -400 * 86_400])
-def test_every_message_behind_a_newer_one_is_marked_whatever_the_senders_clock(clock_ahead_seconds: int) -> None:
+def test_a_message_arriving_after_a_newer_one_is_marked_whatever_the_clock_skew(clock_ahead_seconds: int) -> None:
     window = DuplicateWindow()
     sent_and_came = [(0, 0), (40, 40), (40, 40), (1, 41), (2, 41), (39, 41), (40, 41), (42, 42)]
     marks = [late(window, sent + clock_ahead_seconds, came) for sent, came in sent_and_came]
     assert marks == [False, False, False, True, True, True, False, False]
 
 
-def test_a_message_less_than_a_second_behind_is_not_marked() -> None:
+def test_a_message_out_of_order_by_less_than_a_second_is_not_marked() -> None:
     window = DuplicateWindow()
     assert [late(window, sent, 2) for sent in (1.9, 1.0, 0.5)] == [False, False, True]
 
 
-def test_a_repeated_message_counts_as_the_newest_and_a_late_one_as_seen() -> None:
+def test_duplicate_and_late_messages_both_update_the_duplicate_window() -> None:
     window = DuplicateWindow()
     assert not repeated(window, "a", "id", 0)
     assert repeated(window, "a", "id", 40)
@@ -134,25 +134,25 @@ def test_a_repeated_message_counts_as_the_newest_and_a_late_one_as_seen() -> Non
     assert repeated(window, "a", "late", 42)
 
 
-def test_each_sender_behind_a_partner_hub_has_its_own_clock() -> None:
+def test_message_order_is_tracked_separately_for_each_sender_behind_a_partner_hub() -> None:
     window = DuplicateWindow()
     assert not late(window, 60, 0, "fast", "partner")
     assert not late(window, -60, 0, "slow", "partner")
     assert late(window, -61, 0, "slow", "partner")
 
 
-def test_no_client_gets_the_messages_of_another_marked() -> None:
+def test_a_client_cannot_get_messages_of_another_client_marked_as_out_of_order() -> None:
     window = DuplicateWindow()
     assert not late(window, 60, 0, "a", "other")
     assert not late(window, 0, 0, "a", "a")
 
 
-def test_a_date_far_in_the_future_marks_nothing_and_hides_nothing() -> None:
+def test_a_send_date_far_in_the_future_does_not_disturb_out_of_order_detection() -> None:
     window = DuplicateWindow()
     assert [late(window, sent, 10) for sent in (5, 10**9, 10, 7)] == [False, False, False, True]
 
 
-def test_a_clock_that_is_set_back_marks_its_sender_for_a_day_at_most() -> None:
+def test_a_sender_whose_clock_is_set_back_is_marked_out_of_order_for_a_day_at_most() -> None:
     window = DuplicateWindow()
     late(window, 0, 0)
     assert late(window, -(10**9), NEWEST_SECONDS)
@@ -160,7 +160,7 @@ def test_a_clock_that_is_set_back_marks_its_sender_for_a_day_at_most() -> None:
     assert late(window, -(10**9) + 1, NEWEST_SECONDS + 1)
 
 
-def test_a_partner_hub_with_too_many_senders_loses_the_one_that_was_silent_longest() -> None:
+def test_order_tracking_evicts_the_least_recent_sender_of_a_partner_hub_at_its_limit() -> None:
     window = DuplicateWindow()
     for sender, sent in (("busy", 0), ("silent", 0), ("busy", 1)):
         late(window, sent, 1, sender)
@@ -170,7 +170,7 @@ def test_a_partner_hub_with_too_many_senders_loses_the_one_that_was_silent_longe
     assert late(window, -1, 1, "busy") and not late(window, -1, 1, "silent")
 
 
-def test_the_newest_date_of_an_idle_client_is_kept_for_a_day() -> None:
+def test_order_tracking_keeps_the_last_send_date_of_an_idle_client_for_a_day() -> None:
     window = DuplicateWindow()
     late(window, 0, 0)
     window.forget_idle(NEWEST_SECONDS)
@@ -179,12 +179,12 @@ def test_the_newest_date_of_an_idle_client_is_kept_for_a_day() -> None:
     assert not window._newest
 
 
-def test_a_worker_that_takes_over_marks_what_was_sent_while_it_stood_by() -> None:
+def test_after_a_takeover_a_worker_marks_old_messages_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert [late(window, sent, 50) for sent in (10, 11, 12, 50 - LATE_SECONDS, 50)] == [True, True, True, False, False]
 
 
-def test_a_worker_that_gets_its_queue_back_does_not_trust_what_it_remembers() -> None:
+def test_after_a_new_channel_a_worker_marks_old_messages_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert not late(window, 1, 1)
     assert not late(window, 2, 30), "a backlog of which it has seen all"
@@ -192,12 +192,12 @@ def test_a_worker_that_gets_its_queue_back_does_not_trust_what_it_remembers() ->
     assert late(window, 3, 50)
 
 
-def test_the_backlog_after_a_restart_is_not_marked() -> None:
+def test_the_backlog_after_a_restart_is_not_marked_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert not any(late(window, sent, 2) for sent in range(-300, 3))
 
 
-def test_a_slow_clock_is_marked_after_a_takeover_only_until_it_has_caught_up() -> None:
+def test_a_sender_with_a_slow_clock_is_marked_as_out_of_order_only_briefly_after_a_takeover() -> None:
     window = DuplicateWindow(started_at=NOW - 86_400)
     assert [late(window, came - 60, came) for came in (0, 30, 60, 90)] == [True, True, False, False]
     assert not late(window, 90 - 3600, 90, "an hour behind")

@@ -34,7 +34,7 @@ def read_or_none(raw: bytes) -> tuple[Any, ...] | None:
 # ---- reading -------------------------------------------------------------------------------------
 
 
-def test_an_envelope_is_read_and_its_content_left_as_it_came() -> None:
+def test_the_envelope_parser_reads_the_fields_and_leaves_the_content_bytes_unchanged() -> None:
     spaced = orjson.dumps(envelope(), option=orjson.OPT_INDENT_2)
     found = fast_read(spaced)
     assert found is not None
@@ -46,7 +46,7 @@ def test_an_envelope_is_read_and_its_content_left_as_it_came() -> None:
 
 @pytest.mark.parametrize("kind", sorted(KIND_OF_DISTRIBUTION))
 @pytest.mark.parametrize("status", ("Actual", "Exercise"))
-def test_every_kind_and_status_of_the_model_is_read(kind: str, status: str) -> None:
+def test_the_envelope_parser_accepts_every_distribution_kind_and_status_of_the_schema(kind: str, status: str) -> None:
     raw = body(distributionKind=kind, distributionStatus=status)
     assert read_or_none(raw) is not None
     assert pack().check_message(raw) == ()
@@ -74,7 +74,7 @@ def test_every_kind_and_status_of_the_model_is_read(kind: str, status: str) -> N
         {"descriptor": {"language": "fr-FR", "explicitAddress": {"explicitAddressScheme": "hubex"}}},
     ),
 )
-def test_the_fast_path_takes_nothing_that_the_pack_refuses(changes: dict[str, Any]) -> None:
+def test_the_fast_envelope_parser_rejects_envelopes_that_the_schema_rejects(changes: dict[str, Any]) -> None:
     raw = body(**changes)
     assert fast_read(raw) is None
     assert pack().check_message(raw) != ()
@@ -84,14 +84,16 @@ NO_ENVELOPES = (b"", b"[]", b"null", b"{}", b"7", b'"x"', b"{", body()[:-1], b"\
 
 
 @pytest.mark.parametrize("raw", (*NO_ENVELOPES, b"\xef\xbb\xbf" + body()))
-def test_what_is_no_envelope_is_none(raw: bytes) -> None:
+def test_both_envelope_parsers_return_none_for_a_body_that_is_not_an_envelope(raw: bytes) -> None:
     assert fast_read(raw) is None
     assert slow_read(raw) is None
 
 
 @pytest.mark.parametrize("levels", (900, 5_000, 60_000))
 @pytest.mark.parametrize("opening, closing", ((b"[", b"]"), (b'{"a":', b"}")))
-def test_a_body_nested_too_deep_is_none_and_no_exception(levels: int, opening: bytes, closing: bytes) -> None:
+def test_a_deeply_nested_body_is_invalid_and_does_not_crash_the_envelope_parsers(
+    levels: int, opening: bytes, closing: bytes
+) -> None:
     nested = opening * levels + b"1" + closing * levels
     for raw in (body(content=None)[:-1] + b',"content":' + nested + b"}", nested):
         fast_read(raw)
@@ -101,7 +103,7 @@ def test_a_body_nested_too_deep_is_none_and_no_exception(levels: int, opening: b
 
 
 @given(st.binary(max_size=300) | st.recursive(st.text(), lambda inner: st.lists(inner)).map(orjson.dumps))
-def test_any_bytes_are_read_or_none(raw: bytes) -> None:
+def test_random_bytes_do_not_crash_the_envelope_parsers(raw: bytes) -> None:
     assert fast_read(raw) is None
     assert slow_read(raw) is None
     assert reference_id(raw) == NO_REFERENCE or raw
@@ -116,7 +118,7 @@ def accepted_fast(raw: bytes) -> bool:
 
 
 @given(st.data())
-def test_both_paths_are_of_one_mind_about_a_spoilt_message(data: st.DataObject) -> None:
+def test_the_envelope_parsers_agree_with_the_schema_on_randomly_corrupted_messages(data: st.DataObject) -> None:
     spoilt = bytearray(body())
     for _ in range(data.draw(st.integers(1, 3))):
         spoilt[data.draw(st.integers(0, len(spoilt) - 1))] = data.draw(st.integers(0, 255))
@@ -128,7 +130,7 @@ def test_both_paths_are_of_one_mind_about_a_spoilt_message(data: st.DataObject) 
 
 
 @given(st.data())
-def test_a_plain_body_is_read_as_the_whole_of_it_is(data: st.DataObject) -> None:
+def test_the_envelope_parsing_shortcut_gives_the_same_result_as_the_full_parse(data: st.DataObject) -> None:
     """Whatever stands in the place of a field or beside one: with a content that is valid, the short way and the long
     one read the same."""
     pieces = [b'"%s":%s' % (name.encode(), orjson.dumps(value)) for name, value in envelope().items()]
@@ -147,17 +149,17 @@ def test_a_plain_body_is_read_as_the_whole_of_it_is(data: st.DataObject) -> None
     assert plain == whole and is_plain(raw, whole[0].content)
 
 
-def test_the_usual_body_is_plain() -> None:
+def test_a_typical_message_takes_the_envelope_parsing_shortcut() -> None:
     found = plain_read(body())
     assert found is not None and found == fast_read(body())
 
 
-def test_a_kind_of_a_later_pack_that_has_no_inbox_cannot_be_read() -> None:
+def test_the_slow_envelope_parser_accepts_an_unknown_status_but_not_an_unknown_kind() -> None:
     assert slow_read(body(distributionStatus="Test")) is not None
     assert slow_read(body(distributionKind="Dispatch")) is None
 
 
-def test_the_slow_path_reads_what_the_fast_one_reads() -> None:
+def test_the_slow_and_fast_envelope_parsers_give_the_same_result() -> None:
     for changes in ({}, {"distributionKind": "Ack"}, {"dateTimeExpires": "2025-06-15t16:06:40z"}):
         fast, slow = fast_read(body(**changes)), slow_read(body(**changes))
         assert fast is not None and slow is not None
@@ -203,11 +205,11 @@ def test_the_slow_path_reads_what_the_fast_one_reads() -> None:
         (b"[]", NO_REFERENCE),
     ),
 )
-def test_the_reference_is_read_from_the_envelope_else_from_the_bytes(raw: bytes, found: str) -> None:
+def test_the_distribution_id_comes_from_the_envelope_or_else_from_a_scan_of_the_bytes(raw: bytes, found: str) -> None:
     assert reference_id(raw) == found
 
 
-def test_an_id_is_cut_wherever_it_comes_from() -> None:
+def test_an_overlong_distribution_id_is_truncated_in_json_xml_and_broken_bodies() -> None:
     long = "x" * 1000
     for raw in (
         orjson.dumps({"distributionID": long}),
@@ -219,7 +221,7 @@ def test_an_id_is_cut_wherever_it_comes_from() -> None:
 
 
 @given(st.text(st.characters(min_codepoint=32, exclude_characters='"\\<', exclude_categories=("Cs",)), min_size=1))
-def test_any_id_is_found_in_a_body_that_is_cut_short(identifier: str) -> None:
+def test_the_distribution_id_is_found_in_a_truncated_body(identifier: str) -> None:
     found = scan_reference(f'{{"distributionID": "{identifier}", '.encode())
     assert found == identifier[:MAX_ID_CHARACTERS] or len(identifier.encode()) > 1024
 
@@ -249,7 +251,7 @@ HOSTILE = {
 
 
 @pytest.mark.parametrize("name", HOSTILE)
-def test_the_scan_is_linear_whatever_the_bytes(name: str) -> None:
+def test_scanning_hostile_bytes_for_the_distribution_id_does_not_stall(name: str) -> None:
     """It runs on poison, and on every unreadable body of a client: a quadratic scan would stop the worker."""
     with no_stall():
         assert scan_reference(HOSTILE[name]) == NO_REFERENCE
@@ -276,7 +278,7 @@ REPORTS = {
 
 
 @pytest.mark.parametrize("name", REPORTS)
-def test_an_error_report_is_known_by_its_raw_bytes(name: str) -> None:
+def test_an_error_report_is_recognised_without_parsing_its_body(name: str) -> None:
     raw, is_one = REPORTS[name]
     assert is_error_report(raw) is is_one
 
@@ -293,11 +295,11 @@ HOSTILE_KINDS = {
 
 
 @pytest.mark.parametrize("name", [*HOSTILE, *HOSTILE_KINDS])
-def test_so_it_is_in_linear_time(name: str) -> None:
+def test_scanning_hostile_bytes_for_an_error_report_does_not_stall(name: str) -> None:
     raw = {**HOSTILE, **HOSTILE_KINDS}[name]
     with no_stall():
         assert not is_error_report(raw) and not is_error_report(b'"distributionKind":"Error"' + raw)
 
 
-def test_when_is_what_the_models_want() -> None:
+def test_the_date_helper_of_the_tests_writes_iso_8601_with_an_offset() -> None:
     assert when(0) == "2025-06-15T15:06:40+00:00"

@@ -30,7 +30,7 @@ def uses() -> dict[str, list[set[str]]]:
 
 
 @pytest.mark.parametrize("name", _SENTENCES)
-def test_a_sentence_is_there_in_both_languages_with_the_same_facts(name: str) -> None:
+def test_each_error_text_exists_in_french_and_english_with_the_same_placeholders(name: str) -> None:
     french, english = _SENTENCES[name]
     assert french != english
     assert all(text.strip() == text and len(text) > 20 and text.endswith(".") for text in (french, english))
@@ -43,7 +43,7 @@ def test_a_sentence_is_there_in_both_languages_with_the_same_facts(name: str) ->
         assert "{" not in half and "}" not in half
 
 
-def test_every_sentence_is_used_and_every_use_gives_all_facts() -> None:
+def test_every_error_text_is_used_and_every_use_fills_all_its_placeholders() -> None:
     used = uses()
     assert set(used) == set(_SENTENCES)
     for name, given in used.items():
@@ -51,11 +51,11 @@ def test_every_sentence_is_used_and_every_use_gives_all_facts() -> None:
             assert facts == placeholders(_SENTENCES[name][0]), name
 
 
-def test_a_fact_with_braces_or_a_slash_is_only_a_fact() -> None:
+def test_braces_in_a_value_are_inserted_literally_into_an_error_text() -> None:
     text = cause("no_inbox", queue="{queue}{0}.in.message")
     assert text.count("{queue}{0}.in.message") == 2
 
 
 @pytest.mark.parametrize("length", (0, 1, MAX_ID_CHARACTERS - 1, MAX_ID_CHARACTERS, MAX_ID_CHARACTERS + 1, 10_000))
-def test_an_id_is_cut_where_it_may_be_logged(length: int) -> None:
+def test_an_id_is_truncated_to_the_maximum_logged_length(length: int) -> None:
     assert cut("é" * length) == "é" * min(length, MAX_ID_CHARACTERS)

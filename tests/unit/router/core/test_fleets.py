@@ -13,7 +13,7 @@ MIB = 1024 * 1024
 FIRST, SECOND, THIRD = (Fleet((Vehicle(name, "", None, "SMUR", None, True),)) for name in "abc")
 
 
-def test_the_newest_record_counts_in_any_order_and_whatever_the_writers_clock_says() -> None:
+def test_the_newest_vehicle_record_wins_regardless_of_arrival_order_and_clock_skew() -> None:
     ahead, behind = Fleets(), Fleets()
     records = [ahead.put("samu", "k", fleet, 100.0, MIB) for fleet in (FIRST, SECOND)]
     behind.take(records[-1])
@@ -25,13 +25,13 @@ def test_the_newest_record_counts_in_any_order_and_whatever_the_writers_clock_sa
         assert reader.get("samu", "k", 100.0) == THIRD
 
 
-def test_a_case_is_forgotten_after_a_day() -> None:
+def test_the_vehicle_record_of_a_case_expires_after_a_day() -> None:
     fleets = Fleets()
     fleets.put("samu", "k", FIRST, 100.0, MIB)
     assert [fleets.get("samu", "k", now + KEPT_SECONDS) for now in (99.0, 101.0)] == [FIRST, None]
 
 
-def test_a_client_that_floods_loses_its_own_oldest_cases_and_takes_no_more_memory() -> None:
+def test_a_client_that_floods_the_vehicle_store_evicts_only_its_own_oldest_cases() -> None:
     writer, reader = Fleets(), Fleets()
     records = [writer.put("quiet", "k", FIRST, 0.0, MIB)]
     records += [writer.put("flood", f"{number:032}", SECOND, number, MIB) for number in range(3000)]
@@ -48,7 +48,7 @@ def test_a_client_that_floods_loses_its_own_oldest_cases_and_takes_no_more_memor
         assert fleets.get("quiet", "k", 0.0) == FIRST
 
 
-def test_a_flood_pushes_no_other_client_out_of_the_stream() -> None:
+def test_a_flood_does_not_push_records_of_other_clients_out_of_the_vehicle_stream() -> None:
     writer, large = Fleets(), Fleet((Vehicle("x" * 60_000, "", None, "SMUR", None, True),))
     stream = [writer.put("quiet", f"{number}", FIRST, 0.0, MIB) for number in range(300)]
     stream += [writer.put("flood", f"{number}", large, number, MIB) for number in range(100)]
@@ -59,13 +59,13 @@ def test_a_flood_pushes_no_other_client_out_of_the_stream() -> None:
     assert [late.get("quiet", f"{number}", 100.0) for number in range(300)] == [FIRST] * 300
 
 
-def test_an_expired_case_is_not_written_again() -> None:
+def test_an_expired_case_is_not_rewritten_to_the_vehicle_stream() -> None:
     fleets = Fleets()
     fleets.put("samu", "expired", FIRST, 0.0, MIB)
     assert b"expired" not in fleets.put("samu", "new", FIRST, KEPT_SECONDS + 1, MIB)
 
 
-def test_what_is_no_record_is_refused() -> None:
+def test_a_malformed_vehicle_record_raises_a_decode_error() -> None:
     for body in (b"", b"{}", b"\xff"):
         with pytest.raises(DecodeError):
             Fleets().take(body)

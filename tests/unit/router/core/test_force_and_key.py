@@ -73,7 +73,7 @@ def test_the_sharing_policy_matches_a_client_by_its_force(policy: tuple[SharingR
     assert isinstance(decision, Refuse) and decision.rule == "no"
 
 
-def test_the_hub_names_a_client_by_its_id_on_each_copy_of_what_came_with_its_key() -> None:
+def test_forwarded_retried_and_parked_copies_name_a_custom_key_client_by_its_id() -> None:
     given, in_use = delivery(body(SDIS, SAMU), "fr.fire.sga"), rules(clients=CLIENTS)
     given.decision = decision = decide(given, in_use, NOW)
     assert isinstance(decision, Forward)
@@ -86,7 +86,7 @@ def test_the_hub_names_a_client_by_its_id_on_each_copy_of_what_came_with_its_key
         assert isinstance(decide(back, in_use, NOW), Forward)
 
 
-def test_a_dead_letter_is_reported_to_the_party_behind_the_key() -> None:
+def test_a_dead_letter_is_reported_to_the_original_sender_behind_a_custom_key_client() -> None:
     headers = {names.HEADER_CLIENT: NEXSIS.id, "x-death": [{"reason": "expired", "queue": SAMU.inboxes[0]}]}
     dead = delivery(body(SDIS, SAMU), "q", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, headers=headers)
     refused = decide(dead, in_use := rules(clients=CLIENTS), NOW)
@@ -96,7 +96,7 @@ def test_a_dead_letter_is_reported_to_the_party_behind_the_key() -> None:
     assert orjson.loads(report.body)["descriptor"]["explicitAddress"]["explicitAddressValue"] == SDIS
 
 
-def test_a_message_with_a_former_key_is_still_its_client_s() -> None:
+def test_a_former_custom_routing_key_still_maps_to_its_client() -> None:
     now = replace(NEXSIS, key="fr.fire.new", ordering=Ordering.STRICT)
     directory = Directory((SAMU, now), "test", former=(NEXSIS,))
     assert directory.owners["fr.fire.sga"].client == directory.owners["fr.fire.new"].client == now

@@ -53,7 +53,7 @@ def decided(payload: bytes, sender: Client, content_type: str | None) -> Forward
 @pytest.mark.parametrize("sender", (SAMU, XML), ids=("json", "xml"))
 @pytest.mark.parametrize("recipient", (SAMU2, XML), ids=("json", "xml"))
 @pytest.mark.parametrize("written_in", Format)
-def test_a_recipient_gets_its_own_format_whatever_the_sender_wrote(
+def test_a_recipient_gets_its_configured_format_whether_the_sender_wrote_json_or_xml(
     sender: Client, recipient: Client, written_in: Format
 ) -> None:
     text = body(sender, recipient)
@@ -74,7 +74,7 @@ def test_a_recipient_gets_its_own_format_whatever_the_sender_wrote(
         assert decision.body is payload
 
 
-def test_a_converted_message_without_a_type_gets_one() -> None:
+def test_a_message_without_a_content_type_gets_one_when_converted_to_json() -> None:
     given = delivery(xml(body(SDIS, SAMU)), SDIS.publish_keys[0], content_type=None)
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Forward)
@@ -82,7 +82,7 @@ def test_a_converted_message_without_a_type_gets_one() -> None:
     assert decoded(output.first, output.last).content_type == "application/json"
 
 
-def test_a_sender_that_some_readers_would_take_for_another_is_refused() -> None:
+def test_an_xml_sender_id_split_into_two_text_nodes_is_refused() -> None:
     given = xml(body(XML, XML))
     assert isinstance(decided(given, XML, "application/xml"), Forward)
     written = f"<senderID>{XML.id}<".encode()
@@ -96,7 +96,7 @@ def test_a_sender_that_some_readers_would_take_for_another_is_refused() -> None:
 
 @pytest.mark.parametrize("declared", ("utf-16", "UTF-16", "utf8", "US-ASCII", "UTF-8"))
 @pytest.mark.parametrize("mark", (b"", b"\xef\xbb\xbf"))
-def test_what_libraries_put_before_xml_does_not_reach_its_recipient(declared: str, mark: bytes) -> None:
+def test_the_byte_order_mark_and_encoding_declaration_of_xml_are_normalised(declared: str, mark: bytes) -> None:
     plain = xml(body(XML, XML))
     given = mark + plain.replace(b"UTF-8", declared.encode())
     decision = decided(given, XML, "application/xml")
@@ -105,7 +105,7 @@ def test_what_libraries_put_before_xml_does_not_reach_its_recipient(declared: st
 
 
 @pytest.mark.parametrize("content_type", ("text/xml", "text/xml; charset=utf-8", "Text/XML", None, ""))
-def test_a_partner_hubs_xml_by_another_name_is_xml(content_type: str | None) -> None:
+def test_alternative_xml_content_types_are_accepted_from_partner_hubs_only(content_type: str | None) -> None:
     """Its recipient gets the one name that the national libraries know."""
     for recipient in (XML, SAMU):
         given = delivery(xml(body(SDIS, recipient)), SDIS.publish_keys[0], content_type=content_type)
@@ -118,7 +118,7 @@ def test_a_partner_hubs_xml_by_another_name_is_xml(content_type: str | None) -> 
     assert isinstance(refused, Refuse) and refused.code is Code.NOT_ALLOWED_CONTENT_TYPE
 
 
-def test_what_json_has_no_place_for_goes_to_those_who_read_xml() -> None:
+def test_xml_elements_without_a_json_equivalent_reach_only_xml_recipients() -> None:
     for recipient, left_out in ((XML, 0), (SAMU, 1)):
         given = xml(body(XML, recipient)).replace(b"</language>", b"</language><keyword><a/></keyword>")
         decision = decided(given, XML, "application/xml")
@@ -126,7 +126,7 @@ def test_what_json_has_no_place_for_goes_to_those_who_read_xml() -> None:
         assert decision.body == (given if recipient is XML else body(XML, SAMU))
 
 
-def test_an_earlier_namespace_is_read_with_a_warning_and_never_written() -> None:
+def test_an_older_xml_namespace_is_accepted_with_a_warning() -> None:
     old = xml(body(XML, SAMU)).replace(b"urn:emergency:eda:1.9", b"urn:emergency:cisu:3.0", 1)
     decision = decided(old, XML, "application/xml")
     assert isinstance(decision, Forward) and decision.body == body(XML, SAMU)
@@ -134,13 +134,13 @@ def test_an_earlier_namespace_is_read_with_a_warning_and_never_written() -> None
 
 
 @pytest.mark.parametrize("payload", (b"", b"<", b"<a/>", b"\xff", body(XML, SAMU), b"<!DOCTYPE a><a/>"))
-def test_what_is_no_xml_message_is_refused_300(payload: bytes) -> None:
+def test_a_body_declared_as_xml_that_is_no_xml_message_is_refused_with_300(payload: bytes) -> None:
     refused = decided(payload, XML, "application/xml")
     assert isinstance(refused, Refuse) and refused.code is Code.INVALID_MESSAGE
     assert refused.reference == (ID if payload.startswith(b"{") else names.NO_REFERENCE)
 
 
-def test_faults_of_xml_and_of_the_model_are_named_together() -> None:
+def test_xml_errors_and_schema_errors_are_listed_in_the_same_refusal() -> None:
     spoiled = xml(body(XML, SAMU)).replace(b"<reference xmlns", b'<reference mine="1" xmlns', 1)
     spoiled = spoiled.replace(b"<status>Actual", b"<status>Later", 1)
     refused = decided(spoiled, XML, "application/xml")
@@ -149,14 +149,14 @@ def test_faults_of_xml_and_of_the_model_are_named_together() -> None:
     assert (refused.facts.sender, refused.facts.recipient) == (XML.id, SAMU.id)
 
 
-def test_a_character_that_xml_cannot_carry_is_replaced_and_told() -> None:
+def test_a_character_that_xml_cannot_carry_is_replaced_and_reported_as_lost() -> None:
     text = orjson.dumps(envelope(SAMU, XML, content=[reference(errorDistributionID="a\vb\ac")]))
     forward = decided(text, SAMU, "application/json")
     assert isinstance(forward, Forward) and forward.lost == ("errorDistributionID",)
     assert "a\nb\ufffdc" in forward.body.decode()
 
 
-def test_what_xml_has_no_place_for_is_refused_600_with_its_path() -> None:
+def test_a_field_without_an_xml_equivalent_is_refused_with_600_and_its_path() -> None:
     content = reference()
     content["jsonContent"]["embeddedJsonContent"]["message"]["beside"] = "bell"
     text = orjson.dumps(envelope(SAMU, XML, content=[content]))
@@ -167,7 +167,7 @@ def test_what_xml_has_no_place_for_is_refused_600_with_its_path() -> None:
 
 
 @pytest.mark.parametrize(("version", "code"), [("v1", 501), ("v2", 501), ("v3", 600)])
-def test_a_report_has_a_code_that_its_pack_knows(version: str, code: int) -> None:
+def test_the_conversion_error_code_is_one_that_the_schema_version_defines(version: str, code: int) -> None:
     """The model libraries 1.0 and 2.0 cannot read a report with a code above 501."""
     assert conversion_code(load_pack(SCHEMAS / version)) == code
 
@@ -185,7 +185,7 @@ def test_a_conversion_that_grows_beyond_the_limit_is_refused_600(written_in: For
 
 
 @pytest.mark.parametrize("levels", (120, 130, 240))
-def test_free_elements_nested_as_deep_as_xml_may_be_are_a_message_all_the_same(levels: int) -> None:
+def test_xml_nested_to_the_maximum_depth_is_converted_to_json(levels: int) -> None:
     """Repeated ones are lists: twice as many levels in JSON."""
     error = {
         "errorCode": {"statusCode": 300, "statusString": "INVALID_MESSAGE"},
@@ -201,7 +201,7 @@ def test_free_elements_nested_as_deep_as_xml_may_be_are_a_message_all_the_same(l
     assert isinstance(decision, Forward) and decision.body.count(b'"a":["1"') == levels
 
 
-def test_of_an_expired_message_nothing_is_converted() -> None:
+def test_an_expired_message_for_an_xml_recipient_is_refused_as_expired() -> None:
     refused = decided(body(SAMU, XML, dateTimeExpires=when(-1)), SAMU, "application/json")
     assert isinstance(refused, Refuse) and refused.code is Code.EXPIRED_MESSAGE_BEFORE_ROUTING
 
@@ -209,7 +209,7 @@ def test_of_an_expired_message_nothing_is_converted() -> None:
 # ---- reports, dead letters, parking ---------------------------------------------------------------
 
 
-def test_a_report_is_in_its_clients_format() -> None:
+def test_an_error_report_for_an_xml_client_is_valid_xml() -> None:
     told = Report(XML, XML.id, Code.INVALID_MESSAGE, "cause", "id \a & \ud7ff<")
     content_type, payload = report(told, report_id(names.DEFAULT_HUB_ID, b"x", "key", NOW), pack(), NOW)
     reading = pack().xml.read_message(payload)
@@ -226,7 +226,7 @@ def dead(payload: bytes, sender: Client) -> Discard | Refuse:
     return found
 
 
-def test_a_dead_message_in_xml_is_reported_and_a_dead_report_is_not() -> None:
+def test_a_dead_lettered_xml_message_is_reported_and_a_dead_lettered_report_is_discarded() -> None:
     refused = dead(xml(body(SAMU, XML)), SAMU)
     assert isinstance(refused, Refuse) and refused.code is Code.DEAD_LETTER_QUEUED
     assert (refused.reference, refused.client, refused.facts.kind) == (f"{SAMU.id}_1", SAMU, "Report")

@@ -162,7 +162,7 @@ TestInputs = InputsMachine.TestCase
 TestOutputs = Outputs.TestCase
 
 
-def test_confirms_as_a_broker_coalesces_them() -> None:
+def test_the_confirm_ledger_handles_multiple_and_out_of_order_confirms() -> None:
     """Measured: 2, 25, 171 with `multiple`, singles out of order between them, nacks coalesced too."""
     ledger = UnconfirmedOutputs(1)
     things = [made() for _ in range(10)]
@@ -177,7 +177,7 @@ def test_confirms_as_a_broker_coalesces_them() -> None:
     assert publish(ledger, made()) == 11
 
 
-def test_all_that_is_older_than_a_moment_is_told_and_nothing_younger() -> None:
+def test_the_confirm_ledger_lists_only_unconfirmed_publishes_older_than_a_given_time() -> None:
     ledger = UnconfirmedOutputs(1)
     things = [made(published_at=float(at)) for at in range(6)]
     for thing in things:
@@ -191,7 +191,7 @@ def test_all_that_is_older_than_a_moment_is_told_and_nothing_younger() -> None:
     assert ledger.older_than(10.5) == []
 
 
-def test_many_open_outputs_are_closed_in_no_time() -> None:
+def test_the_confirm_ledger_settles_twenty_thousand_publishes_confirmed_out_of_order() -> None:
     ledger = UnconfirmedOutputs(1)
     for _ in range(20_000):
         publish(ledger, made())
@@ -223,7 +223,7 @@ def test_publishes_are_written_on_their_channel_and_numbered_from_one() -> None:
             assert made.last_number == at
 
 
-def test_method_frames_are_kept_within_their_bound() -> None:
+def test_the_cache_of_publish_method_frames_stays_within_its_size_limit() -> None:
     made = UnconfirmedOutputs(1)
     for at in range(3 * TARGETS_KEPT):
         assert publish_to(made, f"q{at}")[1].routing_key == f"q{at}"

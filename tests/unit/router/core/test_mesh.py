@@ -35,7 +35,7 @@ def decided(by: Rules, client: Client, sender: Client | str, recipient: Client |
     return decide(delivery(body(sender, recipient, **changes), client.publish_keys[kind]), by, NOW)
 
 
-def test_a_message_passes_two_hubs_and_so_does_the_answer() -> None:
+def test_a_message_and_its_reply_are_routed_across_two_linked_hubs() -> None:
     ways = (
         (HEALTH, SAMU, SAMU, SDIS, TO_FIRE.inbox("message")),
         (FIRE, TO_HEALTH, SAMU, SDIS, SDIS.inbox("message")),
@@ -56,18 +56,20 @@ def test_a_message_passes_two_hubs_and_so_does_the_answer() -> None:
         (TO_FIRE, "fr.police.pn75", SAMU.id, Code.SENDER_INCONSISTENCY),
     ],
 )
-def test_nothing_passes_through_a_hub(client: Client, sender: str, recipient: str, code: Code) -> None:
+def test_a_hub_refuses_transit_traffic_between_partner_hubs(
+    client: Client, sender: str, recipient: str, code: Code
+) -> None:
     found = decided(HEALTH, client, sender, recipient)
     assert isinstance(found, Refuse) and found.code == code, found
 
 
-def test_a_health_actor_of_our_own_force_is_behind_nobody() -> None:
+def test_an_unknown_health_recipient_is_refused_instead_of_being_routed_to_a_partner_hub() -> None:
     found = decided(HEALTH, TO_FIRE, SDIS, "fr.health.nobody")
     assert isinstance(found, Refuse) and "fr.health.nobody is unknown" in found.cause
 
 
 @pytest.mark.parametrize("sender", ("fr.fire.sdis-50", SAMU.id))
-def test_a_report_goes_to_the_sender_behind_the_hub_that_its_message_came_through(sender: str) -> None:
+def test_an_error_report_is_addressed_to_the_original_sender_behind_a_partner_hub(sender: str) -> None:
     """Also of a message that cannot be read, or is parked. Whoever takes another's name is not answered there."""
     addressed = sender if sender.startswith("fr.fire.") else TO_FIRE.id
     readable = body(sender, "fr.police.x")
@@ -83,7 +85,7 @@ def test_a_report_goes_to_the_sender_behind_the_hub_that_its_message_came_throug
             assert told["senderID"] == "fr.health.hub"
 
 
-def test_a_report_in_xml_finds_the_sender_too() -> None:
+def test_an_xml_error_report_is_addressed_to_the_original_sender_behind_a_partner_hub() -> None:
     reads_xml = Client(TO_FIRE.id, speaks_for=("fr.fire",))
     by = hub("fr.health.hub", SAMU, reads_xml, pack_in_use=pack())
     payload = pack().xml.write_message(body(SDIS, "fr.health.nobody"))
@@ -92,7 +94,7 @@ def test_a_report_in_xml_finds_the_sender_too() -> None:
     assert report is not None and b"<explicitAddressValue>fr.fire.sdis-50</" in report.body
 
 
-def test_the_far_hubs_report_reaches_its_sender_and_none_is_made_about_one() -> None:
+def test_an_error_report_from_a_partner_hub_is_forwarded_and_never_causes_another_report() -> None:
     report = {"distributionKind": "Error", "content": [error()]}
     found = decided(FIRE, TO_HEALTH, TO_HEALTH, SDIS, **report)
     assert isinstance(found, Forward) and found.queue == SDIS.inbox(INFO)
@@ -104,7 +106,7 @@ def test_the_far_hubs_report_reaches_its_sender_and_none_is_made_about_one() -> 
             assert isinstance(found, Refuse) and found.client is None
 
 
-def test_the_sharing_policy_fits_who_is_behind_a_hub_and_the_hub_itself() -> None:
+def test_a_sharing_rule_matches_both_a_partner_hub_and_the_parties_behind_it() -> None:
     for party in ("fr.fire.sdis-50", "fr.fire.*", TO_FIRE.id, "group:partners"):
         clients = (SAMU, Client(TO_FIRE.id, format=Format.JSON, speaks_for=("fr.fire",), groups=("partners",)))
         policy = Policy(None, (SharingRule("closed", False, recipients=(party,)),))

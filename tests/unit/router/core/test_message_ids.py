@@ -19,13 +19,13 @@ def content(message: object) -> Raw:
     return Raw(orjson.dumps([{"jsonContent": {"embeddedJsonContent": {"message": message}}}]))
 
 
-def test_an_acknowledgement_and_an_error_report_name_a_message() -> None:
+def test_the_referenced_id_is_read_from_acknowledgements_and_error_reports() -> None:
     received = content({"messageId": "m", "reference": {"distributionID": "a_1", "step": "RECU"}})
     assert read_reference(received) == Reference("a_1", False, "RECU")
     assert read_reference(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == Reference("a_2")
 
 
-def test_an_acknowledgement_that_is_none_says_so_and_no_other_text_is_told_on() -> None:
+def test_the_refused_flag_of_an_acknowledgement_is_read_and_an_unknown_step_is_dropped() -> None:
     refused = content({"reference": {"distributionID": "a_1", "refused": True, "step": "ERREUR"}})
     assert read_reference(refused) == Reference("a_1", True, "ERREUR")
     assert read_reference(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}})).step == ""
@@ -35,11 +35,11 @@ def test_an_acknowledgement_that_is_none_says_so_and_no_other_text_is_told_on() 
     "found",
     [content({}), content({"reference": {}}), content({"reference": {"distributionID": 3}}), Raw(b"[{}]"), Raw(b"[")],
 )
-def test_a_content_that_names_none(found: Raw) -> None:
+def test_content_that_references_no_message_gives_an_empty_reference(found: Raw) -> None:
     assert read_reference(found) == Reference()
 
 
-def test_a_decision_knows_it() -> None:
+def test_the_routing_decision_carries_the_reference_and_step_of_an_acknowledgement() -> None:
     ack = body(distributionKind="Ack", content=[reference(refused=True, step="ERREUR")])
     decision = decide(delivery(ack, SAMU.publish_keys[1]), rules(EasyPack()), NOW)
     assert isinstance(decision, Forward), decision
@@ -47,19 +47,19 @@ def test_a_decision_knows_it() -> None:
     assert (facts.references, facts.ack_refused, facts.ack_step) == (ABOUT, True, "ERREUR")
 
 
-def test_ids_are_found_by_their_names_wherever_they_stand() -> None:
+def test_the_case_id_and_message_id_are_found_at_any_depth_of_the_content() -> None:
     content = b'[{"a":"caseId","b":{"caseId" : "fr.health.case-1","x":{"caseId":"other"}},"messageId":"m_1"}]'
     assert (first_id(content, CASE_ID), first_id(content, MESSAGE_ID)) == ("fr.health.case-1", "m_1")
     assert (first_id(b"[{}]", CASE_ID), first_id(b"", MESSAGE_ID)) == ("", "")
 
 
 @pytest.mark.parametrize("value", [b"a" * 257, b"with \\u00e9", b"", b'\\"', b"Jeanne, 12 rue X", "é".encode()])
-def test_no_id_that_a_log_line_may_not_have(value: bytes) -> None:
+def test_a_case_id_that_is_unsafe_to_log_is_skipped(value: bytes) -> None:
     assert first_id(b'{"caseId":"' + value + b'"}', CASE_ID) == ""
     assert first_id(b'{"caseId":"' + value + b'","y":{"caseId":"c"}}', CASE_ID) == "c"
 
 
-def test_an_id_is_told_and_a_sentence_has_a_stand_in() -> None:
+def test_redaction_keeps_ids_and_replaces_free_text_with_a_hash() -> None:
     for identifier in ("", "fr.health.samu050_2608323d-507d-4cbf-bf74-52007f8124ea", "urn:uuid:1/2"):
         assert redact(identifier) == identifier
     assert redact("a" * 300) == "a" * 256
@@ -71,7 +71,7 @@ def test_an_id_is_told_and_a_sentence_has_a_stand_in() -> None:
 
 @pytest.mark.parametrize("end", (":hub-2", ":hub-2x", ":hub-2:hub-3", ":hub-" + "2" * 300, ":hub-\u0662"))
 @pytest.mark.parametrize("start", ("a", "a b", "a" * 250, "a" * 253, "a" * 300), ids=len)
-def test_an_acknowledgement_finds_its_message_whatever_the_id(start: str, end: str) -> None:
+def test_an_acknowledgement_references_the_same_redacted_id_as_its_message(start: str, end: str) -> None:
     ack = body(distributionKind="Ack", content=[reference(distributionID=start + end)])
     facts = decide(delivery(ack, SAMU.publish_keys[1]), rules(EasyPack()), NOW).facts
     assert facts.references == own_id(redact(start + end))

@@ -72,7 +72,7 @@ def dead(payload: bytes, reason: str = "expired", queue: str = SDIS.inboxes[0], 
 
 @pytest.mark.parametrize("reason", ("expired", "rejected", "delivery_limit", "maxlen"))
 @pytest.mark.parametrize("queue", (SDIS.inboxes[0], FLAT.inboxes[2]))
-def test_9_a_dead_message_is_reported_500_to_its_sender_with_why_and_where(reason: str, queue: str) -> None:
+def test_a_dead_letter_is_reported_to_its_sender_with_500_the_reason_and_the_queue(reason: str, queue: str) -> None:
     decision = decide(dead(body(), reason, queue), RULES, NOW)
     assert isinstance(decision, Refuse)
     assert (decision.code, decision.client, decision.client_id) == (Code.DEAD_LETTER_QUEUED, SAMU, SAMU.id)
@@ -81,12 +81,12 @@ def test_9_a_dead_message_is_reported_500_to_its_sender_with_why_and_where(reaso
         assert reason in half and queue in half
 
 
-def test_6_an_expired_message_is_reported_500_not_refused_again() -> None:
+def test_an_expired_dead_letter_is_reported_with_500_and_not_400() -> None:
     decision = decide(dead(body(dateTimeExpires="2020-01-01T00:00:00+00:00")), RULES, NOW)
     assert isinstance(decision, Refuse) and decision.code == 500
 
 
-def test_9_the_newest_death_is_the_one_told() -> None:
+def test_a_dead_letter_report_uses_the_newest_x_death_entry() -> None:
     """Newest first: an inbox of an earlier life may stand behind it."""
     deaths = [{"reason": "rejected", "queue": "new.in.message"}, {"reason": "expired", "queue": "old.in.message"}]
     decision = decide(dead(body(), headers={"x-death": deaths}), RULES, NOW)
@@ -97,19 +97,19 @@ def test_9_the_newest_death_is_the_one_told() -> None:
 @pytest.mark.parametrize(
     "deaths", (None, [], {}, "x", 7, [7], [{}], [{"reason": 7, "queue": None}], [[{"reason": "x"}]])
 )
-def test_9_a_death_that_cannot_be_read_is_reported_all_the_same(deaths: Any) -> None:
+def test_a_dead_letter_with_a_malformed_x_death_header_is_still_reported(deaths: Any) -> None:
     decision = decide(dead(body(), headers={"x-death": deaths}), RULES, NOW)
     assert isinstance(decision, Refuse)
     assert (decision.code, decision.client, decision.reference) == (500, SAMU, REFERENCE)
 
 
-def test_9_properties_that_cannot_be_read_still_leave_an_end() -> None:
+def test_a_dead_letter_with_unreadable_properties_is_refused_without_a_report() -> None:
     given = given_from(Role.DEAD_INBOX, body(), SDIS.inboxes[0], names.DEAD_INBOX, raw=b"\xff\xff")
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Refuse) and decision.client is None
 
 
-def test_10_a_dead_error_report_is_discarded() -> None:
+def test_a_dead_lettered_error_report_is_discarded() -> None:
     report = report_body(SAMU.id, Code.INVALID_MESSAGE, "c", "r", report_id(names.DEFAULT_HUB_ID, b"x", KEY, NOW), NOW)
     for headers in ({"x-hub-client": None}, {}):  # the hub's own names no client; a client's own Error does
         decision = decide(dead(report, queue=SAMU.inboxes[2], headers=headers), RULES, NOW)
@@ -119,12 +119,12 @@ def test_10_a_dead_error_report_is_discarded() -> None:
         assert isinstance(decision, Discard) and (decision.reason, decision.client_id) == ("dead_report", SAMU.id)
 
 
-def test_a_dead_message_of_a_client_that_the_directory_does_not_know_yet_waits() -> None:
+def test_a_dead_letter_of_a_client_not_yet_in_the_directory_waits() -> None:
     """A forward names its client alone: in the wrong naming, its report would come back."""
     assert decide(dead(body(), headers={"x-hub-client": "fr.new"}), RULES, NOW) == Wait("fr.new")
 
 
-def test_a_dead_message_of_an_unknown_client_is_reported_to_the_inbox_that_its_key_names() -> None:
+def test_a_dead_letter_of_an_unknown_client_is_reported_to_the_inbox_derived_from_its_key() -> None:
     given = dead(body(), headers={"x-hub-client": "fr.gone", "x-hub-published": "message"})
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Refuse) and decision.client_id == "fr.gone"
@@ -132,7 +132,7 @@ def test_a_dead_message_of_an_unknown_client_is_reported_to_the_inbox_that_its_k
     assert report is not None and report.queue == "fr.gone.in.info"
 
 
-def test_a_dead_message_that_cannot_be_read_is_reported_with_what_is_found() -> None:
+def test_an_unparsable_dead_letter_is_reported_with_the_id_found_in_its_bytes() -> None:
     decision = decide(dead(body()[:-1]), RULES, NOW)
     assert isinstance(decision, Refuse) and decision.reference == REFERENCE
     decision = decide(dead(b"[" * 50_000), RULES, NOW)
@@ -156,7 +156,7 @@ def test_a_dead_message_that_cannot_be_read_is_reported_with_what_is_found() -> 
     ),
     ids=("flat", "in-out", "too long for an inbox", "no text", "a control character", "the hub's own", "empty"),
 )
-def test_30_an_unknown_key_is_parked_as_such_and_reported_where_it_says(
+def test_a_message_with_an_unknown_routing_key_is_parked_and_reported_to_the_derived_inbox(
     key: str, client: Client | None, exchange: str
 ) -> None:
     for payload, reference in ((body(), REFERENCE), (b"x", names.NO_REFERENCE)):
@@ -168,7 +168,7 @@ def test_30_an_unknown_key_is_parked_as_such_and_reported_where_it_says(
         assert (notice and notice.queue) == (client and client.inbox("info"))
 
 
-def test_what_a_known_client_sent_while_it_had_no_shard_is_decided_on_like_any_other() -> None:
+def test_a_message_of_a_known_client_in_the_unknown_key_queue_is_routed_normally() -> None:
     """Its bindings are made anew, or came later than the message."""
     for payload in (body(), body(dateTimeExpires="2020-01-01T00:00:00+00:00"), b"x"):
         for key in (KEY, SAMU.id):
@@ -177,7 +177,7 @@ def test_what_a_known_client_sent_while_it_had_no_shard_is_decided_on_like_any_o
 
 
 @pytest.mark.parametrize("payload", (body(), b"\xff", b"", b"[" * 100_000))
-def test_what_the_brokers_limit_struck_is_parked_as_poison_undecoded(
+def test_a_message_dead_lettered_by_the_delivery_limit_is_parked_as_poison_without_parsing(
     payload: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     forbid_decoding(monkeypatch)
@@ -192,7 +192,7 @@ def at_its_end(payload: bytes = b"anything", **headers: Any) -> Delivery:
     return given_from(Role.DEAD_PARKED, payload, names.PARKED, names.DEAD_PARKED, headers=headers)
 
 
-def test_what_expired_while_parked_is_gone_and_its_sender_told() -> None:
+def test_a_parked_message_that_expires_is_discarded_and_reported_to_its_sender() -> None:
     decision = decide(at_its_end(), RULES, NOW)
     assert isinstance(decision, Discard)
     assert (decision.reason, decision.client_id) == ("parked_expired", SAMU.id)
@@ -202,13 +202,13 @@ def test_what_expired_while_parked_is_gone_and_its_sender_told() -> None:
     assert "before it expired" in decision.report.cause
 
 
-def test_a_parked_message_that_a_foreign_policy_ended_is_not_said_to_have_expired() -> None:
+def test_a_parked_message_dropped_by_a_delivery_limit_is_reported_with_that_reason() -> None:
     decision = decide(at_its_end(**{"x-death": [{"reason": "delivery_limit", "queue": names.PARKED}]}), RULES, NOW)
     assert isinstance(decision, Discard) and decision.report is not None
     assert "delivery_limit in the queue hub.parked" in decision.report.cause
 
 
-def test_after_a_retry_the_reference_of_what_was_parked_is_found_in_its_bytes() -> None:
+def test_an_expired_parked_message_without_a_reference_header_is_reported_with_its_body_id() -> None:
     decision = decide(at_its_end(body(), **{"x-hub-reference": None}), RULES, NOW)
     assert isinstance(decision, Discard) and decision.report is not None and decision.report.reference == REFERENCE
 
@@ -222,7 +222,7 @@ def test_after_a_retry_the_reference_of_what_was_parked_is_found_in_its_bytes() 
     ),
     ids=("no inbox can be called so", "nobody", "an error report"),
 )
-def test_of_what_expired_while_parked_nobody_is_told(given: Delivery) -> None:
+def test_an_expired_parked_message_that_needs_no_report_is_discarded_silently(given: Delivery) -> None:
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Discard) and decision.report is None
 
@@ -240,7 +240,7 @@ OVERDUE_REQUEST = msgspec.json.encode(Overdue(REFERENCE, SAMU.id, SDIS.id, Reaso
     ),
     ids=("expired while parked", "parked", "a parked dead letter", "overdue"),
 )
-def test_a_report_that_1_0_was_retrying_is_sent_after_the_upgrade(
+def test_a_report_that_version_1_0_was_retrying_is_sent_after_the_upgrade(
     payload: bytes, headers: dict[str, str], words: str, is_final: bool, role: Role
 ) -> None:
     death = {"reason": "expired", "queue": "hub.retry.60s"}
@@ -252,13 +252,15 @@ def test_a_report_that_1_0_was_retrying_is_sent_after_the_upgrade(
 
 
 @pytest.mark.parametrize("reason", names.REASONS_UNDECODED)
-def test_what_was_parked_undecoded_ends_undecoded(reason: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_message_parked_without_parsing_is_not_parsed_when_it_expires(
+    reason: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     forbid_decoding(monkeypatch)
     decision = decide(at_its_end(body(), **{"x-hub-reason": reason}), RULES, NOW)
     assert isinstance(decision, Discard) and decision.report is not None
 
 
-def test_what_expired_while_parked_is_never_parked_again() -> None:
+def test_an_expired_parked_message_is_never_parked_again() -> None:
     """Nothing is kept longer than a day, however often the worker crashed meanwhile."""
     headers = {"x-hub-client": SAMU.id, "x-delivery-count": 50}
     given = given_from(
@@ -268,7 +270,9 @@ def test_what_expired_while_parked_is_never_parked_again() -> None:
 
 
 @pytest.mark.parametrize("queue", ("dispatch.02", names.DEAD_SHARD))
-def test_what_expired_in_a_shard_is_refused_400_undecoded(queue: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_message_that_expired_in_a_dispatch_queue_is_refused_with_400(
+    queue: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Clients may give a message an AMQP expiration; it is no poison. After a retry, a hub header says why."""
     forbid_decoding(monkeypatch)
     death = {"reason": "expired", "queue": "dispatch.02"}
@@ -284,7 +288,7 @@ def test_what_expired_in_a_shard_is_refused_400_undecoded(queue: str, monkeypatc
     assert "dispatch.02" in decision.cause
 
 
-def test_what_expired_in_a_shard_with_nobody_to_tell_is_parked() -> None:
+def test_a_message_that_expired_in_a_dispatch_queue_is_parked_if_it_cannot_be_reported() -> None:
     headers = {"x-death": [{"reason": "expired", "queue": "dispatch.02"}]}
     given = given_from(Role.DEAD_SHARD, body(), "w" * 251, names.DEAD_SHARD, headers=headers)
     assert isinstance(decide(given, RULES, NOW), Park)
@@ -308,7 +312,9 @@ def forbid_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(outputs, "read_envelope", decoded_all_the_same)
 
 
-def test_poison_is_parked_from_the_eighth_return_on_without_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_message_is_parked_as_poison_without_parsing_from_delivery_count_eight_on(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     for count in range(8):
         decision = decide(delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW)
         assert isinstance(decision, Forward), count
@@ -324,12 +330,12 @@ def test_poison_is_parked_from_the_eighth_return_on_without_decoding(monkeypatch
 
 
 @pytest.mark.parametrize("count", (None, "8", True, [8], -1, 8.0))
-def test_poison_is_an_integer_that_the_broker_counts(count: Any) -> None:
+def test_an_invalid_delivery_count_header_does_not_make_a_message_poison(count: Any) -> None:
     decision = decide(delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW)
     assert isinstance(decision, Forward)
 
 
-def test_poison_is_not_what_a_client_says_of_a_first_delivery() -> None:
+def test_a_forged_delivery_count_on_a_first_delivery_is_ignored() -> None:
     """Newer brokers put no count on a first delivery: then the header is the client's."""
     given = delivery(body(), headers={"x-delivery-count": 99})
     assert given.delivery_count == 0
@@ -337,7 +343,7 @@ def test_poison_is_not_what_a_client_says_of_a_first_delivery() -> None:
 
 
 @pytest.mark.parametrize("role", (Role.SHARD, Role.UNKNOWN, Role.DEAD_SHARD))
-def test_poison_is_parked_wherever_it_comes_from(role: Role) -> None:
+def test_a_poison_message_is_parked_whichever_hub_queue_it_comes_from(role: Role) -> None:
     headers = {"x-hub-client": SAMU.id, "x-delivery-count": 8}
     given = given_from(role, body(), QUEUES[role], names.SHARD_EXCHANGE, redelivered=True, headers=headers)
     decision = decide(given, RULES, NOW)
@@ -372,7 +378,7 @@ BELIEVED = (
 
 
 @pytest.mark.parametrize("role, exchange, key, believed", BELIEVED)
-def test_hub_headers_are_believed_only_from_exchanges_that_clients_cannot_write_to(
+def test_hub_headers_are_trusted_only_from_exchanges_that_clients_cannot_write_to(
     role: Role, exchange: str, key: str, believed: bool
 ) -> None:
     given = given_from(role, body(), key, exchange, headers=FORGED)
@@ -396,11 +402,13 @@ def test_hub_headers_are_believed_only_from_exchanges_that_clients_cannot_write_
         (given_from(Role.UNKNOWN, body(), KEY, names.ENTRANCE), True),
     ),
 )
-def test_the_mark_is_for_what_may_be_a_copy_or_overtaken(given: Delivery, marked: bool) -> None:
+def test_the_possible_duplicate_flag_is_set_on_deliveries_that_may_be_repeated_or_reordered(
+    given: Delivery, marked: bool
+) -> None:
     assert given.possible_duplicate is marked
 
 
-def test_a_negative_attempt_is_none() -> None:
+def test_a_negative_retry_attempt_header_is_read_as_zero() -> None:
     assert from_hub(body(), headers={"x-hub-attempt": -3}).attempt == 0
 
 
@@ -474,7 +482,7 @@ def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
             assert len(output.queue.encode("utf-8", "surrogateescape")) <= 255
 
 
-def test_a_forward_is_the_only_way_to_an_inbox_of_another() -> None:
+def test_the_report_about_a_forged_sender_goes_to_the_owner_of_the_routing_key() -> None:
     """Reports go to the client of the key, whoever the envelope names."""
     decision = decide(delivery(body(SAMU2, SDIS)), RULES, NOW)
     assert isinstance(decision, Refuse)

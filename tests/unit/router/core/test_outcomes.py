@@ -19,13 +19,13 @@ OF_THE_INPUT = (OutputKind.RETRY, OutputKind.PARK)
 REPORTS = (OutputKind.REPORT, OutputKind.NOTICE)
 
 
-def test_no_cell_is_empty() -> None:
+def test_the_outcome_table_covers_every_kind_of_publish_and_every_outcome() -> None:
     assert set(TABLE) == set(product(OutputKind, Outcome))
     assert all(isinstance(step, Step) for step in TABLE.values())
 
 
 @pytest.mark.parametrize("kind", OutputKind)
-def test_only_a_confirm_is_done_but_for_reports_that_nobody_can_get(kind: OutputKind) -> None:
+def test_only_a_confirm_completes_a_publish_except_for_undeliverable_reports(kind: OutputKind) -> None:
     more_follows = kind in (OutputKind.PARK, OutputKind.RELAY, OutputKind.RECORD)
     assert TABLE[kind, Outcome.CONFIRMED] is (Step.PUBLISH_NEXT if more_follows else Step.DONE)
     for outcome in set(Outcome) - {Outcome.CONFIRMED}:
@@ -35,7 +35,7 @@ def test_only_a_confirm_is_done_but_for_reports_that_nobody_can_get(kind: Output
         assert (step in (Step.RECORD_FULL, Step.RECORD_MISSING)) is is_for_nobody
 
 
-def test_a_report_that_fails_for_the_brokers_reasons_is_tried_again() -> None:
+def test_an_error_report_whose_publish_fails_is_retried_or_held() -> None:
     assert [TABLE[kind, Outcome.FAILED] for kind in REPORTS] == [Step.RETRY, Step.HOLD]
 
 
@@ -46,13 +46,13 @@ def test_a_returned_message_is_refused_501_and_a_nacked_one_is_retried() -> None
 
 
 @pytest.mark.parametrize("kind", (OutputKind.FORWARD, *REPORTS))
-def test_a_silent_inbox_opens_its_circuit_breaker(kind: OutputKind) -> None:
+def test_a_confirm_timeout_on_an_inbox_opens_its_circuit_breaker(kind: OutputKind) -> None:
     assert TABLE[kind, Outcome.SILENT] is Step.OPEN_BREAKER
 
 
 @pytest.mark.parametrize("kind", OF_THE_INPUT)
 @pytest.mark.parametrize("outcome", (Outcome.SILENT, Outcome.RETURNED))
-def test_a_silent_or_missing_retry_queue_makes_the_session_reconnect(kind: OutputKind, outcome: Outcome) -> None:
+def test_an_unresponsive_or_missing_retry_queue_makes_the_session_reconnect(kind: OutputKind, outcome: Outcome) -> None:
     assert TABLE[kind, outcome] is Step.RECONNECT
 
 
@@ -61,11 +61,11 @@ def test_a_full_retry_queue_parks_and_a_full_parking_queue_returns_to_the_sender
     assert TABLE[OutputKind.PARK, Outcome.NACKED] is Step.RETURN_TO_SENDER
 
 
-def test_every_failure_of_the_broker_has_its_row() -> None:
+def test_every_kind_of_broker_failure_has_a_recovery_scope() -> None:
     assert set(SCOPES) == set(Failure)
 
 
-def test_an_alarm_is_no_reason_to_reconnect_and_a_channel_is_none_to_cut_the_others() -> None:
+def test_a_broker_alarm_restarts_nothing_and_a_channel_failure_restarts_only_its_pipeline() -> None:
     assert SCOPES[Failure.BLOCKED] is Scope.NOTHING
     for failure in (Failure.CONSUMER_CANCELLED, Failure.CHANNEL_CLOSED, Failure.UNDELIVERABLE):
         assert SCOPES[failure] is Scope.PIPELINE
@@ -74,7 +74,7 @@ def test_an_alarm_is_no_reason_to_reconnect_and_a_channel_is_none_to_cut_the_oth
 @pytest.mark.parametrize(
     "failure", (Failure.CONNECTION_LOST, Failure.HEARTBEAT_MISSED, Failure.SILENT, Failure.NOT_STORED)
 )
-def test_silence_and_a_lost_connection_begin_the_session_anew(failure: Failure) -> None:
+def test_a_broker_timeout_or_lost_connection_restarts_the_session(failure: Failure) -> None:
     assert SCOPES[failure] is Scope.SESSION
 
 
@@ -93,7 +93,7 @@ def test_only_a_confirmed_or_returned_probe_closes_the_breaker_of_its_inbox(fail
     assert breaker.open == {"b"}
 
 
-def test_one_half_open_probe_at_a_time_over_all_inboxes() -> None:
+def test_the_circuit_breaker_allows_one_half_open_probe_at_a_time_across_all_inboxes() -> None:
     breaker = CircuitBreaker()
     breaker.open |= {"a", "b"}
     assert breaker.may_probe() and not breaker.may_probe()

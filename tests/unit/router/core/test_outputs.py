@@ -76,7 +76,7 @@ def forwarded(given: Delivery) -> Output:
 # ---- forward -------------------------------------------------------------------------------------
 
 
-def test_a_forward_goes_to_the_inbox_byte_for_byte_with_the_clients_ids() -> None:
+def test_a_forwarded_message_reaches_the_inbox_with_its_body_and_ids_unchanged() -> None:
     payload = orjson.dumps(envelope(), option=orjson.OPT_INDENT_2)
     output = forwarded(delivery(payload, headers=FORGED, user_id="u", expiration="5", reply_to="r", **CLIENTS_OWN))
     assert (output.kind, output.exchange, output.queue) == (OutputKind.FORWARD, names.INBOX_EXCHANGE, SDIS.inboxes[0])
@@ -87,7 +87,7 @@ def test_a_forward_goes_to_the_inbox_byte_for_byte_with_the_clients_ids() -> Non
     assert read.headers == {"x-hub-client": SAMU.id, "x-hub-first-seen": NOW_MS, "x-hub-publish": 1}
 
 
-def test_a_forward_has_the_listed_text_headers_and_no_others() -> None:
+def test_a_forwarded_message_keeps_only_the_text_headers_on_the_allow_list() -> None:
     sent = {"traceparent": "p", "tracestate": 7, "x-request-id": "é", "__TypeId__": "fr.Case", "elapsed": 40_000}
     given = delivery(body(), headers=sent, content_type="application/JSON; charset=utf-8")
     listing = rules(EasyPack(), forwarded_headers=(*names.TRACE_HEADERS, "x-request-id", "elapsed"))
@@ -97,12 +97,12 @@ def test_a_forward_has_the_listed_text_headers_and_no_others() -> None:
         assert decoded(output.first, output.last).content_type == "application/json"
 
 
-def test_a_forward_bears_the_mark_when_its_delivery_does() -> None:
+def test_a_redelivered_or_retried_message_is_forwarded_with_the_possible_duplicate_header() -> None:
     for given in (delivery(body(), redelivered=True), from_hub(body()), from_hub(body(), headers={"x-hub-attempt": 1})):
         assert headers(forwarded(given))["x-hub-possible-duplicate"] is True
 
 
-def test_first_seen_is_kept_from_the_hubs_own_header_only() -> None:
+def test_the_first_seen_header_is_kept_from_a_retry_and_otherwise_set_to_now() -> None:
     seen = NOW_MS - 70_000
     assert headers(forwarded(from_hub(body(), headers={"x-hub-first-seen": seen})))["x-hub-first-seen"] == seen
     assert headers(forwarded(from_hub(body())))["x-hub-first-seen"] == NOW_MS
@@ -111,7 +111,7 @@ def test_first_seen_is_kept_from_the_hubs_own_header_only() -> None:
 # ---- refusal -------------------------------------------------------------------------------------
 
 
-def test_a_refusal_is_a_report_to_the_info_inbox_of_the_client_of_the_key() -> None:
+def test_a_refusal_publishes_a_report_to_the_info_inbox_of_the_routing_key_owner() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", FLAT, FLAT.id, Facts())
     output = report_for(delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW)
     assert output is not None
@@ -132,7 +132,7 @@ def test_a_refusal_with_nobody_to_report_to_publishes_nothing() -> None:
     assert report_for(delivery(b"x"), decision, RULES, NOW) is None
 
 
-def test_the_report_about_a_possible_duplicate_is_marked() -> None:
+def test_the_report_about_a_redelivered_message_has_the_possible_duplicate_header() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
     given = delivery(b"x", redelivered=True)
     output = report_for(given, decision, RULES, NOW)
@@ -140,13 +140,13 @@ def test_the_report_about_a_possible_duplicate_is_marked() -> None:
     assert headers(output)["x-hub-possible-duplicate"] is True
 
 
-def test_two_reports_about_one_message_have_ids_of_their_own() -> None:
+def test_repeated_reports_about_one_message_have_distinct_ids() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
     reports = [report_for(delivery(b"x"), decision, RULES, NOW + at / 1000) for at in range(100)]
     assert len({orjson.loads(report.body)["distributionID"] for report in reports if report is not None}) == 100
 
 
-def test_a_report_to_another_vhost_names_the_id_that_its_client_gave() -> None:
+def test_a_report_sent_to_another_vhost_references_the_original_message_id() -> None:
     """What the hub made of a message has an id of the hub's own."""
     between = rules_between(Side("v3"), Side("v3"), (), (SAMU,))
     given, refused = delivery(body()), Refuse(Code.DEAD_LETTER_QUEUED, "rejected", "a_1:hub-2", SAMU, SAMU.id, Facts())
@@ -168,7 +168,7 @@ def parked(given: Delivery, reason: str = "poison") -> tuple[Output, ...]:
     return (copy,) if notice is None else (copy, notice)
 
 
-def test_what_is_parked_is_the_input_as_it_came_and_the_report_goes_with_it() -> None:
+def test_parking_publishes_the_unchanged_message_and_a_report_to_its_sender() -> None:
     payload = body()
     copy, report = parked(
         delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN), "retry_queue_full"
@@ -197,13 +197,13 @@ def test_what_is_parked_is_the_input_as_it_came_and_the_report_goes_with_it() ->
         assert words in error["errorCause"]
 
 
-def test_a_parked_message_of_nobody_has_no_report() -> None:
+def test_a_parked_message_without_an_identifiable_sender_gets_no_report() -> None:
     (copy,) = parked(delivery(b"x", "w" * 255))
     assert headers(copy)["x-hub-reference"] == names.NO_REFERENCE
     assert headers(copy)["x-hub-client"] == "w" * 255
 
 
-def test_the_report_about_a_parked_message_of_an_unknown_client_goes_where_its_key_says() -> None:
+def test_the_parking_report_for_an_unknown_client_goes_to_the_inbox_derived_from_its_key() -> None:
     for key, inbox in (("who.knows", "who.knows.info"), ("who.knows.out.ack", "who.knows.in.info")):
         copy, report = parked(delivery(b"x", key))
         assert headers(copy)["x-hub-client"] == "who.knows" and report.queue == inbox
@@ -225,14 +225,14 @@ def test_the_report_about_a_parked_message_of_an_unknown_client_goes_where_its_k
         ),  # more than a century: RabbitMQ 3.10.8 closes the channel with 406
     ),
 )
-def test_what_is_parked_is_kept_until_it_expires_and_at_most_a_day(expires_in: float, expected_ms: int) -> None:
+def test_a_parked_message_is_kept_until_it_expires_and_at_most_a_day(expires_in: float, expected_ms: int) -> None:
     copy, _ = parked(delivery(body(dateTimeExpires=when(expires_in))), "retry_queue_full")
     assert decoded(copy.first, copy.last).expiration == str(expected_ms)
     assert names.KEPT_MAX_MS == DAY_SECONDS * 1000
 
 
 @pytest.mark.parametrize("reason", ("retry_queue_full", names.REASON_POISON))
-def test_the_day_of_what_is_parked_counts_from_when_the_hub_first_saw_it(reason: str) -> None:
+def test_the_ttl_of_a_parked_message_counts_from_when_the_hub_first_saw_it(reason: str) -> None:
     """Parked again after a replay, it would begin anew each time."""
     for hours, expected_ms in ((1, 23 * 3_600_000), (30, 1)):
         seen = {"x-hub-first-seen": int(NOW - hours * 3600) * 1000}
@@ -241,13 +241,13 @@ def test_the_day_of_what_is_parked_counts_from_when_the_hub_first_saw_it(reason:
 
 
 @pytest.mark.parametrize("payload", (b"", b"x", b"[" * 50_000, b'{"distributionID":"x"}'))
-def test_what_cannot_be_read_is_parked_for_as_long_as_the_queue_keeps_it(payload: bytes) -> None:
+def test_an_unparsable_message_is_parked_without_a_per_message_ttl(payload: bytes) -> None:
     copy, _ = parked(delivery(payload), "internal_error")
     assert decoded(copy.first, copy.last).expiration is None
 
 
 @pytest.mark.parametrize("reason", (names.REASON_POISON, names.REASON_BUG))
-def test_neither_poison_is_decoded_nor_what_a_decision_failed_on(reason: str) -> None:
+def test_a_message_parked_as_poison_or_after_an_internal_error_gets_no_ttl_from_its_body(reason: str) -> None:
     copy, _ = parked(delivery(body()), reason)
     assert decoded(copy.first, copy.last).expiration is None
 
@@ -263,7 +263,7 @@ def test_a_message_whose_properties_cannot_be_read_is_parked_without_them() -> N
 # ---- retries -------------------------------------------------------------------------------------
 
 
-def test_a_retry_is_the_input_with_its_attempt_counted() -> None:
+def test_each_retry_republishes_the_message_with_the_next_delay_until_attempts_run_out() -> None:
     payload = body()
     given: Delivery | None = delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN)
     for attempt, delay in enumerate(names.RETRY_QUEUES):
@@ -293,7 +293,7 @@ def test_a_retry_is_the_input_with_its_attempt_counted() -> None:
     assert headers(copy)["x-hub-first-seen"] == NOW_MS
 
 
-def test_a_retry_keeps_what_the_client_published_with() -> None:
+def test_a_retry_remembers_the_cc_header_and_delivery_mode_of_the_original_publish() -> None:
     """The hub's copies carry no CC and are all persistent: what the checks ask for must travel beside them."""
     given = delivery(body(), headers={"CC": ["fr.x"], "x-hub-published": "forged"}, delivery_mode=1)
     for attempt in range(2):
@@ -313,7 +313,7 @@ def test_a_retry_keeps_what_the_client_published_with() -> None:
     assert isinstance(decide(forged, RULES, NOW), Forward)
 
 
-def test_a_replay_stays_a_replay_when_it_is_retried_and_when_it_is_parked_again() -> None:
+def test_a_replayed_message_keeps_its_origin_header_when_retried_or_parked_again() -> None:
     replay = {"x-hub-origin": "replay", "x-hub-history": "1 parked;", "x-hub-first-seen": 5}
     output = outputs.retry(from_hub(body(), headers=replay), "publish_nacked", NOW)
     assert output is not None
@@ -322,7 +322,7 @@ def test_a_replay_stays_a_replay_when_it_is_retried_and_when_it_is_parked_again(
         assert found["x-hub-history"].startswith("1 parked;")
 
 
-def test_what_the_delivery_limit_struck_keeps_its_history_if_the_hub_wrote_it() -> None:
+def test_a_message_parked_by_the_delivery_limit_keeps_only_history_written_by_the_hub() -> None:
     kept = {
         "x-hub-client": SAMU.id,
         "x-hub-history": "1 publish_nacked;",
@@ -340,7 +340,7 @@ def test_what_the_delivery_limit_struck_keeps_its_history_if_the_hub_wrote_it() 
     assert (found["x-hub-origin"], found["x-hub-first-seen"], found["x-hub-client"]) == ("client", NOW_MS, SAMU.id)
 
 
-def test_a_retried_dead_letter_of_an_inbox_keeps_why_it_died() -> None:
+def test_a_retried_dead_letter_keeps_its_dead_letter_reason_and_queue() -> None:
     """On its way back x-death is gone: only the hub's own header can still name the reason and the queue."""
     deaths = [{"reason": "rejected", "queue": "fr.x.in.message", "count": 1}]
     given = delivery(
@@ -370,16 +370,16 @@ def test_a_retried_dead_letter_of_an_inbox_keeps_why_it_died() -> None:
     assert "rejected" in decision.cause and "fr.x.in.message" in decision.cause
 
 
-def test_a_clients_forged_reason_is_not_retried_with_its_message() -> None:
+def test_a_retry_strips_a_reason_header_forged_by_the_client() -> None:
     output = outputs.retry(delivery(body(), headers=FORGED), "publish_nacked", NOW)
     assert output is not None and "x-hub-reason" not in headers(output)
 
 
-def test_what_has_no_readable_properties_is_not_retried() -> None:
+def test_a_message_with_unreadable_properties_is_not_retried() -> None:
     assert outputs.retry(delivery(body(), raw=b"\xff\xff"), "publish_nacked", NOW) is None
 
 
-def test_a_history_is_bounded_and_keeps_the_newest() -> None:
+def test_the_history_header_is_limited_in_length_and_keeps_the_newest_entries() -> None:
     long = {"x-hub-history": "1 something_long;" * 100}
     output = outputs.retry(from_hub(body(), headers=long), "newest", NOW)
     assert output is not None
@@ -399,14 +399,14 @@ def test_the_largest_output_fits_in_a_frame_with_the_largest_client_headers() ->
         assert len(output.first) + 8 + len(output.last) < 16 * 1024 + 8 * 1024
 
 
-def test_an_entry_of_each_type_is_what_a_recipient_reads() -> None:
+def test_boolean_integer_and_text_headers_are_encoded_as_amqp_table_entries() -> None:
     assert entry("a", True) == b"\x01at\x01"
     assert entry("a", 1) == b"\x01al" + bytes(7) + b"\x01"
     assert entry("a", "é") == b"\x01aS\x00\x00\x00\x02\xc3\xa9"
 
 
 @hypothesis.given(st.lists(st.integers(0, 600), max_size=12))
-def test_forwards_and_relays_fit_in_the_smallest_frame(lengths: list[int]) -> None:
+def test_headers_of_forwarded_and_converted_messages_fit_in_the_smallest_frame_max(lengths: list[int]) -> None:
     """With the longest names and ids, and what the broker adds to a redelivery."""
     longest = Client("fr.health." + "x" * 233)
     table = {f"header-{number}": "y" * length for number, length in enumerate(lengths)}

@@ -32,7 +32,7 @@ SENDER, RECIPIENT = "fr.fire.sdis", "fr.health.samu"
 VERDICTS = [reason for reason in Reason if reason not in (Reason.SERVED, Reason.LOST)]
 
 
-def test_a_site_changes_the_default_deadlines() -> None:
+def test_configured_acknowledgement_deadlines_override_the_defaults() -> None:
     own = (Deadline("*", 0), Deadline("RS-*", 30), Deadline("RS-EDA", 5))
     assert [deadline_seconds(own, each) for each in ("RC-EDA", "RS-RI", "RS-EDA")] == [0, 30, 5]
     assert [deadline_seconds((), each) for each in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI", "RS-RI")] == [60] * 4 + [0]
@@ -58,7 +58,9 @@ def notice(reason: Reason, version: str, form: Format, now: float = NOW, sender:
 @pytest.mark.parametrize("reason", VERDICTS)
 @pytest.mark.parametrize("form", Format)
 @pytest.mark.parametrize("version", ("v1", "v2", "v3"))
-def test_a_notice_is_a_valid_500_that_is_not_final(version: str, form: Format, reason: Reason) -> None:
+def test_an_overdue_notice_is_a_valid_500_report_with_the_not_final_header(
+    version: str, form: Format, reason: Reason
+) -> None:
     made = notice(reason, version, form)
     text = made.body if form is Format.JSON else pack(version).xml.read_message(made.body).json
     error = error_of(orjson.loads(text))
@@ -68,7 +70,7 @@ def test_a_notice_is_a_valid_500_that_is_not_final(version: str, form: Format, r
     assert (decoded(made.first, made.last).headers or {})[names.HEADER_NOT_FINAL] is True
 
 
-def test_a_repeated_notice_has_the_same_id_and_goes_to_the_sender_behind_a_partner() -> None:
+def test_a_repeated_overdue_notice_keeps_its_id_and_addresses_the_original_sender() -> None:
     first, again = (
         orjson.loads(notice(reason, "v3", Format.JSON, now, "fr.fire.behind").body)
         for reason, now in ((Reason.NOT_CONNECTED, NOW), (Reason.NOT_ACKNOWLEDGING, NOW + 30))
@@ -78,7 +80,7 @@ def test_a_repeated_notice_has_the_same_id_and_goes_to_the_sender_behind_a_partn
 
 
 @pytest.mark.parametrize("reason", (Reason.NOT_ACKNOWLEDGING, Reason.UNKNOWN))
-def test_a_notice_claims_only_that_no_acknowledgement_is_known(reason: Reason) -> None:
+def test_an_overdue_notice_says_that_the_hub_has_no_record_of_an_acknowledgement(reason: Reason) -> None:
     text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason), "")
     assert "n'a pas trace d'un acquittement" in text and "has no record of an acknowledgement" in text
 
@@ -93,20 +95,22 @@ def test_a_notice_claims_only_that_no_acknowledgement_is_known(reason: Reason) -
         (Reason.NOT_ACKNOWLEDGING, "is connected. The hub has no record"),
     ],
 )
-def test_a_notice_gives_the_verdict_and_never_says_that_the_message_was_taken(reason: Reason, words: str) -> None:
+def test_an_overdue_notice_gives_its_reason_and_never_claims_the_message_was_consumed(
+    reason: Reason, words: str
+) -> None:
     text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason, 90), "")
     assert words in text and "taken" not in text
 
 
 @pytest.mark.parametrize("has_expired", (False, True))
 @pytest.mark.parametrize("reason", VERDICTS)
-def test_a_notice_promises_nothing_of_a_message_that_has_left_its_inbox(reason: Reason, has_expired: bool) -> None:
+def test_an_overdue_notice_asks_to_resend_a_message_that_has_left_the_inbox(reason: Reason, has_expired: bool) -> None:
     text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason, has_expired=has_expired, has_left=True), "")
     assert "no longer in the inbox" in text and "send it again" in text and "arrive" not in text
 
 
 @pytest.mark.parametrize("recipient", (RECIPIENT, ""))
-def test_lost_data_gives_a_final_500_that_asks_to_send_again(recipient: str) -> None:
+def test_broker_data_loss_gives_a_final_500_report_that_asks_to_send_again(recipient: str) -> None:
     made = asked(msgspec.json.encode(Overdue("its-id", SENDER, recipient, Reason.LOST)))
     error = error_of(orjson.loads(made.body))
     assert pack("v3").check_message(made.body) == () and error["errorCode"]["statusCode"] == 500
@@ -116,7 +120,7 @@ def test_lost_data_gives_a_final_500_that_asks_to_send_again(recipient: str) -> 
     assert not [word for word in ("arrive", "deliver", " .") if word in text]
 
 
-def test_each_loss_of_a_message_has_one_id_which_is_not_that_of_its_notice() -> None:
+def test_a_data_loss_report_has_a_stable_id_that_differs_from_the_overdue_notice_id() -> None:
     def report_id(reason: Reason, delivered_at: int, now: float) -> str:
         request = Overdue("its-id", SENDER, RECIPIENT, reason, delivered_at=delivered_at)
         return str(orjson.loads(asked(msgspec.json.encode(request), now=now).body)["distributionID"])
@@ -125,25 +129,25 @@ def test_each_loss_of_a_message_has_one_id_which_is_not_that_of_its_notice() -> 
     assert len({report_id(Reason.LOST, 1, NOW), report_id(Reason.LOST, 2, NOW), report_id(Reason.UNKNOWN, 1, NOW)}) == 3
 
 
-def test_the_request_of_an_older_watch_gives_a_notice_without_its_guess() -> None:
+def test_an_overdue_request_from_an_older_watch_gives_a_notice_without_the_obsolete_reason() -> None:
     request = {"distributionID": "its-id", "senderID": SENDER, "recipient": RECIPIENT, "reason": "taken"}
     text = error_of(orjson.loads(asked(orjson.dumps(request)).body))["errorCause"]
     assert "no record of an acknowledgement" in text and "taken" not in text
 
 
-def test_the_ids_of_a_request_reach_its_event_unchanged() -> None:
+def test_the_ids_of_an_overdue_request_reach_the_log_event_unchanged() -> None:
     ids = redact("its id"), "fr.fire.sdis é", "fr.health.samu é"
     facts = asked(msgspec.json.encode(Overdue(*ids, Reason.UNKNOWN))).delivery.decision.facts
     assert (facts.distribution_id, facts.sender, facts.recipient) == ids
 
 
-def test_a_notice_about_an_expired_message_says_so() -> None:
+def test_an_overdue_notice_says_when_the_message_has_expired() -> None:
     overdue = Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_READING, has_expired=True)
     assert "only if it was taken already: it has expired" in overdue_cause(overdue, "")
 
 
 @pytest.mark.parametrize("case_id", ("", "fr.health.case-1"))
-def test_a_notice_describes_a_message_whose_id_the_watch_does_not_know(case_id: str) -> None:
+def test_an_overdue_notice_describes_a_message_whose_id_is_redacted(case_id: str) -> None:
     known = Overdue(
         "its-id", SENDER, RECIPIENT, Reason.NOT_ACKNOWLEDGING, use_case="RS-DR", case_id=case_id, delivered_at=90
     )
@@ -153,27 +157,29 @@ def test_a_notice_describes_a_message_whose_id_the_watch_does_not_know(case_id: 
     assert ("Case:" in overdue_cause(hidden, "")) is bool(case_id) and "RS-DR" not in overdue_cause(known, "")
 
 
-def test_a_client_cannot_ask_for_a_notice() -> None:
+def test_a_client_cannot_forge_a_request_for_an_overdue_notice() -> None:
     body = msgspec.json.encode(Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_ACKNOWLEDGING))
     given = delivery(body, headers={names.HEADER_CLIENT: SENDER})
     assert not isinstance(decide(given, rules(), NOW), Discard)
 
 
-def test_a_notice_does_not_say_that_a_party_behind_a_partner_hub_is_connected() -> None:
+def test_an_overdue_notice_gives_no_connection_state_for_a_party_behind_a_partner_hub() -> None:
     made = asked(msgspec.json.encode(Overdue("its-id", SENDER, "fr.fire.behind", Reason.NOT_ACKNOWLEDGING)))
     text = error_of(orjson.loads(made.body))["errorCause"]
     assert "no record of an acknowledgement by fr.fire.behind" in text and "connect" not in text
 
 
 @pytest.mark.parametrize(("deadlines", "use_case"), (((), "RC-EDA"), ((Deadline("RC-EDA", 0),), "RC-REF")))
-def test_a_case_behind_another_content_has_its_deadline(deadlines: tuple[Deadline, ...], use_case: str) -> None:
+def test_a_case_gets_its_acknowledgement_deadline_even_when_it_is_not_the_first_content(
+    deadlines: tuple[Deadline, ...], use_case: str
+) -> None:
     contents = [reference(), *message(SAMU.id, SAMU2.id)["content"]]
     decision = decide(delivery(body(SAMU, SAMU2, content=contents)), rules(deadlines=deadlines), NOW)
     assert isinstance(decision, Forward) and decision.facts.use_case == use_case
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.police",)))
-def test_only_the_notice_of_a_partner_hub_is_not_final_after_a_retry(speaks_for: tuple[str, ...]) -> None:
+def test_the_not_final_header_survives_a_retry_only_for_a_partner_hub(speaks_for: tuple[str, ...]) -> None:
     in_force = rules(clients=(msgspec.structs.replace(SAMU, speaks_for=speaks_for), SAMU2))
     retried = outputs.retry(delivery(body(SAMU, SAMU2), headers={names.HEADER_NOT_FINAL: True}), "nacked", NOW)
     assert retried is not None

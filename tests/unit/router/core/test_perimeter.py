@@ -76,7 +76,7 @@ def refused(decision: Decision, name: str = "v3") -> str:
 
 
 @pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
-def test_a_health_model_goes_to_health_actors_alone(name: str, model: str, root: str) -> None:
+def test_a_health_only_use_case_is_delivered_only_to_health_recipients(name: str, model: str, root: str) -> None:
     case = full(pack(name)._use_cases[root].node, Random(1))
     parts = content({**header(), root: case})
     assert "patient" not in case or CANARY in json.dumps(case["patient"])
@@ -99,7 +99,9 @@ def test_a_health_model_goes_to_health_actors_alone(name: str, model: str, root:
 
 @pytest.mark.parametrize("hub_id", ("fr.health.hub", "fr.fire.hub"))
 @pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
-def test_a_health_model_goes_to_nobody_behind_another_forces_hub(name: str, model: str, root: str, hub_id: str) -> None:
+def test_a_health_only_use_case_is_not_routed_through_the_hub_of_another_force(
+    name: str, model: str, root: str, hub_id: str
+) -> None:
     """Whichever hub it is, and whatever the hub behind which the recipient is says that it speaks for."""
     parts = content({**header(), root: full(pack(name)._use_cases[root].node, Random(1))})
     police = Client("fr.police.hub", speaks_for=("fr.police", "fr.health", "sga-nexsis"))
@@ -124,7 +126,7 @@ def reduced(decision: Decision) -> None:
     assert b"sourceMessage" not in decision.body and "errorCause" in decision.lost and "errorCause" in decision.filled
 
 
-def test_no_text_of_an_error_report_leaves_on_the_same_vhost_either() -> None:
+def test_an_error_report_to_another_force_loses_its_texts_even_within_one_vhost() -> None:
     report = error(errorCause=f"Patient(nom={CANARY})", errorCode={"statusCode": 300, "statusString": CANARY})
     report["jsonContent"]["embeddedJsonContent"]["beside"] = CANARY
     reduced(decided([report], SDIS, kind="Error"))
@@ -144,7 +146,7 @@ CUSTOM = {"customMap": [{"key": "nom", "value": "Verdurel"}]}
 
 @pytest.mark.parametrize("sender", (SAMU, XML), ids=("from JSON", "from XML"))
 @pytest.mark.parametrize("recipient", (SDIS, XML_SDIS), ids=("to JSON", "to XML"))
-def test_a_samus_own_rc_eda_leaves_without_its_custom_map(sender: Client, recipient: Client) -> None:
+def test_a_case_sent_by_a_samu_to_another_force_loses_its_custom_map(sender: Client, recipient: Client) -> None:
     made = decided(case_with(additionalInformation=CUSTOM), recipient, sender=sender)
     assert isinstance(made, Forward) and (made.lost, made.filled) == (("additionalInformation",), ())
     assert made.converted_to is recipient.wire_format  # or no header would tell the loss
@@ -152,7 +154,7 @@ def test_a_samus_own_rc_eda_leaves_without_its_custom_map(sender: Client, recipi
     assert orjson.loads(text)["content"] == case_with()
 
 
-def test_a_custom_map_stays_however_it_is_written() -> None:
+def test_a_custom_map_is_removed_for_another_force_however_its_json_is_written() -> None:
     custom = case_with(additionalInformation=CUSTOM)
     plain = body(SAMU, SDIS, content=custom)
     for text in (
@@ -164,7 +166,7 @@ def test_a_custom_map_stays_however_it_is_written() -> None:
         assert isinstance(made, Forward) and b"Verdurel" not in made.body
 
 
-def test_a_repeated_field_hides_nothing() -> None:
+def test_a_duplicate_json_key_cannot_smuggle_patient_data_to_another_force() -> None:
     report = body(SAMU, SDIS, content=[error(errorCause=NO_CAUSE)], distributionKind="Error")
     twice = report.replace(b'"errorCause"', b'"errorCause":"Verdurel","errorCause"')
     for text in (report, twice):
@@ -176,7 +178,7 @@ def test_a_repeated_field_hides_nothing() -> None:
         refused(decide(delivery(text), rules(), NOW))
 
 
-def test_a_custom_map_stays_between_two_vhosts_of_one_perimeter() -> None:
+def test_a_custom_map_is_also_removed_between_two_vhosts_of_the_fire_perimeter() -> None:
     side = Side("v3", FIRE_PERIMETER)
     between = rules_between(side, side, (SAMU,), (SDIS,))
     convert = decide(delivery(body(SAMU, SDIS, content=case_with(additionalInformation=CUSTOM))), between, NOW)
@@ -185,7 +187,7 @@ def test_a_custom_map_stays_between_two_vhosts_of_one_perimeter() -> None:
     assert isinstance(made, Relay) and b"Verdurel" not in made.bodies[0] and made.lost == ("additionalInformation",)
 
 
-def test_any_other_rc_eda_keeps_its_bytes() -> None:
+def test_a_case_with_no_custom_map_to_remove_is_forwarded_byte_for_byte() -> None:
     custom = case_with(additionalInformation=CUSTOM)
     for sender, recipient, parts in (
         (SAMU, SAMU2, custom),
@@ -218,7 +220,7 @@ def quotes() -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("way", quotes())
-def test_an_error_report_quotes_no_patient_to_another_force(way: str) -> None:
+def test_patient_data_quoted_in_an_error_report_does_not_reach_another_force(way: str) -> None:
     quoted = [error(sourceMessage=quotes()[way])]
     for recipient in (SDIS, XML_SDIS, FIRE):
         reduced(decided(quoted, recipient, kind="Error"))
@@ -230,7 +232,7 @@ def test_an_error_report_quotes_no_patient_to_another_force(way: str) -> None:
     reduced(decided([error(errorCause=f"refusé : {json.dumps(quotes()[way])}")], SDIS, kind="Error"))
 
 
-def test_an_acknowledgement_has_no_patient_beside_it() -> None:
+def test_an_acknowledgement_with_added_patient_data_is_refused_for_another_force() -> None:
     ack = reference()["jsonContent"]["embeddedJsonContent"]
     patient = {"patient": [{"x": CANARY}]}
     for parts in (content({**ack["message"], "quoted": patient}), content(ack["message"], quoted=patient)):
@@ -241,7 +243,7 @@ def test_an_acknowledgement_has_no_patient_beside_it() -> None:
     refused(decide(delivery(escaped), rules(), NOW))
 
 
-def test_what_may_leave_leaves() -> None:
+def test_messages_without_patient_fields_are_forwarded_to_another_force() -> None:
     own = {"createCase": {"caseId": "1", "freetext": ['le "patient" est <age inconnu>']}}
     assert isinstance(decided([error(sourceMessage=own)], SDIS, kind="Error"), Forward)
     assert isinstance(decided([error(errorCause="un patient: identité inconnue")], XML_SDIS, kind="Error"), Forward)
@@ -249,13 +251,13 @@ def test_what_may_leave_leaves() -> None:
     assert isinstance(decided([reference()], SDIS, kind="Ack"), Forward)
 
 
-def test_what_another_force_sends_to_health_is_not_held() -> None:
+def test_another_force_may_send_a_health_only_use_case_to_a_health_recipient() -> None:
     (name, _, root) = HEALTH_ONLY[0]
     case = full(pack(name)._use_cases[root].node, Random(1))
     assert isinstance(decided(content({**header(), root: case}), SAMU, name, sender=SDIS), Forward)
 
 
-def test_a_comment_and_what_json_has_no_place_for_are_looked_at_too() -> None:
+def test_the_patient_data_check_also_covers_xml_comments_and_xml_only_elements() -> None:
     text = pack().xml.write_message(body(XML, XML_SDIS))
     cut = text.index(b"<content ")
     for more in (
@@ -282,7 +284,7 @@ def _names(node: Node, inside: bool, seen: set[tuple[int, bool]], found: set[str
     return found
 
 
-def test_the_tables_are_those_of_the_models() -> None:
+def test_the_lists_of_patient_fields_and_health_only_use_cases_match_the_schemas() -> None:
     may, private, roots = set[str](), set[str](), set[str]()
     for name in PACKS:
         envelope, head, cases = pack(name).classes()

@@ -82,7 +82,7 @@ def judged(*cases: Case) -> Refuse:
 
 
 @pytest.mark.parametrize("name", IN_ORDER)
-def test_each_check_refuses_with_its_code_and_says_why(name: str) -> None:
+def test_each_message_check_refuses_with_its_error_code_and_reason(name: str) -> None:
     case = IN_ORDER[name]
     decision = judged(case)
     assert decision.code == case.code and case.says in decision.cause
@@ -91,19 +91,19 @@ def test_each_check_refuses_with_its_code_and_says_why(name: str) -> None:
 
 
 @pytest.mark.parametrize("first, second", [(a, b) for at, a in enumerate(IN_ORDER) for b in list(IN_ORDER)[at + 1 :]])
-def test_of_two_faults_the_earlier_check_speaks(first: str, second: str) -> None:
+def test_a_message_that_fails_two_checks_is_refused_by_the_earlier_one(first: str, second: str) -> None:
     """Where both change one field, the first has it; a message without health actor has a wrong sender too."""
     decision = judged(IN_ORDER[first], IN_ORDER[second])
     assert decision.code == IN_ORDER[first].code and IN_ORDER[first].says in decision.cause
 
 
-def test_all_faults_at_once_are_the_first() -> None:
+def test_a_message_that_fails_all_checks_is_refused_by_the_first() -> None:
     decision = judged(*IN_ORDER.values())
     assert decision.code == 101 and decision.reference == "other_1"
 
 
 @pytest.mark.parametrize("seconds", (0, -1, -DAY_SECONDS))
-def test_8_an_expired_message_is_refused_400(seconds: float) -> None:
+def test_an_expired_message_is_refused_with_400(seconds: float) -> None:
     decision = refused(body(dateTimeExpires=when(seconds)))
     assert (decision.code, decision.reference) == (Code.EXPIRED_MESSAGE_BEFORE_ROUTING, REFERENCE)
 
@@ -111,13 +111,13 @@ def test_8_an_expired_message_is_refused_400(seconds: float) -> None:
 @pytest.mark.parametrize(
     "content_type", (None, "application/octet-stream", "text/xml", "application/jsonx", "json", ";application/json")
 )
-def test_11_no_or_another_content_type_is_refused_101(content_type: str | None) -> None:
+def test_a_missing_or_unsupported_content_type_is_refused_with_101(content_type: str | None) -> None:
     decision = refused(body(), content_type=content_type)
     assert (decision.code, decision.reference) == (Code.NOT_ALLOWED_CONTENT_TYPE, REFERENCE)
 
 
 @pytest.mark.parametrize("content_type", (None, "text/xml", "text/plain", "application/octet-stream"))
-def test_11_another_force_sends_xml_unless_its_content_type_is_json(content_type: str | None) -> None:
+def test_a_body_from_another_force_is_read_as_xml_unless_its_content_type_is_json(content_type: str | None) -> None:
     sent = body(SDIS, SAMU)
     decision = forwarded(pack().xml.write_message(sent), SDIS.publish_keys[0], content_type=content_type)
     assert (decision.body, decision.converted_to) == (sent, Format.JSON)
@@ -132,7 +132,9 @@ def test_11_another_force_sends_xml_unless_its_content_type_is_json(content_type
         (b"<edxlDistribution><distributionID>fr.health.hub.samu050_1</distributionID>", "application/json", 102),
     ),
 )
-def test_12_a_body_of_the_other_type_is_refused_with_its_id(payload: bytes, content_type: str, code: int) -> None:
+def test_a_body_that_does_not_match_its_content_type_is_refused_with_its_id(
+    payload: bytes, content_type: str, code: int
+) -> None:
     decision = refused(payload, content_type=content_type)
     assert (decision.code, decision.reference, decision.client) == (code, REFERENCE, SAMU)
 
@@ -155,7 +157,7 @@ def test_12_a_body_of_the_other_type_is_refused_with_its_id(payload: bytes, cont
         (b'{"\\u0063ontent":1e999,' + body()[1:], REFERENCE),
     ),
 )
-def test_13_bytes_that_are_no_json_are_refused_102_with_the_id_that_is_found(payload: bytes, found: str) -> None:
+def test_invalid_json_is_refused_with_102_and_any_id_found_in_it(payload: bytes, found: str) -> None:
     decision = refused(payload)
     assert (decision.code, decision.reference, decision.client) == (Code.UNRECOGNIZED_MESSAGE_FORMAT, found, SAMU)
 
@@ -170,7 +172,7 @@ def test_13_bytes_that_are_no_json_are_refused_102_with_the_id_that_is_found(pay
         (b"[" * 100_000, names.NO_REFERENCE),  # too many values: it is not parsed at all
     ),
 )
-def test_13_json_that_is_no_message_is_refused_300_with_the_id_that_is_found(payload: bytes, found: str) -> None:
+def test_json_that_is_not_a_message_is_refused_with_300_and_any_id_found_in_it(payload: bytes, found: str) -> None:
     decision = refused(payload)
     assert (decision.code, decision.reference, decision.client) == (Code.INVALID_MESSAGE, found, SAMU)
 
@@ -179,14 +181,14 @@ REQUIRED = sorted(envelope())
 
 
 @pytest.mark.parametrize("field", REQUIRED)
-def test_14_a_missing_field_is_named(field: str) -> None:
+def test_a_refusal_names_the_missing_envelope_field(field: str) -> None:
     decision = refused(body(**{field: None}))
     assert decision.code == Code.INVALID_MESSAGE and field in decision.cause
     # "Failing that, found in the raw bytes": there it is the id that the RC-REF inside refers to.
     assert decision.reference == ("fr.fire.nexsis.sdis-50_1" if field == "distributionID" else REFERENCE)
 
 
-def test_14_every_missing_field_is_named_in_both_languages() -> None:
+def test_a_refusal_names_all_missing_fields_in_french_and_english() -> None:
     decision = refused(body(distributionStatus=None, distributionKind=None, dateTimeSent=None, descriptor={}))
     for half in decision.cause.split(" / "):
         for field in ("distributionStatus", "distributionKind", "dateTimeSent", "explicitAddress", "language"):
@@ -202,7 +204,7 @@ SPOILT = {
 
 
 @pytest.mark.parametrize("name", SPOILT)
-def test_15_each_fault_of_the_content_is_named_with_its_path_and_without_its_value(name: str) -> None:
+def test_a_refusal_gives_the_path_of_an_invalid_field_but_not_its_value(name: str) -> None:
     element, path = SPOILT[name]
     decision = refused(body(content=[element]))
     assert (decision.code, decision.reference) == (Code.INVALID_MESSAGE, REFERENCE)
@@ -211,7 +213,7 @@ def test_15_each_fault_of_the_content_is_named_with_its_path_and_without_its_val
     assert decision.facts.distribution_id == REFERENCE
 
 
-def test_15_a_bad_pattern_is_named_and_several_faults_are_all_named() -> None:
+def test_a_refusal_lists_all_schema_errors_of_the_content() -> None:
     element = reference(surprise=1, step="x", refused="y")
     message = element["jsonContent"]["embeddedJsonContent"]["message"]
     message["sentAt"] = "2025-06-15T15:06:40Z"  # the model wants an offset in digits
@@ -223,7 +225,7 @@ def test_15_a_bad_pattern_is_named_and_several_faults_are_all_named() -> None:
     assert "$.content[1]" in text and "$.content[2]" in text and "$.content[0]" not in text
 
 
-def test_16_no_use_case_two_use_cases_or_no_content_are_refused_300() -> None:
+def test_content_without_exactly_one_use_case_is_refused_with_300() -> None:
     none, two = reference(), reference()
     del none["jsonContent"]["embeddedJsonContent"]["message"]["reference"]
     two["jsonContent"]["embeddedJsonContent"]["message"]["error"] = {}
@@ -233,7 +235,7 @@ def test_16_no_use_case_two_use_cases_or_no_content_are_refused_300() -> None:
         assert decision.cause.count(" / ") >= 1
 
 
-def test_17_another_senders_id_is_refused_200_to_whose_key_it_was() -> None:
+def test_a_forged_sender_id_is_refused_with_200_to_the_routing_key_owner() -> None:
     decision = refused(body(SAMU2, SDIS))
     assert (decision.code, decision.client, decision.client_id) == (Code.SENDER_INCONSISTENCY, SAMU, SAMU.id)
     assert decision.reference == f"{SAMU2.id}_1"
@@ -241,7 +243,7 @@ def test_17_another_senders_id_is_refused_200_to_whose_key_it_was() -> None:
 
 @pytest.mark.parametrize("first", (False, True))
 @pytest.mark.parametrize("escaped", (False, True))
-def test_a_field_that_stands_twice_is_refused_300_by_its_name(escaped: bool, first: bool) -> None:
+def test_a_duplicate_json_key_is_refused_with_300_and_named(escaped: bool, first: bool) -> None:
     """A recipient that takes the other one would see another sender, or a use case that it may not have."""
     address: Place = ("descriptor", "explicitAddress", "explicitAddressValue")
     message: Place = ("content", 0, "jsonContent", "embeddedJsonContent", "message")
@@ -250,24 +252,24 @@ def test_a_field_that_stands_twice_is_refused_300_by_its_name(escaped: bool, fir
         assert decision.code == 300 and f"{place[-1]}: field that stands more than once" in decision.cause
 
 
-def test_an_unusual_envelope_is_forwarded_all_the_same() -> None:
+def test_an_envelope_with_reordered_keys_or_escapes_is_forwarded_unchanged() -> None:
     turned = dict(reversed(envelope().items()))
     for payload in (orjson.dumps(turned), body().replace(b'"hubex"', rb'"\"hub\u0065x\""')):
         assert forwarded(payload).body == payload
 
 
-def test_20_a_health_client_must_be_persistent() -> None:
+def test_a_transient_message_from_a_health_client_is_refused() -> None:
     for mode in (None, 1):
         assert refused(body(), delivery_mode=mode).code == Code.DELIVERY_MODE_INCONSISTENCY
 
 
 @pytest.mark.parametrize("identifier", ("other_1", SAMU.id, f"{SAMU.id}-1", f"x{SAMU.id}_1", f"{SAMU.id}0_1", ""))
-def test_21_a_health_clients_id_begins_with_the_sender(identifier: str) -> None:
+def test_a_health_message_whose_id_does_not_start_with_the_sender_id_is_refused(identifier: str) -> None:
     decision = refused(body(distributionID=identifier))
     assert decision.code == Code.INVALID_MESSAGE and f"{SAMU.id}_" in decision.cause
 
 
-def test_22_a_message_that_comes_back_from_its_inbox_is_refused_501() -> None:
+def test_a_message_returned_as_unroutable_is_refused_with_501() -> None:
     decision = forwarded(body(SAMU, SDIS))
     back = unroutable(decision)
     assert (back.code, back.client, back.reference) == (Code.UNROUTABLE_MESSAGE, SAMU, REFERENCE)
@@ -278,14 +280,14 @@ def test_22_a_message_that_comes_back_from_its_inbox_is_refused_501() -> None:
 @pytest.mark.parametrize(
     "recipient", ("fr.health.nowhere", "", "*", "#", "hub.parked", "fr.x\x00", "fr.\u2028é", "fr.health." + "é" * 300)
 )
-def test_22_a_recipient_that_the_directory_lacks_is_refused_501_whatever_its_name(recipient: str) -> None:
+def test_a_message_to_an_unknown_recipient_is_refused_with_501(recipient: str) -> None:
     decision = refused(body(SAMU, recipient))
     assert decision.code == Code.UNROUTABLE_MESSAGE and len(decision.facts.recipient) <= 256
     assert decision.cause == cause("unknown_recipient", recipient=recipient[:256])
 
 
 @pytest.mark.parametrize("recipient", ("fr.fire.y", "fr.healthy.y", "fr.health", "xfr.health.y"))
-def test_23_nobody_of_our_own_force_is_refused_501(recipient: str) -> None:
+def test_a_message_with_neither_a_health_sender_nor_a_health_recipient_is_refused_with_501(recipient: str) -> None:
     decision = refused(body(POLICE, recipient), POLICE.publish_keys[0])
     assert (decision.code, decision.cause) == (Code.UNROUTABLE_MESSAGE, cause("no_own_actor", force="fr.health."))
     assert decision.client is POLICE
@@ -294,13 +296,13 @@ def test_23_nobody_of_our_own_force_is_refused_501(recipient: str) -> None:
 @pytest.mark.parametrize(
     "kind, key_kind", (("Report", "ack"), ("Ack", "message"), ("Error", "ack"), ("Cancel", "info"))
 )
-def test_28_a_key_of_another_kind_is_refused_300(kind: str, key_kind: str) -> None:
+def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300(kind: str, key_kind: str) -> None:
     decision = refused(body(distributionKind=kind), f"{SAMU.id}.out.{key_kind}")
     assert decision.code == Code.INVALID_MESSAGE
     assert kind in decision.cause and f".{key_kind}" in decision.cause
 
 
-def test_29_a_message_with_cc_is_refused_200_before_anything_else() -> None:
+def test_a_message_with_a_cc_header_is_refused_with_200_before_any_other_check() -> None:
     for copies in (["fr.health.samu76.out.message"], [], "x"):
         for payload, content_type in ((body(), "application/json"), (b"not json", "text/plain")):
             decision = refused(payload, headers={"CC": copies}, content_type=content_type)
@@ -308,7 +310,9 @@ def test_29_a_message_with_cc_is_refused_200_before_anything_else() -> None:
 
 
 @pytest.mark.parametrize("priority, is_refused", ((None, False), (4, False), (5, True), (255, True)))
-def test_a_priority_that_overtakes_is_refused_in_strict_order_only(priority: int | None, is_refused: bool) -> None:
+def test_a_high_priority_message_is_refused_only_from_a_strict_order_client(
+    priority: int | None, is_refused: bool
+) -> None:
     strict = rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS))
     decision = decide(delivery(body(), priority=priority), strict, NOW)
     assert isinstance(decision, Refuse if is_refused else Forward)
@@ -317,7 +321,7 @@ def test_a_priority_that_overtakes_is_refused_in_strict_order_only(priority: int
 
 
 @pytest.mark.parametrize("recipient", (SDIS.id, "fr.police.cic50"), ids=("a client", "behind a partner hub"))
-def test_a_body_above_the_limit_of_its_reader_is_refused_501(recipient: str) -> None:
+def test_a_body_above_the_size_limit_of_its_recipient_is_refused_with_501(recipient: str) -> None:
     payload = body(SAMU, recipient)
     reader = SDIS if recipient == SDIS.id else Client("fr.police.hub", format=Format.JSON, speaks_for=("fr.police",))
 
@@ -330,7 +334,7 @@ def test_a_body_above_the_limit_of_its_reader_is_refused_501(recipient: str) -> 
     assert f"{reader.id} accepts at most {len(payload) - 1} bytes" in decision.cause
 
 
-def test_a_body_above_the_limit_is_refused_300() -> None:
+def test_a_body_above_the_size_limit_of_the_hub_is_refused_with_300() -> None:
     at_most = body(distributionID=REFERENCE + "x" * (MAX_MESSAGE_BYTES - len(body())))
     assert len(at_most) == MAX_MESSAGE_BYTES and forwarded(at_most)
     decision = refused(at_most + b" ")
@@ -343,14 +347,14 @@ def test_properties_that_cannot_be_read_are_refused_300() -> None:
     assert (decision.code, decision.cause, decision.reference) == (300, cause("properties"), REFERENCE)
 
 
-def test_ids_are_cut_wherever_they_are_told() -> None:
+def test_overlong_ids_are_truncated_to_256_characters_in_logs_and_reports() -> None:
     long = f"{SAMU.id}_" + "e" * 1000
     facts = forwarded(body(distributionID=long)).facts
     assert facts.distribution_id == long[:256]
     assert len(refused(body(distributionID=long, dateTimeExpires=when(-1))).reference) == 256
 
 
-def test_what_does_not_look_like_an_id_is_told_to_its_sender_alone() -> None:
+def test_a_free_text_id_is_redacted_in_logs_but_kept_in_the_report_to_its_sender() -> None:
     sentence = f"{SAMU.id}_M. Dupont Jean, douleur thoracique"
     decision = forwarded(body(distributionID=sentence))
     assert decision.facts.distribution_id == redact(sentence) != sentence
@@ -366,7 +370,7 @@ def test_what_does_not_look_like_an_id_is_told_to_its_sender_alone() -> None:
     assert decided(answer).facts.references == redact("Mme Durand")
 
 
-def test_a_client_is_told_by_its_id_whatever_its_characters() -> None:
+def test_a_registered_client_id_with_unusual_characters_is_not_redacted() -> None:
     odd = Client("fr.health.samu+é")
     address = {"explicitAddressScheme": "hubex", "explicitAddressValue": odd.id}
     payload = body(descriptor={"language": "fr-FR", "explicitAddress": address})

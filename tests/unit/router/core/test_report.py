@@ -21,7 +21,7 @@ def report(code: Code = Code.INVALID_MESSAGE, cause: str = "c", reference: str =
 
 
 @pytest.mark.parametrize("code", Code)
-def test_every_code_makes_a_report_that_the_pack_accepts(code: Code) -> None:
+def test_the_error_report_for_every_code_is_valid_against_the_schema(code: Code) -> None:
     raw = report(code, "une cause / a cause", NO_REFERENCE)
     assert pack().check_message(raw) == ()
     content = orjson.loads(raw)["content"]
@@ -31,7 +31,7 @@ def test_every_code_makes_a_report_that_the_pack_accepts(code: Code) -> None:
     assert (error["errorCause"], error["referencedDistributionID"]) == ("une cause / a cause", NO_REFERENCE)
 
 
-def test_the_codes_are_those_of_the_protocol() -> None:
+def test_the_error_codes_have_the_numbers_defined_by_the_protocol() -> None:
     assert {code.name: int(code) for code in Code} == {
         "DELIVERY_MODE_INCONSISTENCY": 100,
         "NOT_ALLOWED_CONTENT_TYPE": 101,
@@ -47,11 +47,13 @@ def test_the_codes_are_those_of_the_protocol() -> None:
 
 
 @given(st.floats(0, 4e9), texts, texts, st.sampled_from(Code))
-def test_a_report_is_valid_whatever_it_tells_of(now: float, cause: str, reference: str, code: Code) -> None:
+def test_an_error_report_is_valid_for_any_cause_and_referenced_id(
+    now: float, cause: str, reference: str, code: Code
+) -> None:
     assert pack().check_message(report(code, cause, reference, now)) == ()
 
 
-def test_its_envelope_is_the_hubs_and_expires_one_day_later() -> None:
+def test_an_error_report_has_the_hub_as_sender_and_expires_after_a_day() -> None:
     read = orjson.loads(report(now=NOW + 0.9))
     assert (read["senderID"], read["distributionKind"], read["distributionStatus"]) == (
         DEFAULT_HUB_ID,
@@ -64,7 +66,7 @@ def test_its_envelope_is_the_hubs_and_expires_one_day_later() -> None:
     assert (datetime.fromisoformat(read["dateTimeExpires"]) - sent).total_seconds() == 86_400
 
 
-def test_its_id_is_the_hub_and_a_uuid() -> None:
+def test_an_error_report_id_is_the_hub_id_followed_by_a_uuid() -> None:
     hub, _, rest = report_id(DEFAULT_HUB_ID, b"body", "key", NOW).rpartition("_")
     assert hub == DEFAULT_HUB_ID
     assert (str(UUID(rest)), UUID(rest).version) == (rest, 4)
@@ -77,17 +79,17 @@ def test_its_id_is_the_hub_and_a_uuid() -> None:
         max_size=30,
     )
 )
-def test_ids_differ_where_body_key_or_moment_differ(about: list[tuple[bytes, str, float]]) -> None:
+def test_error_report_ids_differ_when_body_routing_key_or_time_differ(about: list[tuple[bytes, str, float]]) -> None:
     assert len({report_id(DEFAULT_HUB_ID, *one) for one in about}) == len(about)
 
 
 @pytest.mark.parametrize("length", (1, 40, 64, 100, 255))
-def test_ids_differ_in_time_however_long_the_key(length: int) -> None:
+def test_error_report_ids_stay_distinct_for_long_routing_keys(length: int) -> None:
     key = "k" * length
     assert report_id(DEFAULT_HUB_ID, b"body", key, NOW) != report_id(DEFAULT_HUB_ID, b"body", key, NOW + 0.000_001)
     assert report_id(DEFAULT_HUB_ID, b"body", key, NOW) != report_id(DEFAULT_HUB_ID, b"body", key[:-1] + "x", NOW)
 
 
-def test_a_key_that_is_not_utf8_has_an_id_too() -> None:
+def test_an_error_report_id_can_be_made_for_a_non_utf8_routing_key() -> None:
     key = b"fr.\xff.out.message".decode("utf-8", "surrogateescape")
     assert report_id(DEFAULT_HUB_ID, b"body", key, NOW).startswith(DEFAULT_HUB_ID)

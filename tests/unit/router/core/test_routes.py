@@ -65,7 +65,7 @@ def sent(rules: Rules, sender: str, recipient: str, model: str = "") -> Decision
     return decide(delivery(payload, f"{sender}.out.message"), rules, NOW)
 
 
-def test_a_message_changes_its_perimeter_only_between_15_15_and_15_18() -> None:
+def test_routes_cross_perimeters_only_between_health_and_fire() -> None:
     now = version(on(A, "v2", "gps"), on(B, "gps"), on(F, "fire"))
     assert routes_to(A, now) == {"v2": "v2", "v3": "v2", "fire": "v2", "gps": "gps"}
     assert routes_to(B, now) == {"v2": None, "v3": None, "fire": None, "gps": "gps"}
@@ -73,13 +73,13 @@ def test_a_message_changes_its_perimeter_only_between_15_15_and_15_18() -> None:
 
 
 @pytest.mark.parametrize("right", ("v3", "fire"))
-def test_a_new_right_changes_no_route(right: str) -> None:
+def test_giving_a_client_access_to_another_vhost_changes_none_of_its_routes(right: str) -> None:
     before = version(on(A, "v2"))
     assert routes_to(A, version(on(A, "v2", right), after=before)) == routes_to(A, before)
 
 
 @pytest.mark.parametrize(("receives", "from_fire"), (((), "fire"), (("v2",), "v3")))
-def test_a_vhost_that_replaces_another_takes_its_routes_and_no_others(
+def test_replacing_one_vhost_of_a_client_moves_only_the_routes_to_that_vhost(
     receives: tuple[str, ...], from_fire: str
 ) -> None:
     now = version(on(A, "v3", "fire"), after=version(on(A, "v2", "fire", receives=receives)))
@@ -87,7 +87,7 @@ def test_a_vhost_that_replaces_another_takes_its_routes_and_no_others(
 
 
 @pytest.mark.parametrize("receives", (("v2", "v3"), ("v3", "v2")))
-def test_a_client_on_several_vhosts_gets_there_what_is_sent_there_and_the_rest_on_the_last(
+def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last(
     receives: tuple[str, ...],
 ) -> None:
     vhosts = (Vhost("v1", "v1", "15-15"), *VHOSTS)
@@ -99,7 +99,7 @@ def test_a_client_on_several_vhosts_gets_there_what_is_sent_there_and_the_rest_o
         assert name == "gps" or directory.report_route(now.content.clients[0]).vhost == expected[name]
 
 
-def test_a_vhost_with_use_cases_of_its_own_carries_only_those() -> None:
+def test_a_vhost_with_its_own_list_of_use_cases_refuses_the_others() -> None:
     vhosts = (VHOSTS[0], replace(VHOSTS[1], use_cases=("RS-EDA",)))
     now = version(on(A, "v2", "v3", receives=("v2", "v3")), on(B, "v3"), vhosts=vhosts)
     assert isinstance(sent(rules_in("v3", now), A, B, "RS-EDA"), Forward)
@@ -110,7 +110,9 @@ def test_a_vhost_with_use_cases_of_its_own_carries_only_those() -> None:
 
 
 @pytest.mark.parametrize(("declines", "passes"), (("RC-EDA", False), ("RS-EDA", False), ("RS-RI", True)))
-def test_a_declined_use_case_is_refused_as_it_is_sent_and_as_it_would_arrive(declines: str, passes: bool) -> None:
+def test_a_use_case_that_the_recipient_declines_is_refused_before_and_after_conversion(
+    declines: str, passes: bool
+) -> None:
     rules = rules_in("fire", version(replace(on(A, "v3"), declines=(declines,)), on(F, "fire")))
     decision = sent(rules, F, A, "RC-EDA")
     made = convert_for_reader(decision, None, rules) if isinstance(decision, Convert) else decision
@@ -119,24 +121,24 @@ def test_a_declined_use_case_is_refused_as_it_is_sent_and_as_it_would_arrive(dec
         assert made.code == 501 and f"{A} does not accept {declines}" in made.cause
 
 
-def test_a_new_vhost_changes_no_route_of_a_client_that_names_none() -> None:
+def test_adding_a_vhost_does_not_move_a_client_that_lists_no_vhosts() -> None:
     before = version(Client(A), vhosts=VHOSTS[:1])
     assert version(Client(A), after=before).content.clients == (Client(A, vhosts=("v2",)),)
 
 
-def test_a_message_never_stays_in_a_vhost_where_its_recipient_only_sends() -> None:
+def test_a_message_is_routed_out_of_a_vhost_where_its_recipient_only_sends() -> None:
     decision = sent(rules_in("v3", version(on(A, "v2", "v3", receives=("v2",)), on(B, "v3"))), B, A)
     assert isinstance(decision, Convert) and decision.other.name == "v2"
 
 
-def test_a_client_outside_the_perimeter_is_refused_by_name() -> None:
+def test_a_message_to_a_client_outside_the_perimeter_is_refused_with_501() -> None:
     decision = sent(rules_in("v3", version(on(A, "gps"), on(B, "v3"))), B, A)
     assert (
         isinstance(decision, Refuse) and decision.code == 501 and "does not receive in the perimeter" in decision.cause
     )
 
 
-def test_a_perimeter_carries_its_own_use_cases_and_acknowledgements() -> None:
+def test_a_perimeter_accepts_only_its_own_use_cases_and_acknowledgements() -> None:
     rules = rules_in("gps", version(on(A, "gps"), on(B, "gps")))
     refused = sent(rules, A, B, "RS-EDA")
     assert isinstance(refused, Refuse) and "15-GPS does not carry RS-EDA" in refused.cause
@@ -145,7 +147,7 @@ def test_a_perimeter_carries_its_own_use_cases_and_acknowledgements() -> None:
     assert isinstance(sent(rules_in("gps", widened), A, B, "RS-EDA"), Forward)
 
 
-def test_a_client_that_moved_is_judged_by_its_present_groups_in_its_old_vhost_too() -> None:
+def test_the_sharing_policy_uses_the_current_groups_of_a_moved_client_in_its_old_vhost() -> None:
     before = version(on(A, "v3"), on(B, "v3"))
     policy = Policy(rule=(SharingRule("no", False, recipients=("group:out",)),))
     now = version(replace(on(A, "v2"), groups=("out",)), on(B, "v3"), after=before, sharing=policy)
@@ -154,7 +156,9 @@ def test_a_client_that_moved_is_judged_by_its_present_groups_in_its_old_vhost_to
 
 
 @pytest.mark.parametrize(("vhosts", "expected"), ((("v3",), "v3"), (("fire",), "fire"), (("gps",), "gps"), ((), "")))
-def test_a_report_follows_its_sender(vhosts: tuple[str, ...], expected: str) -> None:
+def test_an_error_report_goes_to_the_vhost_where_the_sender_now_receives(
+    vhosts: tuple[str, ...], expected: str
+) -> None:
     now = version(*[on(A, *vhosts)] * bool(vhosts), after=version(on(A, "v2")))
     rules, given = rules_in("v2", now), delivery(b"rubbish", f"{A}.out.message")
     refused = decide(given, rules, NOW)
@@ -164,7 +168,9 @@ def test_a_report_follows_its_sender(vhosts: tuple[str, ...], expected: str) -> 
 
 
 @pytest.mark.parametrize(("receives", "code"), (("v2", 501), ("v3", 600)))
-def test_the_report_about_a_vehicle_that_is_left_out_has_a_code_that_its_reader_knows(receives: str, code: int) -> None:
+def test_the_report_about_an_omitted_vehicle_uses_a_code_from_the_senders_schema_version(
+    receives: str, code: int
+) -> None:
     rules = rules_in("v3", version(on(A, "v2", "v3", receives=(receives,)), on(F, "fire")))
     listed = SAMPLES["RS-RI"]["resourcesInfo"]
     private = {"resourcesInfo": listed | {"resource": [listed["resource"][0] | {"vehicleType": "TSU.AMB"}]}}
@@ -174,7 +180,7 @@ def test_the_report_about_a_vehicle_that_is_left_out_has_a_code_that_its_reader_
     assert isinstance(relay, Relay) and relay.left_out is not None and relay.left_out.code == code
 
 
-def test_only_the_partner_through_which_a_party_is_reached_speaks_for_it() -> None:
+def test_only_the_partner_hub_that_routes_to_a_party_may_send_on_its_behalf() -> None:
     wide = replace(on("fr.fire.hub", "v3"), speaks_for=("fr.fire",))
     narrow = replace(on("fr.fire.paris", "fire"), speaks_for=("fr.fire.idf",))
     routes = version(wide, narrow, on(F, "fire")).content.routes(names.DEFAULT_HUB_ID)
@@ -186,7 +192,7 @@ def test_a_message_for_a_vhost_whose_pack_is_missing_is_retried() -> None:
     assert isinstance(decision, Retry) and decision.reason == "pack_missing"
 
 
-def test_changed_routes_names_each_route_and_no_new_client() -> None:
+def test_the_route_diff_lists_each_changed_route_and_omits_new_clients() -> None:
     before = version(on(A, "v2", "v3", receives=("v2",)), replace(on("fr.fire.hub", "fire"), speaks_for=("fr.fire",)))
     after = version(on(A, "v2", "v3", receives=("v3", "v2")), before.content.clients[1], on(B, "v3"), on(F, "fire"))
     was, now = (each.content.routes(names.DEFAULT_HUB_ID) for each in (before, after))
@@ -204,7 +210,9 @@ def test_changed_routes_names_each_route_and_no_new_client() -> None:
         (Role.DEAD_PARKED, names.DEAD_PARKED, names.PARKED, "was not delivered before it expired"),
     ),
 )
-def test_a_retried_report_says_what_the_first_one_would_have(role: Role, queue: str, died_in: str, said: str) -> None:
+def test_a_retried_error_report_has_the_same_cause_as_the_first_attempt(
+    role: Role, queue: str, died_in: str, said: str
+) -> None:
     rules = rules_in("v3", version(on(A, "v3"), on(B, "v3")))
     headers = {"x-hub-client": A, "x-death": [{"reason": "expired", "queue": died_in}]}
     given = delivery(body(A, B), died_in, role=role, queue=queue, exchange=queue, headers=headers)
@@ -217,7 +225,7 @@ def test_a_retried_report_says_what_the_first_one_would_have(role: Role, queue: 
         given = delivery(copy.body, queue, role=role, queue=queue, exchange=names.SHARD_EXCHANGE, headers=headers)
 
 
-def test_a_field_name_that_the_sender_made_up_is_not_told_as_lost() -> None:
+def test_a_lost_field_with_a_name_invented_by_the_sender_is_listed_as_a_question_mark() -> None:
     rules = rules_in("v3", version(on(A, "v3"), on(F, "fire")))
     payload = whole(SAMPLES["RS-EDA"], A, F).replace(b'"messageId"', b'"Dupont_Jean":"x","messageId"', 1)
     decision = decide(delivery(payload, f"{A}.out.message"), rules, NOW)

@@ -30,7 +30,7 @@ def is_kept_apart(decision: Decision) -> bool:
 
 @pytest.mark.parametrize("kind", names.KIND_OF_DISTRIBUTION)
 @pytest.mark.parametrize("status", ("Actual", "Exercise"))
-def test_no_kind_passes_in_either_direction_until_the_pair_is_allowed(kind: str, status: str) -> None:
+def test_messages_between_a_test_client_and_a_real_client_are_refused_unless_allowed(kind: str, status: str) -> None:
     for sender, recipient in ((GUEST, SAMU2), (SAMU2, GUEST)):
         payload = body(sender, recipient, distributionKind=kind, distributionStatus=status, content=content_of(kind))
         message = sender, payload, names.KIND_OF_DISTRIBUTION[kind]
@@ -40,14 +40,14 @@ def test_no_kind_passes_in_either_direction_until_the_pair_is_allowed(kind: str,
         assert isinstance(sent((GUEST, replace(SAMU2, test=True)), *message), Forward)
 
 
-def test_a_partner_hub_counts_for_the_parties_behind_it() -> None:
+def test_test_client_isolation_also_covers_parties_behind_a_partner_hub() -> None:
     for publisher, payload in ((GUEST, body(GUEST, BEHIND)), (FIRE, body(BEHIND, GUEST))):
         assert is_kept_apart(sent((GUEST, FIRE), publisher, payload))
         assert is_kept_apart(sent((SAMU, replace(FIRE, test=True)), publisher, payload))
         assert isinstance(sent((replace(GUEST, real_peers=(FIRE.id,)), FIRE), publisher, payload), Forward)
 
 
-def test_a_message_for_another_vhost_is_refused_before_its_conversion() -> None:
+def test_test_client_isolation_also_applies_across_vhosts() -> None:
     def decided(sender: Client) -> Decision:
         between = rules_between(Side("v3", HEALTH), Side("v2", HEALTH), (sender,), (SAMU2,))
         return decide(delivery(body(sender, SAMU2), sender.publish_keys[0]), between, NOW)
@@ -56,11 +56,11 @@ def test_a_message_for_another_vhost_is_refused_before_its_conversion() -> None:
     assert isinstance(decided(replace(GUEST, real_peers=(SAMU2.id,))), Convert)
 
 
-def test_a_removed_client_takes_its_pairs_along() -> None:
+def test_removing_a_client_removes_it_from_the_real_peers_of_test_clients() -> None:
     assert without_clients((replace(GUEST, real_peers=(SAMU2.id,)), SAMU2), {SAMU2.id}, ()) == (GUEST,)
 
 
-def test_the_log_and_hubex_route_name_the_pair() -> None:
+def test_a_refusal_between_a_test_and_a_real_client_names_both_in_the_log_and_in_hubex_route() -> None:
     decision = sent((GUEST, SAMU2), GUEST, body(GUEST, SAMU2))
     assert isinstance(decision, Refuse) and isinstance(decision.cause, Cause)
     assert decision.cause.logged == decision.cause
@@ -69,5 +69,5 @@ def test_the_log_and_hubex_route_name_the_pair() -> None:
 
 
 @pytest.mark.parametrize("client", (replace(SAMU, real_peers=(SAMU2.id,)), replace(GUEST, real_peers=("fr.health.x",))))
-def test_real_peers_name_a_test_client_and_another_client(client: Client) -> None:
+def test_the_directory_rejects_an_invalid_real_peers_entry(client: Client) -> None:
     assert [fault.rule for fault in faults_of((client, SAMU2))] == [Rule.REAL_PEERS]

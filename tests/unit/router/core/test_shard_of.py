@@ -10,7 +10,7 @@ from router.names import shard_queue
 IDS = tuple(f"fr.health.hub.samu{n:03d}" for n in range(400))
 
 
-def test_the_hash_is_a_fact_of_the_wire() -> None:
+def test_known_client_ids_keep_their_shard_numbers() -> None:
     """Running hubs have these clients' messages in these shards: when this test fails, the code is wrong."""
     assert [shard_of(client_id, 8) for client_id in ("fr.health.hub.samu050", "fr.fire.nexsis.sdis-50", "a")] == [
         4,
@@ -19,7 +19,7 @@ def test_the_hash_is_a_fact_of_the_wire() -> None:
     ]
 
 
-def test_more_shards_move_clients_to_new_shards_only() -> None:
+def test_adding_shards_moves_clients_only_to_the_new_shards() -> None:
     moved = 0
     for client_id in IDS:
         before, after = shard_of(client_id, 8), shard_of(client_id, 12)
@@ -28,13 +28,13 @@ def test_more_shards_move_clients_to_new_shards_only() -> None:
     assert 0.2 * len(IDS) < moved < 0.47 * len(IDS)  # a third of them, by expectation
 
 
-def test_shards_are_filled_evenly() -> None:
+def test_clients_are_spread_evenly_over_the_shards() -> None:
     counts = [sum(shard_of(client_id, 8) == shard for client_id in IDS) for shard in range(8)]
     assert min(counts) > 25 and max(counts) < 80  # 50 by expectation
 
 
 @given(st.text(max_size=20), st.integers(1, SHARDS_MAX))
-def test_every_client_has_one_shard_of_those_that_there_are(client_id: str, shards: int) -> None:
+def test_every_client_id_maps_to_a_shard_within_range(client_id: str, shards: int) -> None:
     assert 0 <= shard_of(client_id, shards) < shards
 
 
@@ -44,7 +44,7 @@ def test_a_number_of_shards_out_of_range_is_refused(shards: int) -> None:
         shard_of("a", shards)
 
 
-def test_a_shards_number_is_read_back_from_its_queue() -> None:
+def test_the_shard_number_is_parsed_from_a_dispatch_queue_name() -> None:
     assert [shard_number(shard_queue(shard)) for shard in (0, 7, 99)] == [0, 7, 99]
     for other in ("dispatch.unknown", "dispatch.", "hub.parked", "07", "dispatch.-1"):
         assert shard_number(other) is None

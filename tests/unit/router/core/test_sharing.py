@@ -29,7 +29,7 @@ def may(policy: Sharing, sender: str, recipient: str, *cases: str, through: str 
     return policy.refused(through or sender, sender, recipient, recipient, cases or ("RC-EDA",), exercise) is None
 
 
-def test_without_a_policy_all_may_pass() -> None:
+def test_an_empty_sharing_policy_allows_all_messages() -> None:
     for policy in (OPEN, sharing()):
         assert may(policy, A, B) and may(policy, A, "fr.nobody", exercise=True)
 
@@ -46,20 +46,22 @@ def test_without_a_policy_all_may_pass() -> None:
         (None, [A, B, FIRE, "fr.fire.behind"], []),
     ],
 )
-def test_whom_a_party_names_on_either_side(party: str | None, fits: list[str], fits_not: list[str]) -> None:
+def test_a_party_pattern_in_a_sharing_rule_matches_senders_and_recipients_alike(
+    party: str | None, fits: list[str], fits_not: list[str]
+) -> None:
     parties = None if party is None else (party,)
     for who in (*fits, *fits_not):
         assert may(sharing(rule(senders=parties)), who, "fr.x") is (who in fits_not)
         assert may(sharing(rule(recipients=parties)), "fr.x", who) is (who in fits_not)
 
 
-def test_a_rule_fits_only_where_all_three_do() -> None:
+def test_a_sharing_rule_applies_only_when_sender_recipient_and_use_case_all_match() -> None:
     policy = sharing(rule(senders=(A,), recipients=(B,), cases=("RC-EDA", "EMSI")))
     assert policy.refused(A, A, B, B, ("EMSI",), False) == Refused("r", "EMSI")
     assert may(policy, A, B, "RC-REF") and may(policy, B, A) and may(policy, A, FIRE) and may(policy, FIRE, B)
 
 
-def test_the_first_rule_that_fits_decides() -> None:
+def test_the_first_matching_sharing_rule_decides() -> None:
     policy = sharing(
         rule(True, (A,), (B,), ("RC-EDA",), "one"),
         rule(False, ("fr.health.*",), (B,), None, "two"),
@@ -73,20 +75,20 @@ def test_the_first_rule_that_fits_decides() -> None:
     assert may(policy, B, A)
 
 
-def test_every_content_of_a_message_must_be_allowed() -> None:
+def test_the_sharing_policy_refuses_a_message_if_any_of_its_contents_is_denied() -> None:
     policy = sharing(rule(cases=("EMSI",)))
     assert may(policy, A, B, "RC-EDA", "RC-REF")
     assert policy.refused(A, A, B, B, ("RC-EDA", "EMSI"), False) == Refused("r", "EMSI")
 
 
-def test_a_sender_behind_a_partner_hub_is_itself_and_its_hub() -> None:
+def test_sharing_rules_match_a_remote_sender_by_its_own_id_or_by_its_partner_hub() -> None:
     behind = "fr.fire.sdis-50"
     assert not may(sharing(rule(senders=(FIRE,))), behind, A, through=FIRE)
     assert not may(sharing(rule(senders=(behind,))), behind, A, through=FIRE)
     assert may(sharing(rule(senders=(behind,))), "fr.fire.sdis-51", A, through=FIRE)
 
 
-def test_exercise_traffic_goes_between_the_named_only() -> None:
+def test_exercise_messages_pass_only_between_the_listed_parties() -> None:
     policy = sharing(exercise=("group:north", "fr.fire.*"))
     assert may(policy, A, FIRE, exercise=True) and may(policy, FIRE, A, exercise=True)
     for sender, recipient in ((A, B), (B, A), (B, FIRE)):
@@ -96,7 +98,7 @@ def test_exercise_traffic_goes_between_the_named_only() -> None:
     assert not may(sharing(rule(), exercise=(A, B)), A, B, exercise=True)
 
 
-def test_an_id_of_many_words_costs_no_more_than_the_longest_prefix() -> None:
+def test_the_sharing_policy_matches_an_id_of_half_a_million_segments_by_its_prefix() -> None:
     policy = sharing(rule(senders=("fr.health.*",)))
     assert may(policy, "x." * 500_000, A) and not may(policy, "fr.health." + "x." * 500_000, A)
 
@@ -118,16 +120,16 @@ def test_an_id_of_many_words_costs_no_more_than_the_longest_prefix() -> None:
         (Policy(rule=(rule(name="exercise"),)), "sharing.rule[0].name", "the hub's own word"),
     ],
 )
-def test_what_cannot_be_meant_is_a_fault(policy: Policy, path: str, told: str) -> None:
+def test_an_invalid_sharing_policy_is_reported_with_the_path_of_the_error(policy: Policy, path: str, told: str) -> None:
     (fault,) = policy_faults(policy, HERE)
     assert fault.path == path and told in fault.detail and str(fault) == f"{fault.path}: {fault.detail}"
 
 
-def test_a_partner_that_the_directory_does_not_list_may_be_named() -> None:
+def test_a_sharing_rule_may_name_a_remote_party_that_is_not_in_the_directory() -> None:
     assert policy_faults(Policy((), (rule(senders=("fr.fire.behind", "fr.police.*", FIRE, A)),)), HERE) == ()
 
 
-def test_use_cases_are_those_of_the_packs() -> None:
+def test_a_sharing_rule_with_an_unknown_use_case_is_rejected() -> None:
     policy = Policy(rule=(rule(cases=("RC-EDA",)), rule(cases=("EMSI", "RC-EDDA"))))
     (fault,) = use_case_faults(policy, {"RC-EDA", "EMSI"})
     assert fault.path == "sharing.rule[1].use_cases" and "'RC-EDDA'" in fault.detail
@@ -143,7 +145,7 @@ def decided(sharing: Sharing, *told: object, **changes: object) -> object:
     return decide(delivery(payload), rules(EasyPack(), sharing=sharing), NOW)
 
 
-def test_a_refusal_names_the_rule_the_use_case_and_both_ends_in_two_languages() -> None:
+def test_a_sharing_refusal_names_rule_use_case_sender_and_recipient_in_both_languages() -> None:
     refused = decided(SHUT)
     assert isinstance(refused, Refuse) and refused.code is Code.UNROUTABLE_MESSAGE and refused.rule == "shut"
     french, _, english = refused.cause.partition(" / ")
@@ -153,7 +155,7 @@ def test_a_refusal_names_the_rule_the_use_case_and_both_ends_in_two_languages() 
     assert refused.client == SAMU and refused.reference == f"{SAMU.id}_1"
 
 
-def test_an_exercise_is_refused_by_its_status() -> None:
+def test_an_exercise_message_to_a_party_outside_the_exercise_is_refused() -> None:
     confined = Sharing(Policy(exercise=(SAMU.id, SAMU2.id)), CLIENTS)
     refused = decided(confined, distributionStatus="Exercise")
     assert isinstance(refused, Refuse) and (refused.code, refused.rule) == (Code.UNROUTABLE_MESSAGE, "exercise")
@@ -171,12 +173,12 @@ def test_an_exercise_is_refused_by_its_status() -> None:
         (lambda: decided(SHUT, distributionKind="Ack"), Code.INVALID_MESSAGE),
     ],
 )
-def test_the_policy_is_asked_after_all_that_concerns_the_sender(spoil: Callable[[], Refuse], code: Code) -> None:
+def test_the_sharing_policy_is_checked_after_the_checks_on_the_sender(spoil: Callable[[], Refuse], code: Code) -> None:
     refused = spoil()
     assert (refused.code, refused.rule) == (code, "")
 
 
-def test_a_refusal_does_not_tell_whether_the_recipient_is_on_the_hub() -> None:
+def test_a_sharing_refusal_does_not_reveal_whether_the_recipient_exists() -> None:
     for recipient in (SDIS, "fr.nobody", "x" * 300):
         refused = decided(SHUT, SAMU, recipient)
         assert isinstance(refused, Refuse) and refused.rule == "shut"

@@ -30,14 +30,14 @@ A, B, C, NEW = (Client(f"fr.health.{name}", vhosts=(VHOST,)) for name in ("a", "
 RULE = SharingRule("r", False, ("fr.health.*",))
 
 
-def test_a_version_is_read_as_it_was_written() -> None:
+def test_a_directory_version_survives_a_json_round_trip() -> None:
     whole = version(A, C, after=version(A, B))
     assert msgspec.json.decode(msgspec.json.encode(whole), type=Version) == whole
     assert whole.number == 2 and whole.former == (Former(B, AT),)
 
 
 @pytest.mark.parametrize("place", ["", "content", "client", "vhost", "perimeter", "link", "former", "changes"])
-def test_what_a_newer_release_added_is_not_passed_over(place: str) -> None:
+def test_a_directory_version_with_an_unknown_field_is_rejected(place: str) -> None:
     """The next version of this release would be without it."""
     whole = version(A, after=version(B), links=(LINK,), perimeters=(Perimeter("15-X", ()),))
     plain = msgspec.json.decode(msgspec.json.encode(whole))
@@ -47,7 +47,7 @@ def test_what_a_newer_release_added_is_not_passed_over(place: str) -> None:
         msgspec.json.decode(msgspec.json.encode(plain), type=Version)
 
 
-def test_each_client_has_one_line_about_its_last_change() -> None:
+def test_a_directory_version_records_the_last_change_of_each_client() -> None:
     first = version(A, B)
     second = version(replace(A, editor="X"), C, after=first, hours=1)
     assert {(change.name, change.did, change.number) for change in second.changes} == {
@@ -60,13 +60,13 @@ def test_each_client_has_one_line_about_its_last_change() -> None:
     assert third.changes == second.changes
 
 
-def test_of_removals_only_the_last_are_remembered() -> None:
+def test_a_directory_version_keeps_only_the_most_recent_removals() -> None:
     many = tuple(Client(f"c{number}") for number in range(REMOVALS_KEPT + 1))
     later = version(C, after=version(after=version(*many)))
     assert [change.name for change in later.changes] == ["vhost v", *(client.id for client in many[1:]), C.id]
 
 
-def test_another_order_of_the_clients_is_no_other_directory() -> None:
+def test_reordering_clients_in_the_input_keeps_their_order_in_the_directory() -> None:
     first = version(A, B, C)
     assert version(C, NEW, A, B, after=first).content.clients == (A, B, C, NEW)
 
@@ -84,7 +84,9 @@ def test_another_order_of_the_clients_is_no_other_directory() -> None:
     ],
     ids=["removed", "renamed", "off a vhost", "changed"],
 )
-def test_who_leaves_queues_is_remembered_for_a_day(after: tuple[Client, ...], leaves: bool) -> None:
+def test_a_client_that_leaves_queues_behind_is_kept_as_a_former_client_for_a_day(
+    after: tuple[Client, ...], leaves: bool
+) -> None:
     former = version(*after, after=version(A), hours=1).former
     assert former == ((Former(A, AT + timedelta(hours=1)),) if leaves else ())
     day = timedelta(seconds=FORMER_SECONDS)
@@ -92,12 +94,12 @@ def test_who_leaves_queues_is_remembered_for_a_day(after: tuple[Client, ...], le
         assert is_due(each, each.until + day) and not is_due(each, each.until + day - timedelta(seconds=1))
 
 
-def test_a_vhost_more_leaves_nothing() -> None:
+def test_adding_a_vhost_to_a_client_creates_no_former_client_entry() -> None:
     for receives in (("v",), ("w",)):
         assert version(replace(A, vhosts=("v", "w"), receives=receives), after=version(A)).former == ()
 
 
-def test_a_table_without_vhosts_or_receives_keeps_its_routes_when_a_vhost_is_added() -> None:
+def test_a_client_entry_without_vhosts_keeps_its_routes_when_a_vhost_is_added() -> None:
     def next_client(client: Client) -> Client:
         return completed(replace(content(vhosts="vw"), clients=(client,)), version(A)).clients[0]
 
@@ -107,7 +109,7 @@ def test_a_table_without_vhosts_or_receives_keeps_its_routes_when_a_vhost_is_add
     assert next_client(Client(B.id)).vhosts == (), "a new client must choose between two"
 
 
-def test_who_has_nothing_left_is_forgotten() -> None:
+def test_a_cleaned_up_former_client_is_dropped_from_the_next_directory_version() -> None:
     first = version(after=version(A, B))
     (gone, stays) = first.former
     assert next_version(first, content(), by="x@y", at=AT, gone=[gone]).former == (stays,)
@@ -116,7 +118,7 @@ def test_who_has_nothing_left_is_forgotten() -> None:
 # ---- in words -------------------------------------------------------------------------------------
 
 
-def test_every_difference_has_its_name() -> None:
+def test_the_directory_diff_names_every_kind_of_change() -> None:
     other = replace(RULE, name="s")
     before = Content((A, B), Policy(rule=(RULE, other)))
     for after, told in (
@@ -136,7 +138,7 @@ def test_every_difference_has_its_name() -> None:
     assert changes(content(), Content(vhosts=(replace(grown.vhosts[0], pack="v2"),))) == ("~ vhost v (pack)",)
 
 
-def test_a_client_is_blocked_and_let_in_again() -> None:
+def test_a_client_in_the_directory_can_be_blocked_and_unblocked() -> None:
     blocked = with_blocked((A, B), A.id, True)
     assert blocked == (replace(A, blocked=True), B)
     assert with_blocked(blocked, A.id, False) == (A, B)

@@ -55,7 +55,7 @@ def names_in(*held: Content) -> set[str]:
 
 
 @given(histories)
-def test_a_change_is_that_of_the_last_version_in_which_it_says_something_else(history: list[Content]) -> None:
+def test_each_directory_entry_records_the_last_version_that_changed_it(history: list[Content]) -> None:
     expected: dict[str, int] = {}
     for number, (before, after) in enumerate(zip((Content(), *history), history, strict=False), 1):
         expected |= {
@@ -67,7 +67,7 @@ def test_a_change_is_that_of_the_last_version_in_which_it_says_something_else(hi
 
 
 @given(histories)
-def test_a_version_is_read_as_it_was_written(history: list[Content]) -> None:
+def test_a_directory_version_with_any_history_survives_a_json_round_trip(history: list[Content]) -> None:
     last = written(history)[-1]
     assert msgspec.json.decode(msgspec.json.encode(last), type=Version) == last
 
@@ -76,7 +76,7 @@ def test_a_version_is_read_as_it_was_written(history: list[Content]) -> None:
 
 
 @given(histories)
-def test_whoever_was_on_a_vhost_is_known_there_and_its_queues_too(history: list[Content]) -> None:
+def test_the_directory_remembers_every_former_client_of_a_vhost_and_its_queues(history: list[Content]) -> None:
     """Until its time is over and its queues are empty, which `next_version` is told."""
     last = written(history)[-1]
     for vhost in VHOSTS:
@@ -96,7 +96,7 @@ def test_whoever_was_on_a_vhost_is_known_there_and_its_queues_too(history: list[
 # ---- changes for people ----------------------------------------------------------------------------
 
 
-def test_another_order_of_the_rules_is_told_beside_a_new_one() -> None:
+def test_the_directory_diff_shows_reordered_rules_as_well_as_an_added_rule() -> None:
     """The first rule that fits decides."""
     before, after = (Content((), Policy(rule=rules)) for rules in ((NO, YES), (YES, NO, SharingRule("x", True))))
     assert changes(before, after) == ("+ rule x", "~ order of the rules")
@@ -104,7 +104,7 @@ def test_another_order_of_the_rules_is_told_beside_a_new_one() -> None:
 
 
 @given(contents, contents)
-def test_nothing_is_told_where_nothing_changed_and_something_where_it_did(before: Content, after: Content) -> None:
+def test_the_directory_diff_is_empty_exactly_when_no_entry_changed(before: Content, after: Content) -> None:
     """The order of clients means nothing; that of rules does, for the first that fits decides."""
     same = before.entries() == after.entries()
     assert (changes(before, after) == ()) == same

@@ -12,7 +12,7 @@ from router.settings.config import Config
 from router.settings.sections import DirectoryConfig, LogConfig
 
 
-def test_a_line_for_each_action_appended(tmp_path: Path) -> None:
+def test_each_audited_action_appends_a_json_line_to_a_private_file(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
     Audit(path, Person("jo", Source.SUDO)).note("parked drop", vhost="v", id="abc")
     Audit(path).note("topology apply", force=True, changes=["+ [v] vhost", "é"])
@@ -30,7 +30,7 @@ def test_a_line_for_each_action_appended(tmp_path: Path) -> None:
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_reading_skips_other_actions_and_lines_that_a_full_disk_cut(tmp_path: Path) -> None:
+def test_reading_the_audit_log_skips_other_actions_and_truncated_lines(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
     audit = Audit(path)
     audit.note("kit", guest="cut")
@@ -42,18 +42,18 @@ def test_reading_skips_other_actions_and_lines_that_a_full_disk_cut(tmp_path: Pa
     assert [line["guest"] for line in audit.read("kit", dict)] == ['{"at":']
 
 
-def test_it_lies_beside_the_clients_directory(tmp_path: Path) -> None:
+def test_the_audit_log_is_written_next_to_the_clients_file_by_default(tmp_path: Path) -> None:
     Audit.of(Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"))).note("x")
     assert (tmp_path / "audit.log").exists()
 
 
-def test_what_cannot_be_written_down_is_told_in_one_line(tmp_path: Path) -> None:
+def test_an_unwritable_audit_log_raises_an_audit_error(tmp_path: Path) -> None:
     with pytest.raises(AuditError, match="cannot be written"):
         Audit(tmp_path / "missing" / "audit.log").note("drop")
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="the machine has no /dev/full")
-def test_a_full_disk_is_told() -> None:
+def test_writing_the_audit_log_to_a_full_disk_raises_an_audit_error() -> None:
     with pytest.raises(AuditError, match="cannot be written"):
         Audit(Path("/dev/full")).note("drop")
 
@@ -74,7 +74,7 @@ NO_LOGIN, MARIE, HUBEX = 2**32 - 1, 1000, 10001
         (NO_LOGIN, 4711, {}, UNKNOWN),
     ],
 )
-def test_the_person_is_known_by_the_best_source(
+def test_the_audit_log_identifies_the_operator_from_the_most_reliable_source(
     login: int, uid: int, environ: dict[str, str], expected: Person, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     accounts = {0: ("root", "/bin/sh"), MARIE: ("marie", "/bin/sh"), HUBEX: ("hubex", "/usr/sbin/nologin")}
@@ -86,7 +86,7 @@ def test_the_person_is_known_by_the_best_source(
     assert command_person(environ) == expected
 
 
-def test_a_copy_reaches_the_pipe_of_another_process_as_a_line_of_the_log(tmp_path: Path) -> None:
+def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(tmp_path: Path) -> None:
     """As a command of `kubectl exec` reaches the container's log."""
     reader, writer = os.pipe()
     log = LogConfig(audit_target=f"/proc/{os.getpid()}/fd/{writer}")
@@ -102,7 +102,7 @@ def test_a_copy_reaches_the_pipe_of_another_process_as_a_line_of_the_log(tmp_pat
     assert line["labels"] == known | {"client": ["a"], "changes": []}
 
 
-def test_a_copy_that_fails_and_a_missing_name_are_told_and_stop_nothing(
+def test_a_failed_audit_copy_and_an_unknown_operator_only_print_warnings(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     Audit(tmp_path / "audit.log", UNKNOWN, str(tmp_path / "missing" / "copy")).note("drop")
