@@ -18,23 +18,23 @@ def words(program: str) -> str:
     return done.stderr
 
 
-def test_an_uncaught_error_is_its_class_and_its_places() -> None:
+def test_an_uncaught_exception_prints_its_class_and_traceback_but_not_its_text() -> None:
     program = f"def outer():\n    inner({SECRET!r})\ndef inner(text):\n    {{}}[text]\nouter()"
     assert words(program) == "hubex: internal error: KeyError at inner:6 < outer:4 < <module>:7\n"
 
 
-def test_neither_a_thread_nor_a_destructor_says_more() -> None:
+def test_exceptions_in_threads_and_destructors_are_printed_without_their_text() -> None:
     thread = f"import threading\ndef work(): raise ValueError({SECRET!r})\nt = threading.Thread(target=work)\n"
     assert "ValueError at work:4" in words(thread + "t.start(); t.join()")
     assert "ValueError at __del__:4" in words(f"class A:\n    def __del__(self): raise ValueError({SECRET!r})\nA()")
 
 
-def test_the_end_of_the_program_is_no_error() -> None:
+def test_a_normal_exit_prints_no_crash_output() -> None:
     assert words("raise SystemExit(0)") == ""
 
 
 @pytest.mark.parametrize("loop", ["asyncio.new_event_loop()", "__import__('uvloop').new_event_loop()"])
-def test_an_error_that_nobody_awaits_is_handed_on_without_its_text(loop: str) -> None:
+def test_an_unhandled_asyncio_exception_is_reported_without_its_text(loop: str) -> None:
     program = f"""
 import asyncio
 def fails(text): raise ValueError(text)
@@ -55,12 +55,12 @@ loop.run_until_complete(main())
     assert lines[0].startswith("ValueError fails:") and lines[1].startswith("KeyError unheard:")
 
 
-def test_no_core_is_dumped() -> None:
+def test_hub_processes_disable_core_dumps() -> None:
     program = "import resource, sys; print(resource.getrlimit(resource.RLIMIT_CORE), file=sys.stderr)"
     assert words(program) in ("(1, 1)\n", "(0, 0)\n")
 
 
-def test_a_recursion_is_told_by_its_innermost_places() -> None:
+def test_a_deep_traceback_is_cut_to_its_innermost_frames() -> None:
     def deeper(left: int) -> None:
         if not left:
             raise ValueError

@@ -29,7 +29,7 @@ def written(folder: Path, event: Event) -> bytes:
     return (folder / "log").read_bytes()
 
 
-def test_a_line_says_what_is_known_and_nothing_else(tmp_path: Path) -> None:
+def test_a_message_log_line_contains_only_the_fields_that_are_set(tmp_path: Path) -> None:
     event = message_event(
         "forwarded", at=AT, worker=1, vhost="v", distribution_id="a_1", body_bytes=3300, duration_ns=2_500_000
     )
@@ -45,13 +45,13 @@ def test_a_line_says_what_is_known_and_nothing_else(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("action", ACTIONS)
-def test_each_kind_has_what_ecs_logging_asks_for_in_its_order(action: str, tmp_path: Path) -> None:
+def test_each_log_line_starts_with_the_required_ecs_fields_in_order(action: str, tmp_path: Path) -> None:
     line = msgspec.json.decode(written(tmp_path, message_event(action, at=AT)))
     assert list(line)[:3] == ["@timestamp", "log.level", "message"] and line["message"]
     assert line["event.action"] == action and line["ecs.version"] == "8.11.0"
 
 
-def test_a_notice_carries_facts(tmp_path: Path) -> None:
+def test_a_logged_notice_has_its_details_as_ecs_labels(tmp_path: Path) -> None:
     notice = Notice(at=AT, level="error", action="worker_ended", text="died", facts={"exit_code": 3})
     line = msgspec.json.decode(written(tmp_path, notice))
     assert line == {
@@ -60,14 +60,14 @@ def test_a_notice_carries_facts(tmp_path: Path) -> None:
     } | ENDS  # fmt: skip
 
 
-def test_no_event_has_room_for_a_body() -> None:
+def test_log_events_have_no_field_for_a_message_body_or_headers() -> None:
     for kind in (MessageEvent, Notice):
         names = {field.name for field in msgspec.structs.fields(kind)}
         assert not names & {"body", "payload", "content", "headers"}
         assert issubclass(kind, Event)
 
 
-def test_long_texts_are_cut() -> None:
+def test_logged_texts_are_truncated_to_256_characters() -> None:
     assert cut("é" * 300) == "é" * 256 == cut("é" * 256)
     assert cut("") == ""
     assert MAX_ID_CHARACTERS == 256

@@ -31,7 +31,7 @@ class Complaints(list[str]):
         self.append(text)
 
 
-def test_every_line_is_there_in_order_after_close(tmp_path: Path) -> None:
+def test_closing_the_log_writes_all_lines_in_order(tmp_path: Path) -> None:
     log = EventLog(str(tmp_path / "log"))
     for number in range(5000):
         log.event(received(number))
@@ -41,7 +41,9 @@ def test_every_line_is_there_in_order_after_close(tmp_path: Path) -> None:
     assert [line["distribution_id"] for line in read(tmp_path / "log")] == [f"a_{n}" for n in range(5000)]
 
 
-def test_an_event_of_another_thread_is_not_lost_to_a_flush(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_event_logged_by_another_thread_during_a_flush_is_not_lost(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     log, encoded = EventLog(str(tmp_path / "log")), EventLog._encoded
 
     def and_another(self: EventLog, events: list[Event]) -> bytes:
@@ -57,7 +59,7 @@ def test_an_event_of_another_thread_is_not_lost_to_a_flush(tmp_path: Path, monke
     assert [line["distribution_id"] for line in read(tmp_path / "log")] == ["a_0", "a_1"]
 
 
-def test_lines_come_out_without_close(tmp_path: Path) -> None:
+def test_flushed_log_lines_are_written_while_the_log_stays_open(tmp_path: Path) -> None:
     path = tmp_path / "log"
     log = EventLog(str(path))
     for number in range(3):
@@ -69,7 +71,7 @@ def test_lines_come_out_without_close(tmp_path: Path) -> None:
     log.close()
 
 
-def test_a_full_disk_loses_and_counts_lines_and_complains_once() -> None:
+def test_logging_to_a_full_disk_counts_the_lost_lines_and_warns_once() -> None:
     complaints = Complaints()
     log = EventLog("/dev/full", complain=complaints)
     for number in range(300):
@@ -81,7 +83,9 @@ def test_a_full_disk_loses_and_counts_lines_and_complains_once() -> None:
     assert complaints == ["log /dev/full: No space left on device; lines are being lost"]
 
 
-def test_after_a_loss_the_log_goes_on_and_says_what_is_missing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_log_resumes_after_a_write_failure_and_reports_how_many_lines_were_lost(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(logs, "LOSS_OVER_SECONDS", 0.2)
     complaints = Complaints()
     target = tmp_path / "later" / "log"
@@ -104,7 +108,7 @@ def test_after_a_loss_the_log_goes_on_and_says_what_is_missing(tmp_path: Path, m
     assert complaints[1:] == [f"log {target}: writing again, {log.lost_lines} lines were lost"]
 
 
-def test_a_reader_that_stands_still_costs_lines_never_time(tmp_path: Path) -> None:
+def test_a_blocked_log_pipe_drops_lines_instead_of_blocking_the_worker(tmp_path: Path) -> None:
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     reading = os.open(fifo, os.O_RDONLY | os.O_NONBLOCK)
@@ -127,7 +131,7 @@ def test_a_reader_that_stands_still_costs_lines_never_time(tmp_path: Path) -> No
     assert ids == [f"a_{n}" for n in range(len(ids))], "what was kept is whole and in order"
 
 
-def test_a_half_surrogate_spoils_no_neighbour(tmp_path: Path) -> None:
+def test_a_lone_surrogate_in_an_event_is_escaped_and_other_log_lines_are_kept(tmp_path: Path) -> None:
     log = EventLog(str(tmp_path / "log"))
     for event in (received(1), received(2, "bad \ud800 text"), received(3)):
         log.event(event)
@@ -137,7 +141,7 @@ def test_a_half_surrogate_spoils_no_neighbour(tmp_path: Path) -> None:
     assert lines[1]["event"] == "received" and lines[1]["client"] == "bad \\ud800 text"
 
 
-def test_an_event_that_cannot_be_encoded_is_counted_not_raised(tmp_path: Path) -> None:
+def test_a_log_event_that_cannot_be_encoded_is_counted_as_lost_without_raising(tmp_path: Path) -> None:
     log = EventLog(str(tmp_path / "log"))
     broken: Event = Notice(at=AT, facts={"x": object()})  # type: ignore[dict-item]
     for event in (received(1), broken, received(2)):
@@ -146,7 +150,7 @@ def test_an_event_that_cannot_be_encoded_is_counted_not_raised(tmp_path: Path) -
     assert log.lost_lines == 1 and len(read(tmp_path / "log")) == 2
 
 
-def test_events_after_close_are_lost_and_counted(tmp_path: Path) -> None:
+def test_events_logged_after_close_are_counted_as_lost(tmp_path: Path) -> None:
     log = EventLog(str(tmp_path / "log"))
     log.close()
     log.event(received(1))
@@ -171,7 +175,7 @@ sys.exit(0 if log.close(30) and log.lost_lines == 0 else 1)
 
 
 @pytest.mark.parametrize("target", ["file", "pipe", "redirected"])
-def test_lines_of_several_processes_are_never_torn(tmp_path: Path, target: str) -> None:
+def test_log_lines_of_several_processes_are_never_interleaved(tmp_path: Path, target: str) -> None:
     path = tmp_path / "log"
     reading, writing = os.pipe()
     out = path.open("wb") if target == "redirected" else os.fdopen(writing, "wb")
@@ -190,7 +194,7 @@ def test_lines_of_several_processes_are_never_torn(tmp_path: Path, target: str) 
         assert [line["distribution_id"] for line in lines if line["worker"] == worker] == [str(n) for n in range(4000)]
 
 
-def test_the_log_follows_a_rotation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_log_reopens_its_file_after_rotation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(logs, "ROTATION_CHECK_SECONDS", 0.0)
     path = tmp_path / "log"
     log = EventLog(str(path))
@@ -230,14 +234,14 @@ print(lines, lost, log.lost_lines, file=sys.stderr)
 
 
 @pytest.mark.parametrize("target", ["/dev/null", "-"])
-def test_a_busy_event_loop_does_not_starve_the_writer(target: str) -> None:
+def test_a_busy_event_loop_does_not_starve_the_log_writer_thread(target: str) -> None:
     run = subprocess.run([sys.executable, "-c", BUSY_LOOP, target], capture_output=True, cwd=ROOT, check=True)
     lines, lost_before, lost = map(int, run.stderr.split())
     assert lost_before == lost == 0
     assert target != "-" or run.stdout.count(b"\n") == lines
 
 
-def test_write_now_returns_when_the_file_has_the_lines_so_no_flood_overflows_the_backlog(tmp_path: Path) -> None:
+def test_a_synchronous_log_write_returns_only_when_the_lines_are_in_the_file(tmp_path: Path) -> None:
     log = EventLog(str(tmp_path / "log"), backlog_bytes=1000, gather_seconds=60.0)
     for number in range(200):
         log.event(received(number))
@@ -246,7 +250,7 @@ def test_write_now_returns_when_the_file_has_the_lines_so_no_flood_overflows_the
     assert log.close() and log.lost_lines == 0
 
 
-def test_write_now_waits_once_for_a_reader_that_stands_still_and_again_when_it_has_caught_up(
+def test_a_synchronous_log_write_waits_only_once_for_a_blocked_pipe_until_it_recovers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     os.mkfifo(fifo := tmp_path / "fifo")
@@ -263,7 +267,7 @@ def test_write_now_waits_once_for_a_reader_that_stands_still_and_again_when_it_h
         assert log.close() and log.lost_lines == 0
 
 
-def test_write_now_does_not_wait_for_the_next_try_on_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_synchronous_log_write_does_not_wait_for_retries_on_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("WRITE_NOW_SECONDS", "FIRST_BACKOFF_SECONDS"):
         monkeypatch.setattr(logs, name, 3600.0)
     log = EventLog("/dev/full", complain=Complaints())

@@ -49,7 +49,7 @@ def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> For
     return Forward(queue, None, b"", "", None, (), client, client.id, facts)
 
 
-def test_a_forwarded_message_counts_for_its_sender_and_its_use_case() -> None:
+def test_a_forwarded_message_is_counted_by_sender_and_by_use_case() -> None:
     counted = Counted()
     for _ in range(3):
         counted.tallies.forwarded(forward())
@@ -69,7 +69,7 @@ ENDS: dict[str, Decision] = {
 }
 
 
-def test_every_other_end_has_its_outcome() -> None:
+def test_a_message_that_is_not_forwarded_is_counted_with_its_outcome_label() -> None:
     counted = Counted()
     for outcome, decision in ENDS.items():
         assert outcome_of(decision) == outcome
@@ -80,14 +80,14 @@ def test_every_other_end_has_its_outcome() -> None:
     assert use_cases['{outcome="discarded",use_case="other"}'] == 1.0
 
 
-def test_what_nobody_is_left_to_be_told_of_has_no_name() -> None:
+def test_a_refusal_without_a_known_client_is_counted_under_sender_other() -> None:
     counted = Counted()
     counted.tallies.ended(Refuse(Code.INVALID_MESSAGE, "", "", None, "made.up.key", FACTS))
     assert counted.series("hubex_sender_messages_total") == {'{editor="other",outcome="refused",sender="other"}': 1.0}
     assert "made.up" not in counted.text()
 
 
-def test_a_client_that_only_a_key_names_has_no_series_of_its_own() -> None:
+def test_an_unknown_client_in_a_routing_key_creates_no_metric_series() -> None:
     """Whoever may publish could fill the memory of the workers and of Prometheus with names."""
     counted = Counted()
     for number in range(3):
@@ -97,14 +97,14 @@ def test_a_client_that_only_a_key_names_has_no_series_of_its_own() -> None:
     assert "made.up" not in counted.text()
 
 
-def test_a_dead_letter_counts_for_the_inbox_that_gave_it_up() -> None:
+def test_a_dead_letter_is_counted_under_the_inbox_it_came_from() -> None:
     counted = Counted()
     for inbox in (INBOX, INBOX, "made.up"):
         counted.tallies.dead_letter(inbox)
     assert counted.series("hubex_dead_letters_total") == {f'{{queue="{INBOX}"}}': 2.0, '{queue="other"}': 1.0}
 
 
-def test_a_client_that_comes_with_a_reload_has_its_name_and_its_inboxes() -> None:
+def test_a_client_added_by_a_reload_gets_its_own_metric_series() -> None:
     counted, new = Counted(), Client("fr.health.new")
     counted.tallies.know((A, new))
     assert f'hubex_dead_letters_total{{queue="{new.inboxes[0]}",vhost="v"}} 0.0' in counted.text()
@@ -116,7 +116,7 @@ def test_a_client_that_comes_with_a_reload_has_its_name_and_its_inboxes() -> Non
     }
 
 
-def test_clients_are_there_at_0_from_the_start() -> None:
+def test_per_client_counters_are_exported_as_zero_from_the_start() -> None:
     text = Counted().text()
     for client in (A, B):
         editor = client.editor or "other"
@@ -125,7 +125,7 @@ def test_clients_are_there_at_0_from_the_start() -> None:
             assert f"hubex_sender_messages_total{{{labels}}} 0.0" in text
 
 
-def test_a_test_client_and_a_blocked_one_are_muted_but_for_a_login_of_a_real_client() -> None:
+def test_the_muted_metric_lists_test_and_blocked_clients_but_no_login_shared_with_a_real_one() -> None:
     counted = Counted()
     trial = Client("fr.health.trial", test=True, logins=("own", "shared"))
     blocked, real = Client("fr.health.blocked", blocked=True), Client("fr.health.real", logins=("shared",))
@@ -138,7 +138,7 @@ def test_a_test_client_and_a_blocked_one_are_muted_but_for_a_login_of_a_real_cli
     assert counted.series("hubex_muted") == {}
 
 
-def test_a_client_of_another_vhost_is_counted_by_its_name() -> None:
+def test_a_client_of_another_vhost_is_counted_under_its_own_id() -> None:
     counted, far = Counted(), Client("fr.health.far", vhosts=("elsewhere",))
     counted.tallies.know((A, far))
     counted.tallies.ended(Park(names.REASON_NACKED, "", far, far.id, FACTS))
@@ -147,7 +147,7 @@ def test_a_client_of_another_vhost_is_counted_by_its_name() -> None:
     }
 
 
-def test_ways_are_kept_within_bounds_and_lose_no_count(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_metric_label_cache_is_bounded_and_loses_no_count(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tallies_module, "CACHE_ENTRIES", 4)
     counted = Counted()
     for number in range(100):
@@ -157,7 +157,7 @@ def test_ways_are_kept_within_bounds_and_lose_no_count(monkeypatch: pytest.Monke
     assert set(counted.series("hubex_use_case_messages_total").values()) == {10.0}
 
 
-def test_the_wait_in_the_shard_is_known_by_the_clients_timestamp() -> None:
+def test_the_queue_wait_metric_is_computed_from_the_amqp_timestamp_of_the_client() -> None:
     counted = Counted()
     wall = 1_800_000_000.5
     for timestamp, exchange in (

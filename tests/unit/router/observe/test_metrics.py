@@ -21,7 +21,7 @@ def changes(counts: Counts) -> list[Change]:
     return [change for part in counts.changes() for change in part]
 
 
-def test_only_what_has_changed_is_sent_and_of_a_counter_what_it_gained() -> None:
+def test_a_worker_sends_only_changed_metrics_and_sends_counters_as_deltas() -> None:
     counts = Counts()
     refused, unsettled = ("hubex_messages_refused_total", "v", "300"), ("hubex_unsettled_inputs", "v")
     cell, gauge = counts.cell(*refused), counts.cell(*unsettled)
@@ -35,7 +35,7 @@ def test_only_what_has_changed_is_sent_and_of_a_counter_what_it_gained() -> None
     assert changes(counts) == [Change(unsettled, (2,))]
 
 
-def test_what_is_not_taken_waits_in_the_counts_and_takes_no_more_room() -> None:
+def test_unsent_metric_changes_accumulate_without_using_more_memory() -> None:
     counts = Counts()
     cells = [counts.cell("hubex_dead_letters_total", "v", f"{number}") for number in range(2 * MOST_CHANGES)]
     latencies = counts.latency("hubex_delivery_seconds", "v")
@@ -55,7 +55,7 @@ def test_what_is_not_taken_waits_in_the_counts_and_takes_no_more_room() -> None:
     assert len(changes(counts)) == MOST_CHANGES
 
 
-def test_a_bound_series_is_there_before_anything_happens() -> None:
+def test_a_registered_metric_series_is_exported_as_zero_before_its_first_event() -> None:
     counts = Counts()
     counts.cell("hubex_messages_received_total", "v")
     counts.cell("hubex_unsettled_inputs", "v")
@@ -66,7 +66,7 @@ def test_a_bound_series_is_there_before_anything_happens() -> None:
     assert 'hubex_confirm_seconds_count{vhost="v"} 0.0' in shown
 
 
-def test_gauges_go_up_and_down() -> None:
+def test_an_exported_gauge_follows_its_value_up_and_down() -> None:
     counts, totals = Counts(), WorkerMetrics()
     cell = counts.cell("hubex_connections", "v", "consume", "open")
     for value in (2, 5, 1):
@@ -74,7 +74,7 @@ def test_gauges_go_up_and_down() -> None:
         assert f'hubex_connections{{role="consume",state="open",vhost="v"}} {value}.0' in text(counts, totals)
 
 
-def test_a_histogram_filled_in_bulk_reads_as_one_that_was_observed() -> None:
+def test_a_histogram_filled_in_bulk_exports_the_same_text_as_the_prometheus_client() -> None:
     counts, ours, theirs = Counts(), WorkerMetrics(), CollectorRegistry()
     cells = counts.latency("hubex_delivery_seconds", "v")
     metric = BY_NAME["hubex_delivery_seconds"]
@@ -90,7 +90,7 @@ def test_a_histogram_filled_in_bulk_reads_as_one_that_was_observed() -> None:
     assert text(counts, ours) == created.sub("", generate_latest(theirs).decode())
 
 
-def test_what_is_not_in_the_catalogue_is_refused() -> None:
+def test_a_metric_that_is_not_in_the_catalogue_raises_an_error() -> None:
     counts = Counts()
     for name, labels in (
         ("hubex_nothing_total", ()),
@@ -105,7 +105,7 @@ def test_what_is_not_in_the_catalogue_is_refused() -> None:
         counts.latency("hubex_messages_received_total", "v")
 
 
-def test_series_are_bounded_whatever_the_labels() -> None:
+def test_metric_series_beyond_the_cardinality_limit_are_merged_into_other() -> None:
     counts = Counts()
     for number in range(2 * MOST_SERIES):
         counts.cell("hubex_messages_parked_total", "v", f"reason {number}").n += 1
@@ -114,7 +114,7 @@ def test_series_are_bounded_whatever_the_labels() -> None:
     assert f'hubex_messages_parked_total{{reason="other",vhost="other"}} {MOST_SERIES}.0' in lines
 
 
-def test_names_carry_their_unit() -> None:
+def test_metric_names_are_unique_and_carry_their_unit() -> None:
     assert len(BY_NAME) == len(METRICS)
     for metric in METRICS:
         assert re.fullmatch(r"hubex_[a-z0-9_]+", metric.name)

@@ -29,7 +29,7 @@ from tests.unit.router.core.making import (
 )
 
 
-def test_what_alerts_are_on_is_there_before_it_happens(tmp_path: Path) -> None:
+def test_counters_used_by_alerts_are_exported_as_zero_from_the_start(tmp_path: Path) -> None:
     log = EventLog(str(tmp_path / "log"))
     counts = Counts()
     Recorder(log, counts, 0, "v")
@@ -46,7 +46,7 @@ def test_what_alerts_are_on_is_there_before_it_happens(tmp_path: Path) -> None:
         assert f"\n{series} 0.0\n" in text, series
 
 
-def test_what_an_acknowledgement_says_is_in_its_line_and_in_its_event(tmp_path: Path) -> None:
+def test_the_refused_flag_and_step_of_an_acknowledgement_are_in_its_log_line_and_event(tmp_path: Path) -> None:
     told: list[MessageEvent] = []
     log = EventLog(str(tmp_path / "log"), tee=lambda events: told.extend(map(decode_event, events)))
     recorder = Recorder(log, Counts(), 0, "v")
@@ -66,7 +66,7 @@ def test_what_an_acknowledgement_says_is_in_its_line_and_in_its_event(tmp_path: 
 
 
 @pytest.mark.parametrize("target", (Side("v2"), Side("v3", "15-18")))
-def test_a_refusal_that_is_converted_is_logged_as_a_refusal(tmp_path: Path, target: Side) -> None:
+def test_a_negative_acknowledgement_is_still_logged_as_refused_after_conversion(tmp_path: Path, target: Side) -> None:
     """Without it, `hubex trace` and the watch take a case that its recipient refused for one that it accepted."""
     in_force = rules_between(Side("v3"), target, (SAMU,), (SAMU2,))
     refusal = {"reference": {"distributionID": f"{SAMU2.id}_1", "refused": True, "step": "ERREUR"}}

@@ -70,7 +70,7 @@ def settle(recorder: Recorder, action: str, unreported: Unreported | None) -> No
 
 @pytest.mark.parametrize("why", (None, Untold.INBOX_FULL, Untold.READS_NO_REPORTS))
 @pytest.mark.parametrize("action", WITH_REPORT)
-def test_a_report_is_either_counted_in_its_inbox_or_recorded_with_its_code_and_cause(
+def test_an_undeliverable_error_report_is_logged_with_its_cause_and_counted_as_unreported(
     tmp_path: Path, action: str, why: Untold | None
 ) -> None:
     def tell(recorder: Recorder) -> None:
@@ -89,7 +89,7 @@ def test_a_report_is_either_counted_in_its_inbox_or_recorded_with_its_code_and_c
 
 
 @pytest.mark.parametrize(("asked", "said"), (("unreported", ("noticed", "not_reading")), ("lost", ("lost", "lost"))))
-def test_a_report_that_the_watch_asked_for_is_an_event_of_its_message(
+def test_an_overdue_notice_is_logged_as_an_event_of_the_overdue_message(
     tmp_path: Path, asked: str, said: tuple[str, str]
 ) -> None:
     (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, asked, None))
@@ -98,19 +98,19 @@ def test_a_report_that_the_watch_asked_for_is_an_event_of_its_message(
     assert ids == [FACTS.distribution_id, SAMU.id, SAMU.id, SDIS.id]
 
 
-def test_a_retried_request_of_the_watch_is_no_event_of_its_message() -> None:
+def test_a_retried_overdue_request_logs_no_message_event() -> None:
     log, taken = Mock(), delivery(body(), role=Role.OVERDUE)
     taken.decision = Retry("report_failed", SAMU.id, FACTS)
     Recorder(log, Counts(), 0, "v").settled(taken, 0.001)
     log.event.assert_not_called()
 
 
-def test_a_forwarded_message_is_logged_with_the_report_about_what_it_lacks(tmp_path: Path) -> None:
+def test_a_partly_delivered_message_is_logged_as_a_success_with_its_error_report(tmp_path: Path) -> None:
     (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, "forwarded", None))
     assert (line["event.outcome"], line["hubex.status_code"], line["hubex.cause"]) == ("success", 500, "why")
 
 
-def test_a_clients_own_report_is_recorded_under_the_client_that_missed_it(tmp_path: Path) -> None:
+def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipient(tmp_path: Path) -> None:
     deaf = replace(SDIS, reports=False)
 
     def tell(recorder: Recorder) -> None:
@@ -126,7 +126,7 @@ def test_a_clients_own_report_is_recorded_under_the_client_that_missed_it(tmp_pa
     assert counts.cell("hubex_unreported_total", "v", SDIS.id).n == 1
 
 
-def test_a_refusal_for_the_budget_says_so_in_its_line_and_in_its_clients_counter(tmp_path: Path) -> None:
+def test_a_refusal_for_an_exhausted_budget_is_flagged_in_the_log_and_counted_per_client(tmp_path: Path) -> None:
     def tell(recorder: Recorder) -> None:
         recorder.know((SAMU,))
         taken = delivery(body())
@@ -139,7 +139,9 @@ def test_a_refusal_for_the_budget_says_so_in_its_line_and_in_its_clients_counter
     assert counts.cell("hubex_sender_messages_total", "v", SAMU.id, SAMU.editor or "other", "over_budget").n == 1
 
 
-def test_records_cost_one_write_for_each_batch_and_other_messages_none(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_undelivered_reports_force_one_log_write_per_batch_and_other_messages_none(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("router.observe.recorder.FLUSH_SECONDS", 3600.0)
     log, send_counts = Mock(), Mock()
     recorder = Recorder(log, Counts(), 0, "v", (SAMU, SDIS), send_counts)
@@ -152,7 +154,7 @@ def test_records_cost_one_write_for_each_batch_and_other_messages_none(monkeypat
     assert done == [(0, 0), (1, 1), (2, 1), (2, 1), (3, 2)], "a count goes at once only when its client begins"
 
 
-def test_a_message_that_waits_names_its_client(tmp_path: Path) -> None:
+def test_a_held_message_is_logged_with_its_client_and_reason(tmp_path: Path) -> None:
     def tell(recorder: Recorder) -> None:
         taken = delivery(body(), "fr.health.new.out.message")
         taken.decision = decide(taken, rules(EasyPack()), NOW)
@@ -163,7 +165,7 @@ def test_a_message_that_waits_names_its_client(tmp_path: Path) -> None:
     assert (line["labels"]["client"], line["labels"]["reason"]) == ("fr.health.new", REASON_UNKNOWN_KEY)
 
 
-def test_a_refusal_has_its_cause_and_the_time_of_its_delivery(tmp_path: Path) -> None:
+def test_a_refusal_is_logged_with_its_delivery_time_and_a_cause_without_payload_values(tmp_path: Path) -> None:
     def tell(recorder: Recorder) -> None:
         first, later = (delivery(body(Dupont="Jean", distributionStatus="Durand"), SAMU.publish_keys[0]) for _ in "12")
         for seconds, taken in enumerate((first, later)):
@@ -193,14 +195,14 @@ def test_a_refusal_has_its_cause_and_the_time_of_its_delivery(tmp_path: Path) ->
         ("$", "doctype", "$"),
     ],
 )
-def test_a_logged_path_has_no_name_that_the_sender_chose(path: str, rule: str, logged: str) -> None:
+def test_a_logged_error_path_omits_field_names_invented_by_the_sender(path: str, rule: str, logged: str) -> None:
     found = cause_of([Fault(path, rule, "", "")] * 12)
     assert found.startswith(f"{path} : ") and found.logged.startswith(f"{logged} : ")
     assert "Dupont" not in found.logged and found.logged.endswith("Further faults not listed: 2.")
 
 
 @pytest.mark.parametrize("changed", [b"<Dupont.Jean/><language>", b'<language Dupont.Jean="1">'])
-def test_a_logged_cause_has_no_xml_name_that_the_sender_chose(changed: bytes) -> None:
+def test_a_logged_refusal_omits_xml_element_names_invented_by_the_sender(changed: bytes) -> None:
     pack = rules().pack
     xml = pack.xml.write_message(encoded(message(SAMU.id, SAMU.id)))
     found = read_xml(xml.replace(b"<language>", changed), pack)
@@ -221,6 +223,6 @@ def test_only_a_well_formed_trace_context_is_logged(tmp_path: Path) -> None:
     assert [line.get("hubex.traceparent") for line in lines] == [context, None, None]
 
 
-def test_a_logged_sentence_has_no_party_that_the_sender_wrote() -> None:
+def test_a_logged_sharing_refusal_omits_party_names_written_by_the_sender() -> None:
     found = cause("sharing", rule="r1", use_case="RC-EDA", sender="M. Dupont", recipient="Mme Dupont")
     assert "Dupont" in found and "Dupont" not in found.logged and "rule r1" in found.logged

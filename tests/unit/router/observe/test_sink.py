@@ -8,7 +8,7 @@ import pytest
 from router.observe.sink import Sink, check_target
 
 
-def test_lines_are_appended(tmp_path: Path) -> None:
+def test_the_log_sink_appends_lines_and_creates_files_that_are_not_world_readable(tmp_path: Path) -> None:
     target = tmp_path / "log"
     target.write_bytes(b"old\n")
     sink = Sink(str(target))
@@ -24,14 +24,14 @@ def test_lines_are_appended(tmp_path: Path) -> None:
     assert target.stat().st_mode & 0o007 == 0
 
 
-def test_a_full_device_is_an_answer_not_an_error() -> None:
+def test_the_log_sink_returns_a_disk_full_error_instead_of_raising_it() -> None:
     sink = Sink("/dev/full")
     lost, failure = sink.write(b"a\nb\n")
     sink.close()
     assert lost == 2 and failure is not None and failure.strerror == "No space left on device"
 
 
-def test_a_missing_folder_is_an_answer_too(tmp_path: Path) -> None:
+def test_the_log_sink_counts_lines_as_lost_until_its_folder_exists(tmp_path: Path) -> None:
     sink = Sink(str(tmp_path / "later" / "log"))
     assert sink.write(b"a\n")[0] == 1
     (tmp_path / "later").mkdir()
@@ -39,7 +39,7 @@ def test_a_missing_folder_is_an_answer_too(tmp_path: Path) -> None:
     sink.close()
 
 
-def test_check_target_at_the_start(tmp_path: Path) -> None:
+def test_the_startup_check_rejects_a_log_path_that_is_a_folder_or_has_no_parent(tmp_path: Path) -> None:
     check_target("-")
     check_target(str(tmp_path / "log"))
     with pytest.raises(OSError, match="No such file"):
@@ -48,12 +48,12 @@ def test_check_target_at_the_start(tmp_path: Path) -> None:
         check_target(str(tmp_path))
 
 
-def test_a_fault_of_the_machine_keeps_nothing_from_its_start(tmp_path: Path) -> None:
+def test_the_startup_check_accepts_a_log_pipe_without_a_reader(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     check_target(str(tmp_path / "pipe"))  # that nobody reads: an open that waits would wait for ever
 
 
-def test_a_rotated_file_is_let_go(tmp_path: Path) -> None:
+def test_the_log_sink_writes_to_a_new_file_after_rotation(tmp_path: Path) -> None:
     target = tmp_path / "log"
     sink = Sink(str(target))
     sink.write(b"a\n")
@@ -78,7 +78,7 @@ print(*sink.write(b"x" * 98 + b"\\n"))
 """
 
 
-def test_a_disk_that_fills_up_within_a_chunk_leaves_no_torn_line(tmp_path: Path) -> None:
+def test_a_disk_that_fills_during_a_log_write_leaves_no_partial_line(tmp_path: Path) -> None:
     target = tmp_path / "log"
     told = subprocess.run(
         [sys.executable, "-c", FILLING_DISK, str(target)], capture_output=True, text=True, check=True, cwd=Path.cwd()
@@ -88,7 +88,7 @@ def test_a_disk_that_fills_up_within_a_chunk_leaves_no_torn_line(tmp_path: Path)
     assert target.read_bytes() == b"".join(b"%098d\n" % n for n in range(10))
 
 
-def test_a_pipe_that_somebody_made_non_blocking_is_waited_for() -> None:
+def test_the_log_sink_writes_all_lines_to_a_non_blocking_pipe() -> None:
     reading, writing = os.pipe()
     os.set_blocking(writing, False)
     script = """
@@ -104,7 +104,7 @@ print(Sink("-").write(b"".join(b"%0999d\\n" % n for n in range(500))), file=sys.
     assert data == b"".join(b"%0999d\n" % n for n in range(500))
 
 
-def test_a_torn_line_is_taken_back_only_where_the_end_is_ours(tmp_path: Path) -> None:
+def test_a_full_disk_leaves_no_null_bytes_in_a_log_redirected_without_append_mode(tmp_path: Path) -> None:
     """Standard output redirected without O_APPEND has an offset of its own: cutting it would leave a hole."""
     with (tmp_path / "out").open("wb") as out:
         subprocess.run(

@@ -22,7 +22,7 @@ def opened(stream: EventStream) -> Written:
     return written
 
 
-def test_one_batch_is_in_flight_and_the_next_gathers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_event_stream_keeps_one_batch_in_flight_and_buffers_the_next(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stream_module, "BATCH_MAX_BYTES", 2)
     stream = EventStream()
     stream.offer([b"a"])
@@ -36,7 +36,7 @@ def test_one_batch_is_in_flight_and_the_next_gathers(monkeypatch: pytest.MonkeyP
     assert written == [(1, b"a"), (2, b"bc"), (3, b"d")] and stream.published == 4 and not stream.is_sending
 
 
-def test_a_batch_is_sent_again_after_a_nack_and_after_a_lost_connection() -> None:
+def test_an_event_batch_is_resent_after_a_nack_or_a_lost_connection() -> None:
     stream = EventStream()
     stream.offer([b"a"])
     written = opened(stream)
@@ -53,7 +53,7 @@ def test_a_batch_is_sent_again_after_a_nack_and_after_a_lost_connection() -> Non
     assert written == [(1, b"a"), (2, b"b")] and (stream.published, stream.dropped) == (1, 0)
 
 
-def test_a_silent_broker_costs_the_oldest_events_and_the_numbers_show_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_event_buffer_drops_the_oldest_events_and_skips_a_batch_number(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stream_module, "BUFFER_MAX_BYTES", 2)
     stream = EventStream()
     written = opened(stream)
@@ -62,7 +62,7 @@ def test_a_silent_broker_costs_the_oldest_events_and_the_numbers_show_it(monkeyp
     assert written == [(1, b""), (3, b"de")] and stream.dropped == 3
 
 
-def test_a_batch_says_up_to_when_it_completes_the_events_although_more_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_event_batch_carries_the_time_up_to_which_events_are_complete(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stream_module, "BATCH_MAX_BYTES", 2)
     stream, written = EventStream(), []
     for at, lines in ((10, b"abc"), (11, b"d"), (12, b"efg"), (13, b"hi"), (14, b"")):
@@ -74,7 +74,7 @@ def test_a_batch_says_up_to_when_it_completes_the_events_although_more_wait(monk
     assert written == [(b"ab", 0), (b"cd", 11), (b"ef", 0), (b"gh", 12), (b"i", 14)]
 
 
-def test_an_idle_worker_sends_a_heartbeat() -> None:
+def test_an_idle_worker_publishes_a_heartbeat_to_the_event_stream() -> None:
     stream = EventStream()
     written = opened(stream)
     stream.answered(True)
@@ -84,7 +84,7 @@ def test_an_idle_worker_sends_a_heartbeat() -> None:
     assert written == [(1, b""), (2, b"")]
 
 
-def test_a_worker_that_stops_says_so_in_a_last_batch() -> None:
+def test_a_stopping_worker_marks_its_last_event_batch_as_final() -> None:
     stream = EventStream()
     written = opened(stream)
     stream.answered(True)
@@ -99,7 +99,7 @@ def advanced(progress: Progress, first: float, last: float, *are_ready: bool) ->
 
 
 @pytest.mark.parametrize("is_stalled", (False, True))
-def test_the_time_stands_still_until_a_worker_has_caught_up(is_stalled: bool) -> None:
+def test_the_event_watermark_does_not_advance_until_the_worker_has_caught_up(is_stalled: bool) -> None:
     progress = Progress()
     assert advanced(progress, 90, 100, True) == 100
     assert is_stalled or advanced(progress, 101, 300, False) == 100
@@ -107,7 +107,7 @@ def test_the_time_stands_still_until_a_worker_has_caught_up(is_stalled: bool) ->
     assert advanced(progress, 300 + CATCH_UP_SECONDS, 310, True) == 310
 
 
-def test_a_vhost_that_stays_away_holds_up_the_others_for_a_while_only() -> None:
+def test_a_disconnected_vhost_holds_back_the_event_watermark_for_a_limited_time() -> None:
     progress = Progress()
     advanced(progress, 90, 100, True, True)
     assert advanced(progress, 101, 100 + HELD_MAX_SECONDS, True, False) == 100

@@ -25,7 +25,7 @@ def lines(ours: socket.socket) -> list[dict[str, object]]:
     return [json.loads(line) for line in ours.recv(65536).splitlines()]
 
 
-def test_beats_come_from_the_loop_and_stop_when_it_hangs(ends: tuple[socket.socket, int]) -> None:
+def test_worker_heartbeats_stop_while_the_event_loop_is_blocked(ends: tuple[socket.socket, int]) -> None:
     ours, fd = ends
     link = SupervisorLink(fd)
 
@@ -46,7 +46,7 @@ def test_beats_come_from_the_loop_and_stop_when_it_hangs(ends: tuple[socket.sock
     asyncio.run(live())
 
 
-def test_readiness_is_told_once_for_each_change(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_reports_each_readiness_change_to_its_supervisor_once(ends: tuple[socket.socket, int]) -> None:
     ours, fd = ends
     link = SupervisorLink(fd)
     link.ready(False, "no broker")
@@ -56,7 +56,7 @@ def test_readiness_is_told_once_for_each_change(ends: tuple[socket.socket, int])
     link.close()
 
 
-def test_the_end_of_the_supervisor_is_told_once(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_is_notified_once_when_its_supervisor_exits(ends: tuple[socket.socket, int]) -> None:
     ours, fd = ends
 
     async def live() -> list[str]:
@@ -72,7 +72,7 @@ def test_the_end_of_the_supervisor_is_told_once(ends: tuple[socket.socket, int])
     assert asyncio.run(live()) == ["gone"]
 
 
-def test_a_closed_link_is_not_an_end_of_the_supervisor(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_closing_its_own_link_does_not_treat_the_supervisor_as_dead(ends: tuple[socket.socket, int]) -> None:
     async def live() -> None:
         link = SupervisorLink(ends[1])
         link.start(lambda: pytest.fail("on_gone was called"), beat_seconds=0.02)
@@ -83,7 +83,7 @@ def test_a_closed_link_is_not_an_end_of_the_supervisor(ends: tuple[socket.socket
     assert b"beat" in ends[0].recv(100) and ends[0].recv(100) == b""
 
 
-def test_a_supervisor_that_does_not_read_blocks_nothing_and_learns_the_last_readiness(
+def test_readiness_reports_do_not_block_on_a_stalled_supervisor_and_the_latest_arrives(
     ends: tuple[socket.socket, int],
 ) -> None:
     ours, fd = ends
@@ -128,7 +128,7 @@ def told(said: bytes) -> int:
     return sum(values[0] for line in lines for _, values in line.get("changes", ()))
 
 
-def test_counts_never_block_and_none_is_lost_while_the_supervisor_does_not_read(
+def test_metric_updates_neither_block_nor_get_lost_while_the_supervisor_is_stalled(
     ends: tuple[socket.socket, int],
 ) -> None:
     ours, fd = ends
@@ -146,7 +146,7 @@ def test_counts_never_block_and_none_is_lost_while_the_supervisor_does_not_read(
     assert ours.recv(1) == b""
 
 
-def test_a_beat_waits_for_one_message_of_counts_at_most(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_heartbeat_is_not_queued_behind_a_backlog_of_metric_updates(ends: tuple[socket.socket, int]) -> None:
     ours, fd = ends
     link, counts = SupervisorLink(fd), counted(8000)
     link.count(counts.changes())
@@ -161,7 +161,7 @@ def test_a_beat_waits_for_one_message_of_counts_at_most(ends: tuple[socket.socke
     assert json.loads(said.splitlines()[-1]) == {"beat": 1} and told(said) < 4000
 
 
-def test_the_last_counts_of_a_worker_arrive_however_many(ends: tuple[socket.socket, int]) -> None:
+def test_an_exiting_worker_sends_all_its_remaining_metrics_to_the_supervisor(ends: tuple[socket.socket, int]) -> None:
     ours, fd = ends
     said = bytearray()
 
@@ -176,7 +176,7 @@ def test_the_last_counts_of_a_worker_arrive_however_many(ends: tuple[socket.sock
     assert told(bytes(said)) == 8000
 
 
-def test_a_worker_that_ends_does_not_wait_long_for_a_supervisor_that_does_not_read(
+def test_an_exiting_worker_does_not_wait_long_for_a_stalled_supervisor(
     ends: tuple[socket.socket, int],
 ) -> None:
     began = time.monotonic()
@@ -184,7 +184,7 @@ def test_a_worker_that_ends_does_not_wait_long_for_a_supervisor_that_does_not_re
     assert time.monotonic() - began < PATIENCE_SECONDS
 
 
-def test_without_a_supervisor_everything_is_quiet() -> None:
+def test_the_supervisor_link_does_nothing_when_a_worker_runs_unsupervised() -> None:
     async def live() -> None:
         link = SupervisorLink.from_environment({})
         link.start(lambda: pytest.fail("on_gone was called"))

@@ -22,11 +22,11 @@ def machine(tmp_path: Path) -> Machine:
     return machine
 
 
-def test_all_that_the_bounds_let_it_have() -> None:
+def test_required_memory_is_computed_from_workers_vhosts_and_buffer_limits() -> None:
     assert needed_bytes(2, 3, 128 * MIB) == (90 + 2 * (90 + 3 * 128)) * MIB
 
 
-def test_the_machine_s_memory_where_nothing_limits_it(machine: Machine) -> None:
+def test_available_memory_is_that_of_the_machine_when_no_cgroup_limits_it(machine: Machine) -> None:
     assert given_bytes(machine.proc) == 1000 * 1024
     machine.version_2("/user.slice")
     machine.limit("user.slice/memory.max", "max")
@@ -36,14 +36,14 @@ def test_the_machine_s_memory_where_nothing_limits_it(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("file", ["memory.max", "a/memory.max", "a/b/memory.max"])
-def test_the_limit_of_a_group_or_of_one_above_it(machine: Machine, file: str) -> None:
+def test_available_memory_respects_the_limit_of_the_cgroup_or_its_ancestors(machine: Machine, file: str) -> None:
     machine.version_2("/a/b")
     machine.limit("a/b/c/memory.max", "1")
     machine.limit(file, "5000")
     assert given_bytes(machine.proc) == 5000
 
 
-def test_version_one_and_a_container_that_does_not_see_its_path(machine: Machine) -> None:
+def test_the_cgroup_v1_memory_limit_is_read_inside_a_container(machine: Machine) -> None:
     machine.version_1("/docker/x", root="/docker/x")
     machine.limit("memory/memory.limit_in_bytes", "7000")
     machine.limit("cpu,cpuacct/docker/x/memory.max", "1")
@@ -52,26 +52,26 @@ def test_version_one_and_a_container_that_does_not_see_its_path(machine: Machine
     assert given_bytes(machine.proc) == 1000 * 1024
 
 
-def test_a_way_out_of_the_tree_is_not_followed(machine: Machine) -> None:
+def test_a_cgroup_path_pointing_outside_the_mount_is_not_followed(machine: Machine) -> None:
     machine.version_2("/../..")
     machine.limit("../../memory.max", "1")
     machine.limit("memory.max", "6000")
     assert given_bytes(machine.proc) == 6000
 
 
-def test_this_machine_tells() -> None:
+def test_available_memory_is_detected_on_the_real_machine() -> None:
     found = given_bytes()
     assert found is not None and found > 100 * MIB
 
 
-def test_no_group_no_limit(machine: Machine) -> None:
+def test_no_cpu_limit_is_found_without_a_cgroup_quota(machine: Machine) -> None:
     assert list(cpu_limits(machine.proc)) == []
     machine.version_2("/a")
     machine.limit("a/cpu.max", "max 100000")
     assert list(cpu_limits(machine.proc)) == []
 
 
-def test_each_group_s_quota_from_the_own_one_up(machine: Machine) -> None:
+def test_cpu_quotas_are_read_from_the_own_cgroup_and_its_ancestors(machine: Machine) -> None:
     machine.version_2("/a/b")
     machine.limit("a/b/cpu.max", "300000 100000")
     machine.limit("a/cpu.max", "75000 50000")
@@ -79,7 +79,7 @@ def test_each_group_s_quota_from_the_own_one_up(machine: Machine) -> None:
     assert list(cpu_limits(machine.proc)) == [3.0, 1.5]
 
 
-def test_version_one_has_a_file_for_each_number(machine: Machine) -> None:
+def test_the_cgroup_v1_cpu_limit_is_read_from_the_quota_and_period_files(machine: Machine) -> None:
     machine.version_1("/a/b")
     machine.limit("cpu,cpuacct/a/b/cpu.cfs_quota_us", "-1")
     machine.limit("cpu,cpuacct/a/b/cpu.cfs_period_us", "100000")
@@ -88,7 +88,7 @@ def test_version_one_has_a_file_for_each_number(machine: Machine) -> None:
     assert list(cpu_limits(machine.proc)) == [2.5]
 
 
-def test_a_group_within_a_container_that_sees_only_its_own_part(machine: Machine) -> None:
+def test_memory_limits_are_read_for_a_nested_cgroup_inside_a_container(machine: Machine) -> None:
     machine.version_1("/docker/x/service", root="/docker/x")
     machine.limit("memory/service/memory.limit_in_bytes", "1000")
     machine.limit("memory/memory.limit_in_bytes", "2000")
@@ -118,7 +118,7 @@ def limited() -> Iterator[Path]:
         group.rmdir()
 
 
-def test_a_process_in_a_real_group_with_a_quota(limited: Path) -> None:
+def test_the_cpu_quota_of_a_real_cgroup_is_detected(limited: Path) -> None:
     count = "from router.process.machine import cpu_limits; print(*cpu_limits())"
     enter = 'echo $$ > "$0" && exec "$@"'
     command = ["sh", "-c", enter, str(limited / "cgroup.procs"), sys.executable, "-c", count]

@@ -27,7 +27,9 @@ class Api(Management):
         return [{"name": "a", "vhost": "15-18"} | each for each in queues]
 
 
-def test_letters_are_added_up_and_kept_while_the_api_is_away(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_count_of_stuck_dead_letters_keeps_its_value_while_the_management_api_is_down(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     api, layout = Api(), Layout()
     stuck = StuckDeadLetters(Monitor(api), lambda: layout)
     stuck.check()
@@ -47,7 +49,7 @@ def test_letters_are_added_up_and_kept_while_the_api_is_away(monkeypatch: pytest
     assert stuck.messages() == {"15-18": 1}
 
 
-def test_a_look_that_fails_is_told_without_values_and_taken_again() -> None:
+def test_a_failing_periodic_check_is_logged_without_values_and_runs_again() -> None:
     told: list[Notice] = []
     failed, looked = threading.Semaphore(0), threading.Semaphore(0)
 

@@ -14,7 +14,7 @@ SENDER = Client("fr.health.sender", groups=("g",))
 NO = Policy(rule=(SharingRule("no", False, senders=("group:g",)),))
 
 
-def test_the_groups_of_a_removed_client_still_confine_what_it_has_sent() -> None:
+def test_group_sharing_rules_still_apply_to_queued_messages_of_a_removed_client() -> None:
     other = replace(SENDER, id="fr.health.other")
     now = version(other, A, after=version(SENDER, other, A), sharing=NO, shards=4)
     made = rules_of(Config(), now, {"v": pack()})["v"]
@@ -24,7 +24,7 @@ def test_the_groups_of_a_removed_client_still_confine_what_it_has_sent() -> None
 
 
 @pytest.mark.parametrize(("were", "are"), [((), ("g",)), (("g",), ())])
-def test_a_client_that_has_left_a_vhost_is_judged_there_by_the_groups_that_it_has_now(
+def test_sharing_rules_use_the_current_groups_of_a_client_that_left_the_vhost(
     were: tuple[str, ...], are: tuple[str, ...]
 ) -> None:
     before = version(replace(SENDER, vhosts=("v",), groups=were), vhosts="vw")
@@ -33,7 +33,7 @@ def test_a_client_that_has_left_a_vhost_is_judged_there_by_the_groups_that_it_ha
     assert bool(sharing.refused(SENDER.id, SENDER.id, A.id, A.id, ("RS-EDA",), False)) is bool(are)
 
 
-def test_a_vhost_without_its_pack_has_no_rules_and_its_clients_keep_their_routes() -> None:
+def test_a_vhost_with_a_missing_schema_pack_gets_no_rules_but_its_clients_keep_their_routes() -> None:
     now = version(replace(A, vhosts=("x",)), vhosts="vwx")
     made = rules_of(Config(), now, {"v": pack("v2"), "w": pack("v3"), "dropped": pack()})
     assert {name: list(each.other_vhosts) for name, each in made.items()} == {"v": ["w"], "w": ["v"]}

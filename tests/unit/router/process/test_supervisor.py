@@ -18,7 +18,7 @@ from tests.support.running_hub import RunningHub, lives, wait_until
 FAKE = "tests.support.fake_worker"
 
 
-def test_ready_then_a_clean_drain(tmp_path: Path) -> None:
+def test_the_supervisor_becomes_ready_and_drains_its_workers_cleanly_on_sigterm(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady") as hub:
         hub.wait_ready()
         assert hub.get("/livez")[0] == 200
@@ -57,7 +57,7 @@ def test_a_worker_that_crashes_at_boot_is_restarted_with_back_off(tmp_path: Path
         assert hub.wait() == 0, "a worker that waits for its restart does not hold up the stop"
 
 
-def test_a_hub_whose_first_workers_refuse_the_configuration_ends_and_knows_why(
+def test_the_supervisor_exits_with_the_reason_when_its_first_workers_reject_the_configuration(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("FAKE_WORKER", "refuses")
@@ -68,7 +68,7 @@ def test_a_hub_whose_first_workers_refuse_the_configuration_ends_and_knows_why(
     assert (tmp_path / "journal").read_text().count("born") <= 2, "none is started again"
 
 
-def test_a_configuration_that_is_spoilt_later_ends_no_hub(tmp_path: Path) -> None:
+def test_the_hub_keeps_running_when_a_restarted_worker_rejects_the_configuration(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady,refuses_later") as hub:
         hub.wait_ready()
         os.kill(hub.pids(1)[0], signal.SIGKILL)
@@ -77,7 +77,7 @@ def test_a_configuration_that_is_spoilt_later_ends_no_hub(tmp_path: Path) -> Non
         assert hub.ready()["workers"][0]["ready"] and len(hub.pids(0)) == 1
 
 
-def test_a_hung_loop_is_killed_and_restarted_with_its_stack_on_stderr(tmp_path: Path) -> None:
+def test_a_hung_worker_is_killed_and_restarted_with_its_stack_on_stderr(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady,hangs", heartbeat_timeout_seconds=1.0) as hub:
         wait_until("the restart", lambda: len(hub.pids(1)) >= 2)
         assert len(hub.pids(0)) == 1
@@ -87,7 +87,7 @@ def test_a_hung_loop_is_killed_and_restarted_with_its_stack_on_stderr(tmp_path: 
         assert "Current thread" in (tmp_path / "stderr").read_text()
 
 
-def test_a_worker_that_never_beats_is_killed_after_the_startup_allowance(tmp_path: Path) -> None:
+def test_a_worker_that_sends_no_heartbeat_is_killed_after_the_startup_timeout(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "silent", workers=1, startup_seconds=1.5) as hub:
         wait_until("the restart", lambda: len(hub.pids(0)) >= 2)
         assert hub.notices("worker_ended")[0]["facts"]["alive_seconds"] >= 1.5
@@ -105,7 +105,7 @@ def test_a_worker_that_ignores_sigterm_is_killed_at_the_deadline(tmp_path: Path)
         assert not any(map(lives, hub.pids(0) + hub.pids(1)))
 
 
-def test_a_second_signal_closes_at_once(tmp_path: Path) -> None:
+def test_a_second_sigint_stops_the_workers_without_waiting_for_the_drain(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "slow", workers=1, drain_seconds=60.0) as hub:
         hub.wait_ready()
         hub.signal(signal.SIGINT)
@@ -116,7 +116,7 @@ def test_a_second_signal_closes_at_once(tmp_path: Path) -> None:
         assert hub.words(0)[-2:] == ["term2", "ends"]
 
 
-def test_a_worker_that_ends_badly_makes_the_stop_unclean(tmp_path: Path) -> None:
+def test_the_supervisor_exits_with_1_when_a_worker_fails_during_shutdown(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "bad_end", workers=1) as hub:
         hub.wait_ready()
         hub.signal(signal.SIGTERM)
@@ -124,14 +124,14 @@ def test_a_worker_that_ends_badly_makes_the_stop_unclean(tmp_path: Path) -> None
         assert hub.notices("worker_ended")[0]["facts"]["exit_code"] == 4
 
 
-def test_a_stop_during_the_start_is_clean(tmp_path: Path) -> None:
+def test_sigterm_during_startup_makes_the_supervisor_exit_with_0(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "silent") as hub:
         wait_until("both to be born", lambda: hub.pids(0) and hub.pids(1))
         hub.signal(signal.SIGTERM)
         assert hub.wait() == 0
 
 
-def test_sighup_reaches_workers_once_they_listen(tmp_path: Path) -> None:
+def test_the_supervisor_forwards_an_early_sighup_once_the_workers_can_handle_it(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady") as hub:
         wait_until("started", lambda: len(hub.notices("worker_started")) == 2)
         hub.signal(signal.SIGHUP)  # while they still import: it must not end them
@@ -148,13 +148,13 @@ def test_workers_exit_when_their_supervisor_is_killed(tmp_path: Path) -> None:
         assert "orphan" in hub.words(0) and "orphan" in hub.words(1)
 
 
-def test_a_ctrl_c_in_the_terminal_reaches_the_supervisor_alone(tmp_path: Path) -> None:
+def test_workers_run_in_a_process_group_apart_from_their_supervisor(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady", workers=1) as hub:
         hub.wait_ready()
         assert os.getpgid(hub.pids(0)[0]) != os.getpgid(hub.process.pid)
 
 
-def test_not_ready_says_why(tmp_path: Path) -> None:
+def test_readyz_returns_503_with_the_reason_of_an_unready_worker(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady,unready") as hub:
         wait_until("its reason", lambda: hub.ready()["why"] == ["worker 1: vhost v: no connection"])
         code, body = hub.get("/readyz")
@@ -163,7 +163,7 @@ def test_not_ready_says_why(tmp_path: Path) -> None:
         assert hub.get("/livez")[0] == 200
 
 
-def test_metrics_add_up_over_workers(tmp_path: Path) -> None:
+def test_the_metrics_endpoint_sums_the_metrics_of_all_workers(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady") as hub:
         hub.wait_ready()
         assert hub.metric('hubex_messages_received_total{vhost="v"}') == 1 + 2
@@ -176,7 +176,7 @@ def test_metrics_add_up_over_workers(tmp_path: Path) -> None:
         assert hub.metric('hubex_cpu_seconds_total{process="supervisor"}') is not None
 
 
-def test_what_a_worker_counts_last_arrives_before_its_end_is_told(tmp_path: Path) -> None:
+def test_the_final_counts_of_a_worker_are_exported_before_its_exit_is_logged(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady,stubborn", drain_seconds=5.0) as hub:
         hub.wait_ready()
         assert hub.metric('hubex_messages_forwarded_total{vhost="v"}') is None
@@ -185,7 +185,7 @@ def test_what_a_worker_counts_last_arrives_before_its_end_is_told(tmp_path: Path
         assert hub.metric('hubex_messages_forwarded_total{vhost="v"}') == 1
 
 
-def test_a_dead_worker_leaves_its_counts_but_not_its_gauges(tmp_path: Path) -> None:
+def test_the_metrics_endpoint_keeps_the_counters_of_a_dead_worker_but_drops_its_gauges(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady", first_backoff_seconds=30.0) as hub:
         hub.wait_ready()
         os.kill(hub.pids(1)[0], signal.SIGKILL)
@@ -198,7 +198,7 @@ def test_a_dead_worker_leaves_its_counts_but_not_its_gauges(tmp_path: Path) -> N
         assert hub.metric('hubex_unsettled_inputs{vhost="v"}') == 10
 
 
-def test_a_supervisor_that_stood_still_does_not_blame_its_workers(tmp_path: Path) -> None:
+def test_a_supervisor_resumed_after_a_pause_does_not_kill_its_workers_as_hung(tmp_path: Path) -> None:
     with RunningHub(tmp_path, "steady", workers=1, heartbeat_timeout_seconds=1.0) as hub:
         hub.wait_ready()
         pid = hub.pids(0)[0]
@@ -212,7 +212,7 @@ def test_a_supervisor_that_stood_still_does_not_blame_its_workers(tmp_path: Path
         assert hub.pids(0) == [pid] and not hub.notices("worker_hangs")
 
 
-def test_signals_wait_in_order_and_the_former_handlers_come_back() -> None:
+def test_the_signal_queue_keeps_signals_in_order_and_restores_the_previous_handlers() -> None:
     former = signal.getsignal(signal.SIGHUP)
     with SignalQueue((signal.SIGHUP, signal.SIGUSR2)) as queue:
         assert queue.take() == []

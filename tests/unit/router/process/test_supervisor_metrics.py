@@ -56,7 +56,7 @@ def test_every_metric_of_the_supervisor_is_exported() -> None:
     assert 'process="worker1"' not in text
 
 
-def test_usage_of_this_process_and_of_none() -> None:
+def test_memory_and_cpu_usage_are_read_for_a_live_process_and_are_none_for_a_dead_one() -> None:
     assert (resident_bytes(os.getpid()) or 0) > 1_000_000
     before = cpu_seconds(os.getpid())
     end = time.process_time() + 0.05
@@ -92,7 +92,7 @@ def counted(times: int) -> Counts:
     return counts
 
 
-def test_counters_histograms_and_most_gauges_add_up_and_of_some_the_largest_counts(totals: WorkerMetrics) -> None:
+def test_worker_metrics_are_summed_except_for_gauges_that_take_the_maximum(totals: WorkerMetrics) -> None:
     assert {
         'hubex_messages_received_total{vhost="v"} 3.0',
         'hubex_unsettled_inputs{vhost="v"} 30.0',
@@ -105,7 +105,7 @@ def test_counters_histograms_and_most_gauges_add_up_and_of_some_the_largest_coun
     } <= shown(totals)
 
 
-def test_a_worker_that_ends_leaves_its_counts_and_takes_its_gauges(totals: WorkerMetrics) -> None:
+def test_metric_totals_keep_the_counters_of_an_exited_worker_and_drop_its_gauges(totals: WorkerMetrics) -> None:
     totals.ended(1)
     assert {
         'hubex_messages_received_total{vhost="v"} 3.0',
@@ -121,7 +121,7 @@ def test_a_worker_that_ends_leaves_its_counts_and_takes_its_gauges(totals: Worke
     } <= shown(totals)
 
 
-def test_metrics_of_a_newer_worker_are_passed_over(totals: WorkerMetrics) -> None:
+def test_the_supervisor_ignores_unknown_metrics_from_a_newer_worker(totals: WorkerMetrics) -> None:
     before = shown(totals)
     changes = [
         Change(("hubex_from_tomorrow_total", "v"), (1,)),

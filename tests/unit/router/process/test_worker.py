@@ -118,7 +118,7 @@ def stage(tmp_path: Path) -> Iterator[Stage]:
     made.worker._log.close()
 
 
-def test_the_first_version_starts_the_vhosts_and_each_newer_one_replaces_their_rules(stage: Stage) -> None:
+def test_the_first_directory_version_starts_the_vhosts_and_later_ones_replace_their_rules(stage: Stage) -> None:
     first = version(A, replace(B, vhosts=("one",)))
     second = version(replace(A, editor="X"), Client("fr.health.c"), after=first)
 
@@ -142,7 +142,7 @@ def test_the_first_version_starts_the_vhosts_and_each_newer_one_replaces_their_r
     ]
 
 
-def test_of_many_versions_before_the_packs_are_loaded_the_last_is_used(stage: Stage) -> None:
+def test_a_worker_applies_only_the_latest_directory_version_received_while_loading_schemas(stage: Stage) -> None:
     async def play() -> None:
         for number in range(2, 7):
             stage.follower.take(stage.applied(version(*(Client(f"c{n}") for n in range(number)))))
@@ -169,7 +169,7 @@ def test_a_new_vhost_gets_a_session_and_the_worker_stays_ready_meanwhile(stage: 
 
 
 @pytest.mark.parametrize("other", [version(A, B, shards=5), version(A, B, vhosts=["one"])], ids=["shards", "dropped"])
-def test_other_dispatch_queues_end_the_worker_at_once(stage: Stage, other: Version) -> None:
+def test_a_directory_version_that_changes_the_dispatch_queues_stops_the_worker(stage: Stage, other: Version) -> None:
     """Its supervisor starts it again. Until then the old rules hold."""
 
     async def play() -> None:
@@ -182,7 +182,7 @@ def test_other_dispatch_queues_end_the_worker_at_once(stage: Stage, other: Versi
     stage.play(play)
 
 
-def test_what_cannot_be_read_changes_nothing_and_is_a_fault_until_a_version_comes(stage: Stage) -> None:
+def test_an_unreadable_directory_version_keeps_the_old_rules_and_is_reported_as_a_fault(stage: Stage) -> None:
     async def play() -> None:
         stage.follower.failed(UNREADABLE)
         assert stage.told[:2] == (False, UNREADABLE)
@@ -203,7 +203,7 @@ def test_a_worker_without_a_session_drains_without_an_error(stage: Stage) -> Non
 # ---- model packs ----------------------------------------------------------------------------------
 
 
-def test_a_vhost_gets_the_pack_that_its_version_names(stage: Stage) -> None:
+def test_a_vhost_uses_the_schema_pack_named_in_the_directory(stage: Stage) -> None:
     async def play() -> None:
         await stage.comes(version(A))
         await stage.comes(version(A), two="v2")
@@ -212,7 +212,7 @@ def test_a_vhost_gets_the_pack_that_its_version_names(stage: Stage) -> None:
     stage.play(play)
 
 
-def test_new_files_of_a_pack_are_read_at_the_next_sighup_or_version(stage: Stage) -> None:
+def test_changed_schema_pack_files_are_reloaded_on_sighup_or_a_new_directory_version(stage: Stage) -> None:
     def versions() -> set[str]:
         return {session.rules.pack.version for session in stage.worker._sessions.values()}
 
@@ -230,7 +230,7 @@ def test_new_files_of_a_pack_are_read_at_the_next_sighup_or_version(stage: Stage
     assert len(stage.notices("pack_differs")) == 1, "the version in force was written with other files"
 
 
-def test_without_its_pack_a_vhost_does_not_start_and_says_why(stage: Stage) -> None:
+def test_a_vhost_with_a_missing_schema_pack_does_not_start_and_reports_why(stage: Stage) -> None:
     async def play() -> None:
         await stage.comes(version(A), one="gone", two="gone")
         assert not stage.clients() and not stage.told[0] and "'gone'" in stage.told[1]
@@ -244,7 +244,7 @@ def test_without_its_pack_a_vhost_does_not_start_and_says_why(stage: Stage) -> N
     stage.play(play)
 
 
-def test_a_pack_that_cannot_be_used_stays_out_and_clients_come_all_the_same(stage: Stage) -> None:
+def test_a_broken_schema_pack_is_rejected_while_client_changes_still_apply(stage: Stage) -> None:
     manifest = json.loads((stage.folder / "packs" / "next" / "manifest.json").read_text("utf-8"))
 
     async def play() -> None:
@@ -261,7 +261,9 @@ def test_a_pack_that_cannot_be_used_stays_out_and_clients_come_all_the_same(stag
     assert "'gone'" in gone and "model pack 'next': cannot hold the hub's error reports: $.content[0]" in broken[-1]
 
 
-def test_an_error_of_our_own_is_told_and_the_old_rules_stay(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_internal_error_in_a_directory_update_is_logged_and_the_old_rules_stay(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def play() -> None:
         await stage.comes(version(A))
         monkeypatch.setattr("router.process.directory_follower.rules_of", lambda *_: 1 / 0)

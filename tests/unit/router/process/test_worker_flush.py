@@ -15,7 +15,9 @@ from router.settings.sections import LogConfig
 from tests.support.waiting import wait_until
 
 
-def test_a_metric_that_fails_does_not_hold_up_the_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     log = tmp_path / "log"
     worker = Worker(Config(log=LogConfig(target=str(log))), 0)
 

@@ -14,7 +14,7 @@ INBOX = SDIS.inboxes[0]
 # ---- silence, alarms -----------------------------------------------------------------------------
 
 
-def test_outputs_are_silent_from_their_own_moment_on(stage: Stage) -> None:
+def test_the_confirm_timeout_of_each_publish_runs_from_its_own_publish_time(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     stage.now += 10
     stage.deliver(stage.pipelines[0], message("b"))
@@ -26,14 +26,14 @@ def test_outputs_are_silent_from_their_own_moment_on(stage: Stage) -> None:
     assert stage.late() == []
 
 
-def test_every_inbox_that_was_silent_is_told(stage: Stage) -> None:
+def test_all_inboxes_with_a_confirm_timeout_are_detected_together(stage: Stage) -> None:
     """Or each costs a reconnect of its own, and everything prefetched a delivery count with it."""
     stage.deliver(stage.pipelines[0], message("a"), message("b", recipient=SAMU2), message("c"))
     stage.now += 31
     assert {output.queue for output in stage.late()} == {INBOX, SAMU2.inboxes[0]}
 
 
-def test_while_blocked_timers_stand_still(stage: Stage) -> None:
+def test_confirm_timeouts_pause_while_the_connection_is_blocked(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     stage.now += 20
     stage.block()
@@ -44,7 +44,7 @@ def test_while_blocked_timers_stand_still(stage: Stage) -> None:
     assert len(stage.late()) == 1
 
 
-def test_while_blocked_nothing_new_is_decided_and_confirms_are_still_taken(stage: Stage) -> None:
+def test_a_blocked_connection_stops_routing_but_still_handles_confirms(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     stage.block()
     assert stage.blocks == [True]
@@ -57,7 +57,7 @@ def test_while_blocked_nothing_new_is_decided_and_confirms_are_still_taken(stage
     assert identifiers(stage.published) == ["a", "b"]
 
 
-def test_blocked_and_unblocked_in_one_batch_decide_at_its_end(stage: Stage) -> None:
+def test_the_last_blocked_or_unblocked_event_of_a_batch_decides_whether_routing_resumes(stage: Stage) -> None:
     stage.block()
     stage.deliver(stage.pipelines[0], message("a"))
     stage.answered([Blocked(False), Blocked(True)])
@@ -67,7 +67,9 @@ def test_blocked_and_unblocked_in_one_batch_decide_at_its_end(stage: Stage) -> N
 
 
 @pytest.mark.parametrize("how", ("stopping", "not writable"))
-def test_what_stops_deciding_does_not_stop_settling(stage: Stage, how: str) -> None:
+def test_confirms_are_still_handled_while_routing_is_paused_for_shutdown_or_a_full_socket(
+    stage: Stage, how: str
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     if how == "stopping":
         stage.shared.stopping = True
@@ -87,7 +89,7 @@ def test_what_stops_deciding_does_not_stop_settling(stage: Stage, how: str) -> N
 # ---- bounds --------------------------------------------------------------------------------------
 
 
-def test_undecided_bytes_above_their_bound_pause_reading_until_half_is_decided() -> None:
+def test_socket_reading_pauses_while_unrouted_bytes_exceed_their_limit() -> None:
     size = len(message("00"))
     stage = Stage(pending_max_bytes=10 * size)
     pipeline = stage.pipeline()
@@ -103,7 +105,7 @@ def test_undecided_bytes_above_their_bound_pause_reading_until_half_is_decided()
     assert identifiers(stage.published) == [f"{at:02d}" for at in range(12)]
 
 
-def test_unconfirmed_bytes_above_their_bound_stop_deciding_until_confirms_come() -> None:
+def test_routing_pauses_while_unconfirmed_bytes_exceed_their_limit() -> None:
     size = len(message("00"))
     stage = Stage(pending_max_bytes=5 * size, unsettled_max_bytes=3 * size)
     pipeline = stage.pipeline()
@@ -119,7 +121,7 @@ def test_unconfirmed_bytes_above_their_bound_stop_deciding_until_confirms_come()
     assert stage.acked_tags()[-1] == 20
 
 
-def test_every_body_is_counted_once_while_it_is_open_and_not_after(stage: Stage) -> None:
+def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_settled(stage: Stage) -> None:
     """Inputs, whatever becomes of them, and the reports, which have bodies of their own."""
     pipeline = stage.pipelines[0]
     inputs = message("a"), message("b", dateTimeExpires=when(-1)), message("c"), message("d")
@@ -144,7 +146,7 @@ def in_hand(stage: Stage) -> int:
     return sum(len(body) for body in {id(body): body for body in bodies}.values())
 
 
-def test_refused_messages_are_in_hand_until_their_reports_are_confirmed() -> None:
+def test_refused_messages_count_against_the_memory_limit_until_their_reports_are_confirmed() -> None:
     """The reports are small; the messages are what fills the memory."""
     size = 60_000
     stage = Stage(pending_max_bytes=10 * size, unsettled_max_bytes=10 * size)
@@ -159,7 +161,7 @@ def test_refused_messages_are_in_hand_until_their_reports_are_confirmed() -> Non
     assert stage.pauses == [True, False]
 
 
-def test_what_is_settled_behind_an_unconfirmed_one_is_out_of_hand(stage: Stage) -> None:
+def test_a_confirmed_message_frees_its_body_even_while_its_ack_waits_for_an_earlier_one(stage: Stage) -> None:
     """It cannot be acknowledged yet; its body is not needed for that."""
     head = message("0")
     stage.deliver(stage.pipelines[0], head, *(message(str(at), dateTimeExpires=when(-at % 2)) for at in range(1, 256)))
@@ -171,14 +173,14 @@ def test_what_is_settled_behind_an_unconfirmed_one_is_out_of_hand(stage: Stage) 
     assert stage.acked == [(1, 256, True)]
 
 
-def test_the_raw_properties_of_a_message_are_not_kept(stage: Stage) -> None:
+def test_raw_message_properties_are_freed_after_parsing(stage: Stage) -> None:
     """They may be as long as a frame, and nobody counts them."""
     stage.deliver(stage.pipelines[0], message("a"), headers={"own": "x" * 100_000})
     assert [one.raw_properties for one in stage.received_from] == [b""] and stage.last.code == 300
 
 
 @pytest.mark.parametrize("how", ("abandon", "isolate"))
-def test_a_pipeline_that_ends_while_reading_is_paused_lets_the_others_be_read_again(how: str) -> None:
+def test_socket_reading_resumes_when_the_channel_whose_backlog_paused_it_closes(how: str) -> None:
     """Nothing is left to decide, so no decision will ever resume it; unread, not even the channel's close-ok comes."""
     size = len(message("0"))
     stage = Stage(pending_max_bytes=2 * size)

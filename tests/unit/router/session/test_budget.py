@@ -34,7 +34,7 @@ def passes(stage: Stage, count: int = 50) -> int:
     return stage.kinds[before:].count("forward")
 
 
-def test_a_client_beyond_its_budget_is_refused_unchecked_and_its_neighbour_is_served(
+def test_a_client_over_its_budget_is_refused_without_validation_while_others_are_served(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     stage = with_budget(10)
@@ -48,7 +48,7 @@ def test_a_client_beyond_its_budget_is_refused_unchecked_and_its_neighbour_is_se
     assert stage.last.kind == "forward"
 
 
-def test_a_budget_comes_back_evenly_whatever_is_refused_meanwhile_and_never_above_itself() -> None:
+def test_a_client_budget_refills_at_a_steady_rate_up_to_its_maximum() -> None:
     stage = with_budget(10)
     assert passes(stage) == 10
     for _ in range(3):
@@ -80,30 +80,32 @@ def test_a_client_whose_messages_are_slow_to_check_is_refused_for_some_seconds(b
 
 
 @pytest.mark.parametrize(("seconds", "without_processor"), [(0.9 * SLOW_SECONDS, False), (0.01, True)])
-def test_quick_decisions_and_the_wait_for_a_processor_cost_no_time(seconds: float, without_processor: bool) -> None:
+def test_fast_validation_and_waiting_for_a_cpu_do_not_use_up_the_time_budget_of_a_client(
+    seconds: float, without_processor: bool
+) -> None:
     stage = with_budget(2000, Stage(decision_seconds=seconds, without_processor=without_processor))
     assert set(decided(stage, 1000)) == {"forward"}
 
 
-def test_a_higher_budget_counts_at_once() -> None:
+def test_raising_the_budget_of_a_client_takes_effect_at_once() -> None:
     stage = with_budget(10)
     assert passes(stage) == 10 and passes(with_budget(15, stage)) == 5
 
 
-def test_a_large_message_costs_its_size_and_needs_all_of_it() -> None:
+def test_a_large_message_is_refused_unless_the_remaining_budget_covers_its_size() -> None:
     stage, large = with_budget(10), message("x" * 5 * LEAST_BYTES)
     stage.deliver(stage.pipelines[0], large, large)
     assert stage.kinds == ["forward", "report"] and passes(stage) == 4
 
 
-def test_invalid_messages_spend_the_budget() -> None:
+def test_invalid_messages_are_charged_to_the_budget_of_their_sender() -> None:
     stage = with_budget(10)
     stage.deliver(stage.pipelines[0], *[b"x"] * 7)
     stage.confirm_all()
     assert passes(stage) == 3
 
 
-def test_an_acknowledgement_costs_only_its_size() -> None:
+def test_an_acknowledgement_is_charged_to_the_budget_without_the_minimum_charge() -> None:
     """Or a flood would spend the budget of the recipient that acknowledges it."""
     stage, ack = with_budget(10), message("a", distributionKind="Ack")
     stage.deliver(stage.pipelines[0], *[ack] * 20, key=SAMU.publish_keys[1])
@@ -111,7 +113,7 @@ def test_an_acknowledgement_costs_only_its_size() -> None:
 
 
 @pytest.mark.parametrize("retries", (0, 1, 3))
-def test_a_message_that_ends_parked_pays_for_one_delivery_and_four_copies(retries: int) -> None:
+def test_a_message_that_ends_up_parked_is_charged_for_one_delivery_and_four_copies(retries: int) -> None:
     stage, large = with_budget(40), message("x" * 2 * LEAST_BYTES)
     stage.deliver(stage.pipelines[0], large)
     for _ in range(retries):
@@ -124,7 +126,7 @@ def test_a_message_that_ends_parked_pays_for_one_delivery_and_four_copies(retrie
     assert passes(stage) == 40 - math.ceil(times * len(large) / LEAST_BYTES)
 
 
-def test_a_held_message_costs_its_sender_one_delivery_however_often_a_full_inbox_refuses_it() -> None:
+def test_a_held_message_is_charged_once_however_often_a_full_inbox_nacks_it() -> None:
     stage = Stage()
     strict = replace(SAMU, ordering=Ordering.STRICT, budget_bytes=10 * LEAST_BYTES)
     stage.replace_rules(rules(EasyPack(), (strict, SAMU2, SDIS)))
@@ -137,7 +139,7 @@ def test_a_held_message_costs_its_sender_one_delivery_however_often_a_full_inbox
     assert stage.kinds == ["forward"] * 31 and passes(stage) == 9
 
 
-def test_what_was_under_way_when_the_budget_ended_leaves_no_debt() -> None:
+def test_charges_for_in_flight_messages_never_make_a_budget_negative() -> None:
     stage = with_budget(10)
     stage.deliver(stage.pipelines[0], message("x" * 9 * LEAST_BYTES))
     stage.confirm(1, stored=False)
@@ -148,7 +150,7 @@ def test_what_was_under_way_when_the_budget_ended_leaves_no_debt() -> None:
 
 
 @pytest.mark.parametrize("origin, kind", ((names.ORIGIN_CLIENT, "report"), (names.ORIGIN_REPLAY, "forward")))
-def test_beyond_the_budget_a_retry_is_refused_and_an_operators_replay_passes(origin: str, kind: str) -> None:
+def test_an_exhausted_budget_refuses_a_retry_but_not_an_operator_replay(origin: str, kind: str) -> None:
     stage = with_budget(1)
     passes(stage)
     stage.consumed([stage.from_hub(stage.pipelines[0], message("a"), headers={names.HEADER_ORIGIN: origin})])
@@ -182,7 +184,7 @@ def test_a_recipient_that_rejects_messages_does_not_spend_their_senders_budget()
     assert {publish.code for publish in stage.published[1:]} == {500} and passes(stage) == 9
 
 
-def test_followers_of_a_strict_client_are_parked_only_within_its_budget() -> None:
+def test_messages_queued_behind_a_failed_strict_order_message_are_parked_only_within_budget() -> None:
     """Or each head that the budget lets pass would take half a prefetch of messages into parking."""
     strict = replace(SAMU, ordering=Ordering.STRICT, budget_bytes=10 * LEAST_BYTES)
     stage = Stage(rules(EasyPack(), (strict, SDIS)))
@@ -195,7 +197,7 @@ def test_followers_of_a_strict_client_are_parked_only_within_its_budget() -> Non
     assert (stage.last.code, stage.acked_tags()[-1]) == (501, 40)
 
 
-def test_a_message_beyond_the_budget_is_not_decoded_if_it_may_be_poison(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_redelivered_message_over_budget_is_refused_without_parsing(monkeypatch: pytest.MonkeyPatch) -> None:
     stage = with_budget(1)
     passes(stage, 1)
     monkeypatch.setattr("router.core.budget.reference_id", lambda _: pytest.fail("decoded"))
@@ -203,13 +205,13 @@ def test_a_message_beyond_the_budget_is_not_decoded_if_it_may_be_poison(monkeypa
     assert (stage.last.code, stage.last.about) == (501, f"{SAMU.id}_a")
 
 
-def test_the_budget_holds_in_the_queue_of_unbound_keys() -> None:
+def test_the_client_budget_also_applies_in_the_queue_of_unknown_routing_keys() -> None:
     stage = with_budget(1)
     stage.deliver(stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE), message("a"), message("b"))
     assert stage.kinds == ["forward", "report"]
 
 
-def test_slow_dead_letters_and_notices_cost_their_client_nothing() -> None:
+def test_slow_dead_letters_and_overdue_notices_are_not_charged_to_the_client_budget() -> None:
     stage = with_budget(2, Stage(decision_seconds=BUSY_SECONDS * 0.35))
     assert decided(stage, 1) == ["forward"]
     overdue_requests = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)

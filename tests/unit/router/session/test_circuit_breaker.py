@@ -12,7 +12,7 @@ INBOX = SDIS.inboxes[0]
 INFO = SAMU.inbox("info")
 
 
-def test_an_open_breaker_lets_one_half_open_probe_through_and_the_rest_is_retried_marked(stage: Stage) -> None:
+def test_an_open_circuit_breaker_sends_one_message_as_a_probe_and_retries_the_others(stage: Stage) -> None:
     stage.breaker.open.add(INBOX)
     stage.deliver(stage.pipelines[0], message("a"), message("b"), message("c", recipient=SAMU2))
     (probe,) = stage.probes
@@ -28,7 +28,7 @@ def test_an_open_breaker_lets_one_half_open_probe_through_and_the_rest_is_retrie
     assert stage.last.kind == "forward" and not stage.last.possible_duplicate
 
 
-def test_a_half_open_probe_is_timed_from_its_start(stage: Stage) -> None:
+def test_the_confirm_latency_of_a_half_open_probe_is_measured_from_its_start(stage: Stage) -> None:
     stage.breaker.open.add(INBOX)
     stage.deliver(stage.pipelines[0], message("a"))
     stage.now += 3.0
@@ -36,7 +36,7 @@ def test_a_half_open_probe_is_timed_from_its_start(stage: Stage) -> None:
     assert stage.outcomes == [(OutputKind.FORWARD, Outcome.CONFIRMED, 3.0)]
 
 
-def test_the_half_open_probe_of_a_pipeline_that_is_gone_settles_nothing(stage: Stage) -> None:
+def test_a_confirmed_probe_acknowledges_nothing_if_its_consumer_channel_was_replaced(stage: Stage) -> None:
     stage.breaker.open.add(INBOX)
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"))
@@ -46,7 +46,7 @@ def test_the_half_open_probe_of_a_pipeline_that_is_gone_settles_nothing(stage: S
     assert stage.acked == []
 
 
-def test_a_report_to_an_open_breaker_is_not_published_on_the_data_path(stage: Stage) -> None:
+def test_a_report_for_an_inbox_with_an_open_breaker_avoids_the_shared_publish_channel(stage: Stage) -> None:
     """The outputs of an inbox with an open breaker count as nacked until a probe is confirmed; reports are outputs. A
     silent info inbox would otherwise end the connection every 30 s for as long as its client sends bad messages."""
     stage.breaker.open.add(INFO)
@@ -54,14 +54,14 @@ def test_a_report_to_an_open_breaker_is_not_published_on_the_data_path(stage: St
     assert INFO not in [publish.key for publish in stage.published]
 
 
-def test_a_parked_report_to_an_open_breaker_is_not_published_on_the_data_path(stage: Stage) -> None:
+def test_a_parking_report_for_an_inbox_with_an_open_breaker_avoids_the_shared_publish_channel(stage: Stage) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
     assert "park" in stage.kinds
     assert INFO not in [publish.key for publish in stage.published]
 
 
-def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_the_rest_is_retried_marked(
+def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_others_are_retried(
     stage: Stage,
 ) -> None:
     stage.breaker.open.add(INFO)
@@ -76,7 +76,7 @@ def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_the_r
 
 
 @pytest.mark.parametrize("outcome", (Outcome.NACKED, Outcome.SILENT, Outcome.FAILED))
-def test_a_report_whose_half_open_probe_fails_makes_the_input_be_retried(stage: Stage, outcome: Outcome) -> None:
+def test_a_refused_message_is_retried_when_the_probe_carrying_its_report_fails(stage: Stage, outcome: Outcome) -> None:
     stage.breaker.open.add(INFO)
     stage.not_running.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
@@ -86,7 +86,7 @@ def test_a_report_whose_half_open_probe_fails_makes_the_input_be_retried(stage: 
     assert stage.acked == [(1, 1, True)]
 
 
-def test_a_report_that_was_a_half_open_probe_and_comes_back_has_nobody_to_go_to(stage: Stage) -> None:
+def test_a_report_returned_during_a_half_open_probe_is_logged_as_undeliverable(stage: Stage) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
     stage.end_probe(stage.probes[0], Outcome.RETURNED)
@@ -94,7 +94,7 @@ def test_a_report_that_was_a_half_open_probe_and_comes_back_has_nobody_to_go_to(
     assert stage.unreported == [(SAMU.id, Untold.NO_INBOX)]
 
 
-def test_a_501_report_to_an_open_breaker_is_a_half_open_probe_too(stage: Stage) -> None:
+def test_a_501_report_for_an_inbox_with_an_open_breaker_is_sent_as_a_probe(stage: Stage) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
     stage.give_back(stage.last)
@@ -127,7 +127,9 @@ def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("waited_seconds, is_open", ((1.0, False), (15.0, True)))
-def test_a_late_nack_opens_the_breaker_without_a_reconnect(stage: Stage, waited_seconds: float, is_open: bool) -> None:
+def test_a_slow_nack_opens_the_circuit_breaker_without_a_reconnect(
+    stage: Stage, waited_seconds: float, is_open: bool
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     stage.now += waited_seconds
     stage.confirm(1, stored=False)

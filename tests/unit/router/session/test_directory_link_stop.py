@@ -10,7 +10,9 @@ from yarl import URL
 from router.broker.directory_reader import DirectoryLink
 
 
-def test_a_cancel_that_the_end_of_the_connection_hides_ends_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_directory_reader_stops_on_cancel_even_if_a_closing_connection_swallows_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """As when the broker closes the connection while the worker stops: seen as workers that connected for ever."""
     told: list[str] = []
 

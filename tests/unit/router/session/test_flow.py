@@ -41,7 +41,7 @@ def test_a_message_is_published_and_acknowledged_once_it_is_confirmed(stage: Sta
     assert stage.outcomes == [(OutputKind.FORWARD, Outcome.CONFIRMED, 0.25)]
 
 
-def test_a_batch_of_input_is_one_write_each_way(stage: Stage) -> None:
+def test_a_batch_of_deliveries_takes_one_socket_write_to_publish_and_one_to_ack(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(10)))
     assert [what for what, _ in stage.writes] == ["publish"]
     stage.confirm(10, multiple=True)
@@ -49,7 +49,7 @@ def test_a_batch_of_input_is_one_write_each_way(stage: Stage) -> None:
     assert stage.acked == [(1, 10, True)]
 
 
-def test_publishes_are_numbered_as_they_are_written_in_the_order_of_the_input(stage: Stage) -> None:
+def test_publishes_keep_delivery_order_and_are_numbered_consecutively_per_channel(stage: Stage) -> None:
     other = stage.pipeline(SHARDS[SDIS.id])
     for at in range(5):
         stage.deliver(stage.pipelines[0], message(f"a{at}"), message(f"b{at}", dateTimeExpires=when(-1)))
@@ -61,7 +61,7 @@ def test_publishes_are_numbered_as_they_are_written_in_the_order_of_the_input(st
     assert identifiers(mine) == [name for at in range(5) for name in (f"a{at}", f"b{at}")]
 
 
-def test_a_large_body_is_written_whole_in_frames_that_fit(stage: Stage) -> None:
+def test_a_body_larger_than_frame_max_is_published_intact(stage: Stage) -> None:
     stage.shared.max_frame_bytes = 4096
     payload = message("a" + "x" * 20_000)
     stage.deliver(stage.pipelines[0], payload)
@@ -71,7 +71,7 @@ def test_a_large_body_is_written_whole_in_frames_that_fit(stage: Stage) -> None:
 # ---- cumulative acknowledgements -----------------------------------------------------------------
 
 
-def test_acknowledgements_say_the_contiguous_settled_prefix(stage: Stage) -> None:
+def test_a_multiple_ack_covers_only_the_contiguous_run_of_confirmed_deliveries(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(6)))
     stage.confirm(2)
     stage.confirm(3)
@@ -84,7 +84,7 @@ def test_acknowledgements_say_the_contiguous_settled_prefix(stage: Stage) -> Non
     assert stage.acked == [(1, 3, True), (1, 6, True)]
 
 
-def test_each_pipeline_is_acknowledged_on_its_own_channel(stage: Stage) -> None:
+def test_deliveries_of_each_queue_are_acknowledged_on_their_own_channel(stage: Stage) -> None:
     other = stage.pipeline(SHARDS[SDIS.id])
     stage.deliver(stage.pipelines[0], message("a"))
     stage.deliver(other, body(SDIS, SAMU), key=SDIS.publish_keys[0])
@@ -93,7 +93,7 @@ def test_each_pipeline_is_acknowledged_on_its_own_channel(stage: Stage) -> None:
     assert [what for what, _ in stage.writes].count("ack") == 1
 
 
-def test_what_needs_no_output_is_settled_at_once_but_not_past_what_is_open(stage: Stage) -> None:
+def test_a_delivery_with_nothing_to_publish_is_acked_once_all_earlier_ones_are_confirmed(stage: Stage) -> None:
     stage.replace_rules(rules(EasyPack(), (replace(SAMU, reports=False), SDIS)))
     pipeline, late = stage.pipelines[0], message("r", dateTimeExpires=when(-1))
     stage.deliver(pipeline, late)
@@ -107,7 +107,7 @@ def test_what_needs_no_output_is_settled_at_once_but_not_past_what_is_open(stage
 # ---- refusals, returns ---------------------------------------------------------------------------
 
 
-def test_a_refused_message_is_settled_by_its_reports_confirm(stage: Stage) -> None:
+def test_a_refused_message_is_acked_only_after_its_error_report_is_confirmed(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
     (report,) = stage.published
     assert (report.kind, report.key, report.code) == ("report", INFO, 400)
@@ -117,7 +117,7 @@ def test_a_refused_message_is_settled_by_its_reports_confirm(stage: Stage) -> No
     assert stage.acked == [(1, 1, True)]
 
 
-def test_a_returned_message_becomes_a_501_report_and_is_not_acknowledged_before_that_is_confirmed(stage: Stage) -> None:
+def test_a_returned_message_is_acked_only_after_its_501_report_is_confirmed(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
     stage.give_back(stage.last)
     assert stage.kinds == ["forward", "report"] and stage.acked == []
@@ -127,7 +127,7 @@ def test_a_returned_message_becomes_a_501_report_and_is_not_acknowledged_before_
     assert stage.acked == [(1, 1, True)]
 
 
-def test_whatever_becomes_of_an_error_report_nobody_gets_a_report_about_it(stage: Stage) -> None:
+def test_an_undeliverable_error_report_is_parked_without_a_further_report(stage: Stage) -> None:
     pipeline, key = stage.pipelines[0], SAMU.publish_keys[2]
     report = {"distributionKind": "Error", "content": [error()]}
     stage.deliver(pipeline, message("returned", recipient="fr.health.nowhere", **report), key=key)
@@ -148,14 +148,14 @@ def test_a_refused_error_report_is_parked_for_a_day_before_it_is_acknowledged(st
     assert stage.kinds == ["park"] and stage.acked_tags() == [1]
 
 
-def test_a_refused_error_report_without_room_to_park_is_recorded_and_stops_nobody(stage: Stage) -> None:
+def test_a_refused_error_report_is_acked_even_when_the_parking_queue_is_full(stage: Stage) -> None:
     late = message("r", distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
     stage.deliver(stage.pipelines[0], late, key=SAMU.publish_keys[2])
     stage.confirm(1, stored=False)
     assert stage.kinds == ["park"] and stage.acked_tags() == [1]
 
 
-def test_27_two_messages_with_one_message_id_are_never_mixed_up(stage: Stage) -> None:
+def test_a_return_is_matched_to_the_right_publish_when_two_share_a_message_id(stage: Stage) -> None:
     """One delivered, one 501: the return is matched by the publish number alone."""
     pipeline = stage.pipelines[0]
     stage.consumed(
@@ -175,7 +175,7 @@ def test_27_two_messages_with_one_message_id_are_never_mixed_up(stage: Stage) ->
     assert stage.failures == []
 
 
-def test_many_returns_before_one_confirm_are_each_told_apart(stage: Stage) -> None:
+def test_several_returns_before_one_multiple_confirm_each_get_their_own_report(stage: Stage) -> None:
     recipients = [SDIS.id if at % 3 else "fr.health.nowhere" for at in range(12)]
     stage.deliver(stage.pipelines[0], *(message(str(at), recipient=name) for at, name in enumerate(recipients)))
     lost = [publish for publish in stage.published if "nowhere" in publish.key]
@@ -192,13 +192,13 @@ def test_many_returns_before_one_confirm_are_each_told_apart(stage: Stage) -> No
         [Confirm(1, 1, False, True), Confirm(1, 1, False, True)],
     ),
 )
-def test_confirms_that_do_not_add_up_end_the_connection(stage: Stage, events: list[Any]) -> None:
+def test_inconsistent_publisher_confirms_close_the_connection(stage: Stage, events: list[Any]) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     stage.answered(events)
     assert len(stage.failures) == 1
 
 
-def test_a_return_without_a_number_ends_the_connection(stage: Stage) -> None:
+def test_a_return_without_a_publish_sequence_header_closes_the_connection(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     stage.answered([replace(stage.return_of(stage.last), raw_properties=b"\x00\x00")])
     assert len(stage.failures) == 1 and stage.acked == []
@@ -239,7 +239,9 @@ def finish(stage: Stage, output: Output, outcome: Outcome) -> None:
 
 
 @pytest.mark.parametrize("kind, outcome", [cell for cell in TABLE if cell[0] not in OF_OTHER_VHOSTS])
-def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, outcome: Outcome) -> None:
+def test_each_publish_outcome_triggers_the_action_listed_in_the_outcome_table(
+    stage: Stage, kind: OutputKind, outcome: Outcome
+) -> None:
     output = open_output(stage, kind)
     stage.now += 2.0
     before = len(stage.published)
@@ -266,7 +268,7 @@ def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, o
 # ---- the mark ------------------------------------------------------------------------------------
 
 
-def test_the_mark_is_on_what_may_be_a_copy_and_on_nothing_else(stage: Stage) -> None:
+def test_the_possible_duplicate_header_is_set_only_on_messages_that_may_be_copies(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     forged = {"x-hub-possible-duplicate": True, "x-hub-origin": "replay"}
     stage.consumed(
@@ -282,7 +284,7 @@ def test_the_mark_is_on_what_may_be_a_copy_and_on_nothing_else(stage: Stage) -> 
     assert [publish.possible_duplicate for publish in stage.published] == [False, False, True, True, True, True]
 
 
-def test_a_repeat_is_marked_within_its_window_and_per_client(stage: Stage) -> None:
+def test_a_repeated_message_id_is_marked_as_a_possible_duplicate_for_ten_minutes(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"))
     stage.now += 599
@@ -292,18 +294,18 @@ def test_a_repeat_is_marked_within_its_window_and_per_client(stage: Stage) -> No
     assert [publish.possible_duplicate for publish in stage.published] == [False, True, False]
 
 
-def test_a_message_dated_before_its_senders_newest_is_marked_whatever_its_zone(stage: Stage) -> None:
+def test_an_out_of_order_message_is_marked_as_a_possible_duplicate_in_any_time_zone(stage: Stage) -> None:
     dates = ("12:00:40+02:00", "12:00:01+02:00", "13:00:02+03:00", "10:00:40+00:00", "09:00:41-01:00")
     stage.deliver(stage.pipelines[0], *(message(date, dateTimeSent=f"2025-01-01T{date}") for date in dates))
     assert [publish.possible_duplicate for publish in stage.published] == [False, True, True, False, False]
 
 
-def test_a_refused_message_is_not_remembered_as_an_arrival(stage: Stage) -> None:
+def test_a_message_resent_after_a_refusal_is_not_marked_as_a_duplicate(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("a"))
     assert stage.kinds == ["report", "forward"] and not stage.last.possible_duplicate
 
 
-def test_a_redelivered_refusal_has_a_marked_report(stage: Stage) -> None:
+def test_the_report_about_a_refused_redelivery_is_marked_as_a_possible_duplicate(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), redelivered=True)
     assert stage.last.possible_duplicate
 
@@ -322,7 +324,7 @@ def broken(name: str) -> bytes:
     return message(name, content=["broken"])
 
 
-def test_an_exception_in_a_decision_parks_the_message_and_the_worker_goes_on() -> None:
+def test_an_exception_during_routing_parks_the_message_and_the_worker_continues() -> None:
     stage = Stage(rules(BrokenPack()))
     stage.deliver(stage.pipeline(), message("a"), broken("b"), message("c"))
     assert [type(bug) for bug in stage.bugs] == [ZeroDivisionError]
@@ -337,7 +339,7 @@ def test_an_exception_in_a_decision_parks_the_message_and_the_worker_goes_on() -
     assert stage.acked_tags() == [1, 3]
 
 
-def test_a_message_whose_report_cannot_be_made_is_parked_without_one_and_the_worker_goes_on(
+def test_a_message_is_parked_without_a_report_when_building_the_report_raises(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(outputs, "report", lambda *_: 1 / 0)
@@ -350,7 +352,7 @@ def test_a_message_whose_report_cannot_be_made_is_parked_without_one_and_the_wor
 
 
 @pytest.mark.parametrize("levels", (600, 900, 20_000))
-def test_a_body_nested_deep_is_refused_or_parked_and_never_the_end_of_the_worker(levels: int) -> None:
+def test_a_deeply_nested_body_is_refused_or_parked_without_stopping_the_worker(levels: int) -> None:
     from tests.unit.router.core.making import pack
 
     stage = Stage(rules(pack()))
@@ -361,7 +363,7 @@ def test_a_body_nested_deep_is_refused_or_parked_and_never_the_end_of_the_worker
     assert stage.acked_tags() == [2]
 
 
-def test_an_exception_while_an_output_is_made_leaves_the_numbers_in_step(
+def test_an_exception_while_building_a_publish_does_not_skip_a_sequence_number(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A number that is taken and not written would shift every later confirm to the wrong message."""
@@ -386,7 +388,7 @@ def test_an_exception_while_an_output_is_made_leaves_the_numbers_in_step(
 # ---- the hub's own queues ------------------------------------------------------------------------
 
 
-def test_a_dead_letter_is_reported_or_retried_to_its_own_queue(stage: Stage) -> None:
+def test_a_dead_letter_whose_report_fails_is_retried_through_the_dead_letter_queue(stage: Stage) -> None:
     pipeline = stage.pipeline(-1, Role.DEAD_INBOX, names.DEAD_INBOX)
     headers = {"x-hub-client": SAMU.id, "x-death": [{"reason": "expired", "queue": INBOX}]}
     stage.deliver(pipeline, message("a"), key=INBOX, exchange=names.DEAD_INBOX, headers=headers)
@@ -398,7 +400,7 @@ def test_a_dead_letter_is_reported_or_retried_to_its_own_queue(stage: Stage) -> 
     assert stage.acked_tags(pipeline) == [1]
 
 
-def test_the_sender_of_a_parked_message_is_told_of_its_end_as_soon_as_its_inbox_takes_it(stage: Stage) -> None:
+def test_the_expiry_report_of_a_parked_message_is_retried_until_the_inbox_accepts_it(stage: Stage) -> None:
     stage.not_running.add(INFO)
     pipeline = stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
     stage.deliver(
@@ -415,7 +417,9 @@ def test_the_sender_of_a_parked_message_is_told_of_its_end_as_soon_as_its_inbox_
     assert len(stage.acked_tags(pipeline)) == 5 and "park" not in stage.kinds
 
 
-def test_a_final_report_that_cannot_be_made_ends_there(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_expired_parked_message_is_acked_when_building_its_report_raises(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(outputs, "report", lambda *_: 1 / 0)
     pipeline = stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
     stage.deliver(
@@ -424,13 +428,13 @@ def test_a_final_report_that_cannot_be_made_ends_there(stage: Stage, monkeypatch
     assert len(stage.bugs) == 1 and stage.published == [] and stage.acked_tags(pipeline) == [1]
 
 
-def test_an_unknown_key_is_parked(stage: Stage) -> None:
+def test_a_message_with_an_unknown_routing_key_is_parked(stage: Stage) -> None:
     pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
     stage.deliver(pipeline, message("a"), key="who.knows")
     assert stage.kinds == ["park"] and stage.last.headers["x-hub-reason"] == "unknown_key"
 
 
-def test_the_observer_sees_each_delivery_received_and_settled(stage: Stage) -> None:
+def test_the_log_recorder_is_notified_when_each_delivery_is_received_and_settled(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b", dateTimeExpires=when(-1)), b"", message("c"))
     assert [type(delivery.decision).__name__ for delivery in stage.received_from] == [
         "Forward",

@@ -12,7 +12,7 @@ from tests.unit.router.session.stage import Stage, identifiers, message
 # ---- pipelines that go -------------------------------------------------------------------------------
 
 
-def test_confirms_of_an_abandoned_pipeline_settle_nothing(stage: Stage) -> None:
+def test_confirms_on_an_abandoned_channel_acknowledge_nothing(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"), message("b"))
     stage.abandon(pipeline)
@@ -22,7 +22,7 @@ def test_confirms_of_an_abandoned_pipeline_settle_nothing(stage: Stage) -> None:
     assert stage.acked == [] and stage.failures == [] and stage.settlements == []
 
 
-def test_a_pipeline_that_starts_anew_counts_from_one_and_takes_no_old_confirm(stage: Stage) -> None:
+def test_a_reopened_channel_numbers_publishes_from_one_and_ignores_old_confirms(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"), message("b"))
     stage.confirm(1)
@@ -37,7 +37,7 @@ def test_a_pipeline_that_starts_anew_counts_from_one_and_takes_no_old_confirm(st
     assert stage.acked == [(1, 1, True), (2, 1, True)]
 
 
-def test_an_output_finished_after_its_pipeline_was_abandoned_settles_nothing(stage: Stage) -> None:
+def test_a_publish_outcome_arriving_after_its_channel_was_replaced_is_ignored(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"))
     output = pipeline.outputs.older_than(float("inf"))[0]
@@ -50,7 +50,7 @@ def test_an_output_finished_after_its_pipeline_was_abandoned_settles_nothing(sta
     assert stage.acked == [] and len(stage.published) == 1 and stage.broken == []
 
 
-def test_deliveries_for_a_channel_that_is_going_or_gone_are_the_brokers(stage: Stage) -> None:
+def test_deliveries_on_a_closing_or_closed_channel_are_ignored(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     late = stage.content(pipeline, message("late"))
     stage.leave(pipeline)
@@ -60,12 +60,12 @@ def test_deliveries_for_a_channel_that_is_going_or_gone_are_the_brokers(stage: S
     assert stage.published == [] and stage.shared.sizes.pending_bytes == 0
 
 
-def test_what_is_no_delivery_on_the_consuming_connection_is_passed_over(stage: Stage) -> None:
+def test_confirms_and_blocked_events_on_the_consuming_connection_are_ignored(stage: Stage) -> None:
     stage.consumed([Blocked(True), Confirm(1, 1, False, True), stage.content(stage.pipelines[0], message("a"))])
     assert identifiers(stage.published) == ["a"] and stage.blocks == [] and stage.failures == []
 
 
-def test_what_waited_for_a_decision_is_forgotten_with_its_pipeline(stage: Stage) -> None:
+def test_unrouted_deliveries_are_dropped_from_memory_when_their_channel_is_abandoned(stage: Stage) -> None:
     pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
     stage.block()
     stage.deliver(pipeline, message("a"))
@@ -78,7 +78,7 @@ def test_what_waited_for_a_decision_is_forgotten_with_its_pipeline(stage: Stage)
     assert identifiers(stage.published) == ["b", "a"]
 
 
-def test_an_abandoned_pipeline_does_not_touch_the_other(stage: Stage) -> None:
+def test_abandoning_the_channels_of_one_queue_does_not_affect_another_queue(stage: Stage) -> None:
     pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
     stage.deliver(pipeline, message("a"))
     stage.deliver(other, body(SDIS, SAMU, distributionID="x_b"), key=SDIS.publish_keys[0])
@@ -91,7 +91,7 @@ def test_an_abandoned_pipeline_does_not_touch_the_other(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("side", ("consuming", "publishing"))
-def test_not_a_byte_follows_on_a_pipeline_whose_channel_the_broker_closed(stage: Stage, side: str) -> None:
+def test_no_frame_is_written_on_a_channel_that_the_broker_closed(stage: Stage, side: str) -> None:
     """Not even before aiormq has told: a frame on a closed channel costs the connection."""
     pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SAMU2.id])
     stage.deliver(pipeline, message("a"), message("b"))
@@ -109,7 +109,7 @@ def test_not_a_byte_follows_on_a_pipeline_whose_channel_the_broker_closed(stage:
     assert len(stage.published) == 3, "the others go on"
 
 
-def test_what_was_sent_while_another_worker_may_have_read_the_queue_is_marked(stage: Stage) -> None:
+def test_a_message_sent_while_the_worker_was_unsubscribed_is_marked_as_a_possible_duplicate(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     pipeline.window = DuplicateWindow(started_at=NOW - 1)
     stage.deliver(pipeline, message("a", dateTimeSent=when(0)))

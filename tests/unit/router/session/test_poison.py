@@ -28,7 +28,9 @@ def after_crashes(crashes: int, payload: bytes) -> Stage:
 @pytest.mark.parametrize(
     "crashes, redelivered, first", ((1, True, "forward"), (2, True, "park"), (5, True, "park"), (2, False, "forward"))
 )
-def test_a_redelivered_message_is_poison_after_two_crashes_on_it(crashes: int, redelivered: bool, first: str) -> None:
+def test_a_redelivered_message_is_parked_as_poison_after_crashing_a_worker_twice(
+    crashes: int, redelivered: bool, first: str
+) -> None:
     payload = message("a")
     stage = after_crashes(crashes, payload)
     stage.deliver(stage.pipelines[0], payload, redelivered=redelivered, headers={"x-delivery-count": 2})
@@ -36,7 +38,7 @@ def test_a_redelivered_message_is_poison_after_two_crashes_on_it(crashes: int, r
 
 
 @pytest.mark.parametrize("count, first", ((7, "forward"), (8, "park")))
-def test_one_crash_on_a_message_that_came_eight_times_makes_poison(count: int, first: str) -> None:
+def test_a_message_is_parked_as_poison_after_one_crash_and_eight_deliveries(count: int, first: str) -> None:
     payload = message("a")
     stage = after_crashes(1, payload)
     stage.shared.marks.note_kill()
@@ -44,7 +46,7 @@ def test_one_crash_on_a_message_that_came_eight_times_makes_poison(count: int, f
     assert stage.kinds == [first]
 
 
-def test_the_neighbours_of_poison_are_forwarded_however_often_they_come() -> None:
+def test_messages_redelivered_alongside_a_poison_message_are_still_forwarded() -> None:
     poison, neighbour = message("poison"), message("neighbour")
     stage = after_crashes(2, poison)
     stage.shared.marks.note_kill()
@@ -55,7 +57,7 @@ def test_the_neighbours_of_poison_are_forwarded_however_often_they_come() -> Non
 
 
 @pytest.mark.parametrize("count", (3, 4, 7))
-def test_what_may_be_poison_makes_the_pipeline_start_with_a_prefetch_of_one(stage: Stage, count: int) -> None:
+def test_a_suspected_poison_message_restarts_its_consumer_with_a_prefetch_of_one(stage: Stage, count: int) -> None:
     pipeline = stage.pipelines[0]
     stage.consumed(
         [
@@ -74,12 +76,12 @@ def test_what_may_be_poison_makes_the_pipeline_start_with_a_prefetch_of_one(stag
 
 
 @pytest.mark.parametrize("count", (0, 1, 2))
-def test_a_message_that_came_back_twice_is_not_taken_for_poison(stage: Stage, count: int) -> None:
+def test_a_message_redelivered_twice_is_not_suspected_of_being_poison(stage: Stage, count: int) -> None:
     stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": count})
     assert stage.isolated == [] and stage.last.possible_duplicate
 
 
-def test_what_may_be_poison_does_not_hold_up_another_shard(stage: Stage) -> None:
+def test_a_suspected_poison_message_does_not_delay_another_shard(stage: Stage) -> None:
     poison, calm = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
     stage.block()
     stage.deliver(poison, message("poison"), redelivered=True, headers={"x-delivery-count": 3})
@@ -88,7 +90,7 @@ def test_what_may_be_poison_does_not_hold_up_another_shard(stage: Stage) -> None
     assert stage.isolated == [poison] and identifiers(stage.published) == ["calm"]
 
 
-def test_what_may_be_poison_is_decided_alone_and_left_behind_by_the_next_fresh_message() -> None:
+def test_poison_isolation_ends_at_the_next_message_that_is_not_a_redelivery() -> None:
     stage = Stage()
     pipeline = stage.pipeline(alone=True)
     stage.deliver(pipeline, message("poison"), redelivered=True, headers={"x-delivery-count": 5})
@@ -103,7 +105,7 @@ def test_what_may_be_poison_is_decided_alone_and_left_behind_by_the_next_fresh_m
     assert stage.past == [pipeline]
 
 
-def test_parked_poison_needs_no_isolation(stage: Stage) -> None:
+def test_a_message_already_counted_as_poison_is_parked_without_reducing_the_prefetch(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
     assert stage.isolated == [] and stage.kinds == ["park"]
     assert stage.published[0].headers["x-hub-reason"] == names.REASON_POISON
@@ -118,7 +120,7 @@ def dead_letter(stage: Stage, pipeline: Pipeline, count: int, name: str = "a") -
 
 
 @pytest.mark.parametrize("inherited", (1, 3, 8, 21))
-def test_the_count_of_the_inbox_makes_neither_poison_nor_a_duplicate(inherited: int) -> None:
+def test_a_delivery_count_inherited_from_the_inbox_makes_no_dead_letter_poison_or_duplicate(inherited: int) -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, inherited)
@@ -130,7 +132,7 @@ def test_the_count_of_the_inbox_makes_neither_poison_nor_a_duplicate(inherited: 
 
 
 @pytest.mark.parametrize("own", (1, 2, 4, 16))
-def test_the_hubs_own_deliveries_of_a_dead_letter_mark_its_report(own: int) -> None:
+def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_marked_as_a_duplicate(own: int) -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, own)
@@ -140,7 +142,7 @@ def test_the_hubs_own_deliveries_of_a_dead_letter_mark_its_report(own: int) -> N
 
 
 @pytest.mark.parametrize("own, is_decoded", ((7, True), (8, False)))
-def test_a_dead_letter_that_met_eight_crashes_on_others_is_reported_undecoded(
+def test_a_dead_letter_redelivered_through_eight_crashes_is_reported_without_parsing(
     monkeypatch: pytest.MonkeyPatch, own: int, is_decoded: bool
 ) -> None:
     monkeypatch.setattr(dead_letters, "read_envelope", read := Mock(return_value=None))
@@ -163,7 +165,9 @@ def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
 
 
 @pytest.mark.parametrize("priority, is_marked", ((None, False), (4, False), (5, True)))
-def test_a_message_that_may_have_overtaken_is_marked(stage: Stage, priority: int | None, is_marked: bool) -> None:
+def test_a_high_priority_message_is_marked_as_a_possible_duplicate(
+    stage: Stage, priority: int | None, is_marked: bool
+) -> None:
     stage.deliver(stage.pipelines[0], priority=priority)
     assert stage.kinds == ["forward"] and stage.last.possible_duplicate is is_marked
 

@@ -55,7 +55,7 @@ def settled(stage: Stage) -> bool:
     return stage.shared.sizes.unsettled_bytes == stage.shared.sizes.pending_bytes == 0 and not stage.bugs
 
 
-def test_a_case_goes_to_its_recipients_vhost_and_only_its_confirm_settles_it(stage: Stage) -> None:
+def test_a_message_relayed_to_another_vhost_is_acked_only_after_that_vhost_confirms(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], a_case())
     (output,) = stage.relayed
     assert (output.vhost, output.queue, list(use_case_in(output.body))) == ("there", FIRE.inboxes[0], ["createCase"])
@@ -65,7 +65,9 @@ def test_a_case_goes_to_its_recipients_vhost_and_only_its_confirm_settles_it(sta
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.health",)))
-def test_the_mark_of_a_partner_hub_goes_along_and_nobody_elses(speaks_for: tuple[str, ...]) -> None:
+def test_the_possible_duplicate_header_is_relayed_across_vhosts_only_for_a_partner_hub(
+    speaks_for: tuple[str, ...],
+) -> None:
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))
     stage.deliver(stage.pipeline(), a_case(), headers={names.HEADER_POSSIBLE_DUPLICATE: True})
     (output,) = stage.relayed
@@ -74,7 +76,7 @@ def test_the_mark_of_a_partner_hub_goes_along_and_nobody_elses(speaks_for: tuple
 
 
 @pytest.mark.parametrize("there, recipient", ((THERE, FIRE), (HERE, FLAT)))
-def test_headers_and_properties_of_a_client_stay_in_its_perimeter(there: Side, recipient: Client) -> None:
+def test_client_headers_and_properties_are_not_relayed_to_another_perimeter(there: Side, recipient: Client) -> None:
     stage = Stage(rules_between(HERE, there))
     body = whole(SAMPLES["RS-EDA"], SAMU.id, recipient.id, f"{SAMU.id}_1")
     stage.deliver(stage.pipeline(), body, headers={"tracestate": "CANARY"}, message_id="CANARY")
@@ -82,14 +84,14 @@ def test_headers_and_properties_of_a_client_stay_in_its_perimeter(there: Side, r
 
 
 @pytest.mark.parametrize("use_case", ("RS-EDA", "RC-EDA"))
-def test_the_sharing_policy_judges_a_message_as_sent_and_as_delivered(use_case: str) -> None:
+def test_the_sharing_policy_checks_the_use_case_both_before_and_after_conversion(use_case: str) -> None:
     no = Policy(rule=(SharingRule("no", False, use_cases=(use_case,)),))
     stage = Stage(replace(rules_between(HERE, THERE), sharing=Sharing(no, (SAMU, FIRE))))
     stage.deliver(stage.pipeline(), a_case())
     assert stage.relayed == [] and stage.last.code == 501 and use_case in stage.last.error["errorCause"]
 
 
-def test_a_client_in_strict_order_keeps_it_towards_another_vhost() -> None:
+def test_strict_order_is_kept_for_messages_relayed_to_another_vhost() -> None:
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, ordering=Ordering.STRICT), SAMU2))
     stage.deliver(stage.pipeline(), a_case("1"), a_case("2"))
     stage.answer(stage.relayed[0], Outcome.NACKED)
@@ -103,7 +105,9 @@ def test_a_client_in_strict_order_keeps_it_towards_another_vhost() -> None:
 
 
 @pytest.mark.parametrize("kind, outcome", [cell for cell in TABLE if cell[0] in KINDS])
-def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, outcome: Outcome) -> None:
+def test_each_outcome_of_a_cross_vhost_publish_triggers_the_action_in_the_outcome_table(
+    stage: Stage, kind: OutputKind, outcome: Outcome
+) -> None:
     pipeline = stage.pipelines[0]
     if kind is OutputKind.RELAY:
         stage.deliver(pipeline, a_case())
@@ -128,7 +132,7 @@ def test_each_cell_of_the_table_is_carried_out(stage: Stage, kind: OutputKind, o
         assert len(stage.relayed) == 2 and stage.relayed[0].body == stage.relayed[1].body
 
 
-def test_what_a_vehicle_does_next_waits_until_its_last_status_is_recorded(stage: Stage) -> None:
+def test_a_vehicle_status_waits_until_the_previous_vehicle_record_is_confirmed(stage: Stage) -> None:
     pipeline, first = stage.pipelines[0], vehicle("a", "DEPART")
     stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
     assert stage.relayed == [] and stage.behind == [pipeline]
@@ -142,7 +146,7 @@ def test_what_a_vehicle_does_next_waits_until_its_last_status_is_recorded(stage:
     assert stage.acked_tags() == [1, 2] and settled(stage)
 
 
-def test_vehicles_of_a_client_that_becomes_known_go_out_one_after_the_other() -> None:
+def test_vehicle_messages_held_for_an_unknown_client_are_relayed_in_order_once_it_is_added() -> None:
     """They waited for a version of the directory that knows it, which gives them back all at once."""
     known, first = rules_between(HERE, THERE), vehicle("a", "DEPART")
     stage = Stage(replace(known, directory=Directory((SAMU2,), "v")))
@@ -159,7 +163,7 @@ def test_vehicles_of_a_client_that_becomes_known_go_out_one_after_the_other() ->
     assert stage.acked_tags() == [1, 2, 3] and settled(stage)
 
 
-def test_a_message_that_comes_again_after_its_record_becomes_the_same(stage: Stage) -> None:
+def test_a_vehicle_status_redelivered_after_being_stored_converts_to_the_same_bytes(stage: Stage) -> None:
     """As after a crash between the record's confirm and the acknowledgement."""
     first = vehicle("a", "DEPART")
     messages = [listed("1", first), changed("2", first, "ARRIVEE", 1)]
@@ -183,7 +187,7 @@ def sent(stage: Stage, body: bytes, outcome: Outcome = Outcome.CONFIRMED) -> lis
 
 
 @pytest.mark.parametrize("nacked", KINDS)
-def test_after_a_retry_the_input_still_waits_for_its_record(stage: Stage, nacked: OutputKind) -> None:
+def test_a_retried_vehicle_list_is_acked_only_after_its_record_is_confirmed(stage: Stage, nacked: OutputKind) -> None:
     body = listed("1", vehicle("a", "DEPART"))
     first = sent(stage, body, Outcome.NACKED if nacked is OutputKind.RELAY else Outcome.CONFIRMED)
     for record in stage.pipelines[0].outputs.drain():
@@ -197,14 +201,14 @@ def test_after_a_retry_the_input_still_waits_for_its_record(stage: Stage, nacked
     assert stage.acked_tags() == [1]
 
 
-def test_the_same_list_arrives_each_time_that_it_is_sent() -> None:
+def test_a_repeated_vehicle_list_is_relayed_each_time() -> None:
     stage = Stage(rules_between(THERE, HERE))
     assert [len(sent(stage, engine_leaves(number))) for number in "112"] == [2, 2, 2]
     assert stage.acked_tags() == [1, 2, 3] and settled(stage)
 
 
 @pytest.mark.parametrize("said, other", ((b".C1", b".C2"), (b'"Actual"', b'"Exercise"')), ids=("case", "exercise"))
-def test_another_case_and_an_exercise_have_vehicles_of_their_own(stage: Stage, said: bytes, other: bytes) -> None:
+def test_vehicle_records_are_separate_for_each_case_and_for_exercises(stage: Stage, said: bytes, other: bytes) -> None:
     first = vehicle("a", "DEPART")
     for body in (listed("1", first), listed("2", vehicle("b", "PEC")).replace(said, other)):
         assert len(sent(stage, body)) == 1
@@ -213,7 +217,7 @@ def test_another_case_and_an_exercise_have_vehicles_of_their_own(stage: Stage, s
 
 
 @pytest.mark.parametrize("others", ((), (vehicle("a", "DEPART"),)), ids=("whole", "part"))
-def test_a_vehicle_that_is_left_out_is_reported_before_the_input_is_settled(
+def test_a_list_with_an_omitted_vehicle_is_acked_only_after_its_report_is_confirmed(
     stage: Stage, others: tuple[dict[str, Any], ...]
 ) -> None:
     assert len(sent(stage, listed("1", AMBULANCE, *others))) == len(others)
@@ -226,7 +230,9 @@ def test_a_vehicle_that_is_left_out_is_reported_before_the_input_is_settled(
 
 
 @pytest.mark.parametrize("is_full", (True, False))
-def test_a_nacked_notice_about_left_out_vehicles_does_not_hold_its_case(stage: Stage, is_full: bool) -> None:
+def test_a_nacked_report_about_omitted_vehicles_does_not_block_later_statuses_of_the_case(
+    stage: Stage, is_full: bool
+) -> None:
     first = vehicle("a", "DEPART")
     stage.not_running = set() if is_full else {SAMU.inbox("info")}
     sent(stage, listed("1", AMBULANCE, first))
@@ -237,7 +243,7 @@ def test_a_nacked_notice_about_left_out_vehicles_does_not_hold_its_case(stage: S
 
 
 @pytest.mark.parametrize("last", (Outcome.CONFIRMED, Outcome.NACKED))
-def test_converted_copies_count_as_unsettled_until_their_input_moves_on(last: Outcome) -> None:
+def test_converted_copies_count_as_unsettled_bytes_until_all_have_an_outcome(last: Outcome) -> None:
     stage = Stage(rules_between(THERE, HERE))
     stage.deliver(stage.pipeline(), payload := engine_leaves("1"))
     first, second = stage.relayed
@@ -256,7 +262,7 @@ def ids(outputs: list[Output]) -> list[str]:
     return [name + "*" * bool(mark) for name, mark in zip(own, marks, strict=True)]
 
 
-def test_only_the_same_case_to_the_same_recipient_waits_for_a_full_inbox(stage: Stage) -> None:
+def test_a_vehicle_list_nacked_by_a_full_inbox_blocks_only_its_own_case_and_recipient(stage: Stage) -> None:
     first, its_case = vehicle("a", "DEPART"), SAMPLES["RS-EDA"]["createCaseHealth"] | {"caseId": CASE}
     update = whole({"createCaseHealth": its_case}, SAMU.id, FIRE.id, f"{SAMU.id}_update")
     sent(stage, listed("full", first), Outcome.NACKED)
@@ -274,7 +280,7 @@ def test_only_the_same_case_to_the_same_recipient_waits_for_a_full_inbox(stage: 
     assert settled(stage)
 
 
-def test_a_case_that_is_held_for_a_minute_is_parked_in_order_with_the_true_reason(stage: Stage) -> None:
+def test_vehicle_messages_held_for_a_minute_are_parked_in_order_with_the_original_reason(stage: Stage) -> None:
     first = vehicle("a", "DEPART")
     sent(stage, listed("1", first), Outcome.NACKED)
     stage.deliver(stage.pipelines[0], changed("2", first, "ARRIVEE", 1))
@@ -290,7 +296,7 @@ def test_a_case_that_is_held_for_a_minute_is_parked_in_order_with_the_true_reaso
     assert settled(stage)
 
 
-def test_cases_for_a_full_inbox_never_take_the_prefetch_of_the_others() -> None:
+def test_vehicle_messages_held_for_a_full_inbox_use_at_most_half_the_prefetch() -> None:
     stage, first = Stage(rules_between(HERE, THERE)), vehicle("a", "DEPART")
     pipeline = stage.pipeline(prefetch=8)
     for number in range(20):
@@ -301,7 +307,7 @@ def test_cases_for_a_full_inbox_never_take_the_prefetch_of_the_others() -> None:
     assert stage.kinds == ["retry"] * 36 and not stage.bugs
 
 
-def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
+def test_a_new_vehicle_status_under_a_reused_distribution_id_is_still_relayed(stage: Stage) -> None:
     first = vehicle("a", "DEPART")
     for body in (listed("1", first), changed("2", first, "ARRIVEE", 1), changed("2", first, "PEC", 2)):
         sent(stage, body)
@@ -309,7 +315,7 @@ def test_another_status_under_a_used_id_is_told(stage: Stage) -> None:
     assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
 
 
-def test_no_message_of_the_stream_is_longer_than_the_broker_takes() -> None:
+def test_a_vehicle_list_whose_record_would_exceed_the_max_message_size_is_refused() -> None:
     stage = Stage(replace(rules_between(HERE, THERE), max_message_bytes=8192))
     for number, case in enumerate((b".C1", b".C2", b".C2")):
         sent(stage, listed(f"{number}", vehicle(f"{number}" * 5000, "DEPART")).replace(b".C1", case))
@@ -318,7 +324,7 @@ def test_no_message_of_the_stream_is_longer_than_the_broker_takes() -> None:
     assert "too many vehicles" in stage.last.error["errorCause"]
 
 
-def test_vehicles_from_the_queue_of_unbound_keys_go_out_one_after_the_other(stage: Stage) -> None:
+def test_vehicle_messages_from_the_unknown_key_queue_are_relayed_one_at_a_time(stage: Stage) -> None:
     """They wait there during a resharding."""
     pipeline, first = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE), vehicle("a", "DEPART")
     stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
@@ -330,7 +336,7 @@ def test_vehicles_from_the_queue_of_unbound_keys_go_out_one_after_the_other(stag
     assert statuses(stage.relayed[1]) == ["ARRIVEE"] and stage.acked_tags(pipeline) == [1, 2] and settled(stage)
 
 
-def test_vehicles_wait_while_what_others_told_cannot_be_read_and_cases_pass(stage: Stage) -> None:
+def test_vehicle_messages_are_held_while_the_vehicle_stream_cannot_be_read(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], listed("1", vehicle("a", "DEPART")))
     stage.catch_up(done=False)
     assert [reason for _, reason in stage.held_up] == ["cases_unread"] and stage.relayed == []
@@ -343,7 +349,7 @@ def test_vehicles_wait_while_what_others_told_cannot_be_read_and_cases_pass(stag
     assert statuses(stage.relayed[-1]) == ["DEPART"]
 
 
-def test_a_vehicle_that_nobody_announced_is_refused_and_its_sender_goes_on(stage: Stage) -> None:
+def test_a_status_of_an_unlisted_vehicle_is_refused_without_blocking_later_messages(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1), a_case("2"))
     stage.catch_up()
     assert (stage.last.code, stage.last.about) == (600, f"{SAMU.id}_1")
@@ -351,7 +357,7 @@ def test_a_vehicle_that_nobody_announced_is_refused_and_its_sender_goes_on(stage
     assert len(stage.relayed) == 1
 
 
-def test_several_outputs_are_one_unit() -> None:
+def test_a_message_converted_into_several_is_acked_only_after_all_are_confirmed() -> None:
     stage = Stage(rules_between(THERE, HERE))
     stage.pipeline()
     stage.deliver(stage.pipelines[0], engine_leaves("1"), engine_leaves("1"))
@@ -364,7 +370,7 @@ def test_several_outputs_are_one_unit() -> None:
     assert stage.acked_tags() == [1] and stage.published == [], "nothing is recorded of the fire service's vehicles"
 
 
-def test_what_is_settled_leaves_nothing_for_the_garbage_collector() -> None:
+def test_settled_cross_vhost_messages_are_freed_without_the_garbage_collector() -> None:
     """Which comes so seldom that a worker would hold a hundred megabytes of settled messages."""
     gc.collect()
     gc.disable()
@@ -381,13 +387,13 @@ def test_what_is_settled_leaves_nothing_for_the_garbage_collector() -> None:
         gc.enable()
 
 
-def test_who_is_behind_a_partner_hub_of_another_vhost_is_reached_through_it(stage: Stage) -> None:
+def test_a_recipient_behind_a_partner_hub_on_another_vhost_is_reached_through_that_hub(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], whole(SAMPLES["RS-EDA"], SAMU.id, "fr.fire.sdis99", f"{SAMU.id}_1"))
     (output,) = stage.relayed
     assert (output.vhost, output.queue, list(use_case_in(output.body))) == ("there", FIRE.inboxes[0], ["createCase"])
 
 
-def test_a_partner_hub_does_not_speak_for_a_client_of_another_vhost() -> None:
+def test_a_partner_hub_cannot_send_as_a_client_of_another_vhost() -> None:
     partner = replace(FIRE, id="fr.fire.partner", speaks_for=("fr.fire.hub",))
     between = rules_between(HERE, HERE, partner, SAMU)
     stage = Stage(between)
@@ -396,13 +402,13 @@ def test_a_partner_hub_does_not_speak_for_a_client_of_another_vhost() -> None:
     assert stage.last.code == 200 and FIRE.id in stage.last.error["errorCause"]
 
 
-def test_no_more_of_a_patient_arrives_than_the_perimeter_allows(stage: Stage) -> None:
+def test_a_case_relayed_to_the_fire_service_has_no_medical_notes_or_birth_date(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], a_case())
     assert isinstance(stage.received_from[0].decision, Relay)
     assert b"medicalNote" not in stage.relayed[0].body and b"birthDate" not in stage.relayed[0].body
 
 
-def test_a_vhost_that_is_away_for_seconds_changes_no_order_however_many_wait() -> None:
+def test_vehicle_messages_are_held_in_order_during_a_short_outage_of_the_target_vhost() -> None:
     stage, first = Stage(rules_between(HERE, THERE)), vehicle("a", "DEPART")
     pipeline = stage.pipeline(prefetch=4)
     stage.deliver(pipeline, listed("0", first), *(changed(str(turn), first, "ARRIVEE", turn) for turn in (1, 2, 3)))
@@ -415,7 +421,7 @@ def test_a_vhost_that_is_away_for_seconds_changes_no_order_however_many_wait() -
     assert [each.kind for each in stage.published] == ["retry"]
 
 
-def test_a_list_that_becomes_only_a_record_keeps_its_place_when_that_is_nacked(stage: Stage) -> None:
+def test_a_vehicle_list_whose_record_is_nacked_is_held_ahead_of_newer_lists(stage: Stage) -> None:
     """From a retry queue it would come back behind a newer list, and replace that one's vehicles."""
     sent(stage, listed("1", AMBULANCE))
     stage.confirm(1, stored=False)
@@ -423,14 +429,14 @@ def test_a_list_that_becomes_only_a_record_keeps_its_place_when_that_is_nacked(s
     assert [each.exchange for each in stage.published] == [names.CASES] and stage.pipelines[0].inputs.held == 2
 
 
-def test_what_waited_for_the_records_is_not_relayed_once_its_pipeline_has_stopped(stage: Stage) -> None:
+def test_a_message_waiting_for_the_vehicle_stream_is_not_relayed_after_its_consumer_stops(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], listed("1", vehicle("a", "DEPART")))
     stage.leave(stage.pipelines[0])
     stage.catch_up()
     assert stage.relayed == [] and settled(stage)
 
 
-def test_what_is_retried_for_lack_of_the_records_is_no_longer_held() -> None:
+def test_a_message_retried_for_an_unreadable_vehicle_stream_no_longer_counts_as_held() -> None:
     """Its client has left strict order meanwhile, so it has no sequence."""
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, ordering=Ordering.STRICT), SAMU2))
     stage.deliver(pipeline := stage.pipeline(), listed("1", vehicle("a", "DEPART")))
@@ -439,7 +445,7 @@ def test_what_is_retried_for_lack_of_the_records_is_no_longer_held() -> None:
     assert (stage.kinds, pipeline.inputs.held, len(pipeline.inputs)) == (["retry"], 0, 1)
 
 
-def test_a_case_does_not_wait_for_the_report_about_a_refused_status(stage: Stage) -> None:
+def test_a_refused_vehicle_status_whose_report_is_nacked_is_retried_instead_of_held(stage: Stage) -> None:
     stage.not_running.add(SAMU.inbox("info"))
     sent(stage, changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1))
     stage.confirm(1, stored=False)
@@ -447,7 +453,7 @@ def test_a_case_does_not_wait_for_the_report_about_a_refused_status(stage: Stage
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.fire",)))
-def test_only_a_partner_hub_can_say_that_its_report_is_not_final(speaks_for: tuple[str, ...]) -> None:
+def test_the_not_final_header_is_relayed_across_vhosts_only_for_a_partner_hub(speaks_for: tuple[str, ...]) -> None:
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))
     stage.deliver(stage.pipeline(), a_case(), headers={names.HEADER_NOT_FINAL: True})
     assert parse(stage.relayed[0].properties(1)).value(names.HEADER_NOT_FINAL) is (True if speaks_for else None)
