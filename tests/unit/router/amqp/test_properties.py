@@ -128,9 +128,7 @@ properties = st.builds(
     message_type=st.none() | short,
     user_id=st.none() | short,
     app_id=st.none() | short,
-    cluster_id=st.just(
-        ""
-    ),  # pamqp lets it be nothing else; `test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_properties` has one
+    cluster_id=st.just(""),  # pamqp lets it be nothing else; a test below writes one by hand
 )
 
 
