@@ -57,7 +57,9 @@ def spoiled(content: bytes) -> bytes:
 
 @pytest.mark.parametrize("checker", CHECKERS)
 @pytest.mark.parametrize("model", SAMPLES)
-def test_accept(benchmark: BenchmarkFixture, model: str, checker: str) -> None:
+def test_benchmark_times_each_validator_on_the_same_valid_messages(
+    benchmark: BenchmarkFixture, model: str, checker: str
+) -> None:
     check, messages = checkers(model)[checker], contents(model)
     for message in messages:  # all are valid, and everybody is warm
         check(message)

@@ -50,7 +50,7 @@ def fresh(tmp_path: Path) -> Iterator[LocalCluster]:
         made.destroy()
 
 
-def test_a_killed_node_comes_back_with_its_data(own: LocalCluster) -> None:
+def test_local_up_restarts_a_killed_node_with_its_data(own: LocalCluster) -> None:
     own.up()
     own.nodes[0].kill9()
     assert list(own.status().pids) == ["epmd"]
@@ -59,7 +59,7 @@ def test_a_killed_node_comes_back_with_its_data(own: LocalCluster) -> None:
     assert MARK in own.ctl("list_vhosts", "--silent")
 
 
-def test_a_killed_epmd_comes_back_under_the_same_node(own: LocalCluster) -> None:
+def test_local_up_restarts_a_killed_epmd_without_restarting_the_node(own: LocalCluster) -> None:
     own.up()
     node = own.status().pids["hubex@127.0.0.1"]
     own.kill9_epmd()
@@ -70,7 +70,7 @@ def test_a_killed_epmd_comes_back_under_the_same_node(own: LocalCluster) -> None
     assert "hubex-admin" in _users(own)
 
 
-def test_a_frozen_node_is_woken(own: LocalCluster) -> None:
+def test_local_up_resumes_a_node_frozen_by_sigstop(own: LocalCluster) -> None:
     own.up()
     own.nodes[0].sigstop()
     assert not own.status().serving
@@ -78,7 +78,7 @@ def test_a_frozen_node_is_woken(own: LocalCluster) -> None:
     assert own.status().serving
 
 
-def test_down_ends_its_own_processes_only_and_keeps_the_data(own: LocalCluster, cluster: LocalCluster) -> None:
+def test_local_down_stops_only_its_own_processes_and_keeps_the_data(own: LocalCluster, cluster: LocalCluster) -> None:
     own.up()
     other = cluster.status()
     assert other.serving
@@ -92,7 +92,7 @@ def test_down_ends_its_own_processes_only_and_keeps_the_data(own: LocalCluster, 
     assert MARK in own.ctl("list_vhosts", "--silent")
 
 
-def test_everything_killed_at_once_and_two_starts_at_once(own: LocalCluster) -> None:
+def test_two_concurrent_starts_of_a_killed_local_cluster_run_only_one_broker(own: LocalCluster) -> None:
     own.up()
     for pid in own.pids():
         with contextlib.suppress(ProcessLookupError):  # what helped another one went with it
@@ -106,7 +106,7 @@ def test_everything_killed_at_once_and_two_starts_at_once(own: LocalCluster) -> 
     assert len([pid for pid in own.pids() if Path(f"/proc/{pid}/comm").read_text() == "beam.smp\n"]) == 1
 
 
-def test_two_clusters_side_by_side_share_nothing(own: LocalCluster, cluster: LocalCluster) -> None:
+def test_two_local_clusters_share_no_process_port_or_vhost(own: LocalCluster, cluster: LocalCluster) -> None:
     own.up()
     assert cluster.status().serving
     assert not set(own.pids()) & set(cluster.pids())
@@ -114,7 +114,7 @@ def test_two_clusters_side_by_side_share_nothing(own: LocalCluster, cluster: Loc
     assert MARK not in cluster.ctl("list_vhosts", "--silent")
 
 
-def test_a_starter_killed_on_the_way_and_a_node_killed_in_its_first_start(fresh: LocalCluster) -> None:
+def test_a_local_cluster_recovers_from_being_killed_during_its_first_start(fresh: LocalCluster) -> None:
     program = (
         "import sys; from pathlib import Path; from deploy.local import LocalCluster;"
         "LocalCluster(Path(sys.argv[1]), base_port=int(sys.argv[2]), name='fresh').up()"
@@ -134,7 +134,7 @@ def test_a_starter_killed_on_the_way_and_a_node_killed_in_its_first_start(fresh:
     assert fresh.status().serving
 
 
-def test_a_temporary_cluster_whose_maker_was_killed_is_cleared_away(tmp_path: Path) -> None:
+def test_a_temporary_cluster_left_by_a_killed_process_is_cleaned_up_by_the_next_one(tmp_path: Path) -> None:
     program = (
         "import sys; from pathlib import Path; from deploy.local import temporary_cluster;"
         "temporary_cluster(Path(sys.argv[1]), 'test').__enter__(); input()"
@@ -157,13 +157,13 @@ def test_a_temporary_cluster_whose_maker_was_killed_is_cleared_away(tmp_path: Pa
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_port_of_somebody_else_is_named(fresh: LocalCluster) -> None:
+def test_local_up_fails_and_names_a_port_that_is_already_in_use(fresh: LocalCluster) -> None:
     with socket.create_server(("127.0.0.1", fresh.ports.amqp)):
         with pytest.raises(LocalClusterError, match=f"port {fresh.ports.amqp} .* in use"):
             fresh.up()
 
 
-def test_asking_about_a_cluster_that_never_was_makes_nothing(fresh: LocalCluster) -> None:
+def test_status_and_down_create_no_files_for_a_local_cluster_that_does_not_exist(fresh: LocalCluster) -> None:
     assert not fresh.status().serving
     fresh.down()
     assert not fresh.folder.exists()

@@ -22,7 +22,7 @@ def _foreign(found: set[Listener]) -> set[Listener]:
     return {place for place in found if not ipaddress.ip_address(place[0]).is_loopback}
 
 
-def test_every_listening_socket_is_on_loopback(cluster: LocalCluster) -> None:
+def test_the_local_broker_listens_only_on_loopback(cluster: LocalCluster) -> None:
     ports = cluster.ports
     wait_until("the check, which starts last, listens", lambda: ("127.0.0.1", ports.check) in listeners(cluster.pids()))
     found = listeners(cluster.pids())
@@ -33,7 +33,7 @@ def test_every_listening_socket_is_on_loopback(cluster: LocalCluster) -> None:
 
 
 @pytest.mark.covers("deploy/local", "deploy/rabbitmq")
-def test_none_is_elsewhere_while_it_starts_and_its_tools_run(tmp_path: Path) -> None:
+def test_the_local_broker_listens_only_on_loopback_during_startup_and_rabbitmqctl_calls(tmp_path: Path) -> None:
     own = LocalCluster(tmp_path, base_port=free_base_port("127.0.0.1"), name="watched")
     seen: set[Listener] = set()
     over = threading.Event()
@@ -56,7 +56,7 @@ def test_none_is_elsewhere_while_it_starts_and_its_tools_run(tmp_path: Path) -> 
 
 
 @pytest.mark.covers("deploy/local", "deploy/rabbitmq")
-def test_the_deployed_exporter_is_on_loopback_unless_told_otherwise() -> None:
+def test_the_shipped_rabbitmq_conf_binds_the_prometheus_exporter_to_loopback() -> None:
     """It has neither TLS nor passwords. A node of ours has its own address from a later file."""
     assert "prometheus.tcp.ip = 127.0.0.1\n" in common_files(None)["rabbitmq.conf"]
 
@@ -64,7 +64,9 @@ def test_the_deployed_exporter_is_on_loopback_unless_told_otherwise() -> None:
 @pytest.mark.parametrize(
     "family, host", [(socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1"), (socket.AF_INET, "")]
 )
-def test_the_listing_itself_sees_what_listens(family: socket.AddressFamily, host: str) -> None:
+def test_the_socket_listing_helper_detects_loopback_and_wildcard_listeners(
+    family: socket.AddressFamily, host: str
+) -> None:
     """Control: an empty list would pass every test above."""
     with socket.socket(family) as listener:
         listener.bind((host, 0))

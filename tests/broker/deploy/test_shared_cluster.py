@@ -21,14 +21,14 @@ def _get(cluster: LocalCluster, path: str) -> list[dict[str, Any]]:
         return found
 
 
-def test_it_serves_and_up_changes_nothing(cluster: LocalCluster) -> None:
+def test_local_up_changes_nothing_on_a_running_cluster(cluster: LocalCluster) -> None:
     before = cluster.status()
     cluster.up()
     assert before.serving
     assert cluster.status() == before
 
 
-def test_it_has_its_users_no_guest_and_no_default_vhost(cluster: LocalCluster) -> None:
+def test_the_local_broker_has_the_hub_users_but_no_guest_and_no_default_vhost(cluster: LocalCluster) -> None:
     users = {user["name"]: user["tags"] for user in _get(cluster, "/api/users")}
     assert (users["hubex-admin"], users["hubex-router"]) == (["administrator"], [])
     assert users["hubex-monitor"] == ["monitoring"]
@@ -37,13 +37,13 @@ def test_it_has_its_users_no_guest_and_no_default_vhost(cluster: LocalCluster) -
     assert "/" not in vhosts
 
 
-def test_what_it_needs_is_enabled(cluster: LocalCluster) -> None:
+def test_the_local_broker_runs_the_management_prometheus_and_shovel_plugins(cluster: LocalCluster) -> None:
     plugins = cluster.ctl("eval", "rabbit_plugins:active().")
     for name in ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel"):
         assert re.search(rf"\b{name}\b", plugins), plugins
 
 
-def test_secrets_are_its_owners_alone_and_on_no_command_line(cluster: LocalCluster) -> None:
+def test_local_broker_secrets_are_private_files_and_appear_on_no_command_line(cluster: LocalCluster) -> None:
     secrets = [cluster.admin_password, cluster.router_password, cluster.clients_password]
     cookie = cluster.folder / "home" / ".erlang.cookie"
     for file in (cookie, *(cluster.folder / "secrets").iterdir()):
@@ -57,7 +57,9 @@ def test_secrets_are_its_owners_alone_and_on_no_command_line(cluster: LocalClust
     assert len(set(secrets)) == len(secrets)
 
 
-def test_the_configuration_that_it_writes_is_valid_and_fits(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_local_cluster_writes_a_valid_hub_configuration_that_points_to_it(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     path = cluster.write_config(
         tmp_path / "deep" / "hubex.toml",
         workers={"count": 2},
@@ -76,12 +78,12 @@ def test_the_configuration_that_it_writes_is_valid_and_fits(cluster: LocalCluste
     assert list(config.ihm.vhosts) == ['a "quoted" é', "b"]
 
 
-def test_its_processes_outlive_whoever_started_them(cluster: LocalCluster) -> None:
+def test_local_broker_processes_run_in_their_own_session(cluster: LocalCluster) -> None:
     for pid in cluster.status().pids.values():
         assert os.getsid(pid) == pid != os.getsid(0)
 
 
-def test_a_node_that_crashes_leaves_no_dump(cluster: LocalCluster) -> None:
+def test_the_local_broker_runs_with_erlang_crash_dumps_disabled(cluster: LocalCluster) -> None:
     """It would hold bodies. The deployed rabbitmq-env.conf says so."""
     environment = Path("/proc", str(cluster.status().pids[cluster.nodes[0].name]), "environ").read_bytes()
     assert b"ERL_CRASH_DUMP_SECONDS=0" in environment.split(b"\0")

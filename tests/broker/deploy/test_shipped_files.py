@@ -44,11 +44,11 @@ def site() -> Iterator[LocalCluster]:
             yield running
 
 
-def test_a_new_node_makes_the_hubs_administrator_and_no_guest(site: LocalCluster) -> None:
+def test_a_node_started_from_the_shipped_files_has_the_hub_administrator_and_no_guest(site: LocalCluster) -> None:
     assert [user["name"] for user in site.nodes[0].api("users")] == ["hubex-admin"]
 
 
-def test_health_names_each_module_that_does_not_work_and_the_node_serves(
+def test_health_names_incompatible_erlang_modules_while_the_node_keeps_serving(
     site: LocalCluster, make_hub: Callable[..., Hub]
 ) -> None:
     hub = make_hub([Client(A)], on=site)

@@ -75,7 +75,7 @@ def sent_id(done: subprocess.CompletedProcess[str]) -> str:
 
 
 @pytest.mark.parametrize("recipient", [A, A2])
-def test_a_message_there_and_its_acknowledgement_back(hub: Hub, recipient: str) -> None:
+def test_send_and_recv_exchange_a_message_and_its_acknowledgement(hub: Hub, recipient: str) -> None:
     done = send(hub, "--as", S, "--to", recipient, "--fresh")
     identifier = sent_id(done)
     assert identifier.startswith(f"{S}_") and f"key {S}.out.message" in done.stdout and " ms" in done.stdout
@@ -93,13 +93,13 @@ def test_a_message_there_and_its_acknowledgement_back(hub: Hub, recipient: str) 
     assert hub.pack.check_message(body.encode()) == ()
 
 
-def test_without_body_nothing_of_the_payload_is_printed(hub: Hub) -> None:
+def test_recv_prints_no_payload_without_the_body_option(hub: Hub) -> None:
     send(hub, "--as", S, "--to", A, "--fresh")
     text = recv(hub, A, "--count", "1").stdout
     assert "Saint-Lô" not in text and "exercice" not in text.lower()
 
 
-def test_the_same_file_as_it_is_from_standard_input(hub: Hub) -> None:
+def test_send_publishes_standard_input_unchanged(hub: Hub) -> None:
     body = encoded(message(A2, A, "Ack"))
     done = subprocess.run(
         [*HUBEX, "send", "-", "--as", A2, "--config", str(hub.config)], input=body, cwd=CHECKOUT, capture_output=True
@@ -108,7 +108,7 @@ def test_the_same_file_as_it_is_from_standard_input(hub: Hub) -> None:
     assert hub.party(A).take("ack").body == body
 
 
-def test_acknowledgements_and_error_reports_are_not_acknowledged(hub: Hub) -> None:
+def test_recv_prints_an_error_report_without_sending_an_acknowledgement_for_it(hub: Hub) -> None:
     done = send(hub, "--as", S, "--fresh", "--kind", "message", file="/dev/null")
     one_line(done, "no envelope")
     done = send(hub, "--as", S, "--kind", "message", file="/dev/null")
@@ -146,7 +146,7 @@ def test_send_and_recv_wait_for_the_end_of_an_alarm_without_a_copy(hub: Hub, mon
 
 
 @pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)
-def test_an_odd_timestamp_is_nothing_to_recv(hub: Hub, timestamp: bytes) -> None:
+def test_recv_reads_a_message_with_an_out_of_range_timestamp(hub: Hub, timestamp: bytes) -> None:
     """The hub lets none through; an older release did."""
     properties = b"\x90\x40\x10application/json\x02" + timestamp
     hub.admin.publish_raw("hub.inbox", hub.party(A).inbox("message"), encoded(message(S, A)), properties)
@@ -154,7 +154,7 @@ def test_an_odd_timestamp_is_nothing_to_recv(hub: Hub, timestamp: bytes) -> None
     assert recv(hub, A, "--count", "1").returncode == 0
 
 
-def test_a_body_that_names_no_kind_needs_one(hub: Hub, tmp_path: Path) -> None:
+def test_send_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(hub: Hub, tmp_path: Path) -> None:
     (tmp_path / "odd").write_text('{"distributionKind": "Odd"}')
     one_line(send(hub, "--as", S, file=str(tmp_path / "odd")), "--kind")
     one_line(send(hub, "--as", S, "--kind", "odd"), "message, ack, info")
@@ -164,14 +164,14 @@ def test_a_body_that_names_no_kind_needs_one(hub: Hub, tmp_path: Path) -> None:
 # ---- who may -------------------------------------------------------------------------------------
 
 
-def test_recv_is_for_test_clients_only(hub: Hub) -> None:
+def test_recv_refuses_real_clients_and_both_commands_refuse_unknown_ones(hub: Hub) -> None:
     one_line(recv(hub, REAL), REAL, "test = true")
     one_line(recv(hub, "fr.health.nobody"), "fr.health.nobody")
     one_line(send(hub, "--as", "fr.health.nobody"), "fr.health.nobody")
     one_line(send(hub, "--as", S, "--vhost", "other"), "'other' is not in the directory")
 
 
-def test_recv_never_reads_beside_another_consumer(hub: Hub) -> None:
+def test_recv_refuses_to_start_when_an_inbox_has_another_consumer(hub: Hub) -> None:
     send(hub, "--as", S, "--to", A, "--fresh")
     with hub.party(A).another_connection() as other:
         other.consume(hub.party(A).inbox("info"))
@@ -179,7 +179,7 @@ def test_recv_never_reads_beside_another_consumer(hub: Hub) -> None:
     assert recv(hub, A, "--count", "1").returncode == 0
 
 
-def test_recv_ends_when_another_consumer_comes(hub: Hub) -> None:
+def test_recv_exits_with_an_error_when_another_consumer_subscribes(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         with hub.party(A).another_connection() as other:
@@ -202,7 +202,7 @@ def consumers(hub: Hub, client: str, count: int) -> None:
 # ---- how it ends ---------------------------------------------------------------------------------
 
 
-def test_ctrl_c_is_a_clean_end(hub: Hub) -> None:
+def test_recv_exits_cleanly_on_ctrl_c(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         process.send_signal(signal.SIGINT)
@@ -211,7 +211,7 @@ def test_ctrl_c_is_a_clean_end(hub: Hub) -> None:
     consumers(hub, A, 0)
 
 
-def test_ctrl_c_ends_it_though_the_broker_hangs(hub: Hub) -> None:
+def test_recv_exits_on_ctrl_c_even_when_the_broker_hangs(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         hub.cluster.nodes[0].sigstop()
@@ -224,7 +224,7 @@ def test_ctrl_c_ends_it_though_the_broker_hangs(hub: Hub) -> None:
     consumers(hub, A, 0)
 
 
-def test_a_lost_connection_is_told_and_made_again(hub: Hub) -> None:
+def test_recv_reports_a_lost_connection_and_reconnects(hub: Hub) -> None:
     with started("recv", "--as", A, "--count", "1", "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         hub.cluster.ctl("close_all_user_connections", A, "test")
@@ -236,7 +236,7 @@ def test_a_lost_connection_is_told_and_made_again(hub: Hub) -> None:
     assert process.returncode == 0 and identifier in out
 
 
-def test_recv_does_not_connect_again_once_its_client_is_real(hub: Hub) -> None:
+def test_recv_does_not_reconnect_once_its_client_is_no_longer_a_test_client(hub: Hub) -> None:
     with Writer(load_config(hub.config, {}), print) as writer:
         writer.lock()
         now = writer.read()
@@ -253,13 +253,13 @@ def test_recv_does_not_connect_again_once_its_client_is_real(hub: Hub) -> None:
     assert process.returncode == 2 and "is not marked `test = true`" in said
 
 
-def test_fewer_messages_than_asked_for_are_told(hub: Hub) -> None:
+def test_recv_exits_with_1_when_too_few_messages_arrive_before_the_timeout(hub: Hub) -> None:
     done = hub.hubex("recv", "--as", A, "--count", "1", "--timeout", "0.5", "--config", str(hub.config))
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr == "hubex: 0 of 1 messages came in time\n"
 
 
-def test_what_could_not_be_shown_is_not_acknowledged(hub: Hub) -> None:
+def test_recv_does_not_ack_a_message_that_it_failed_to_print(hub: Hub) -> None:
     identifiers = [sent_id(send(hub, "--as", S, "--to", A, "--fresh")) for _ in range(3)]
 
     def broken(_: str) -> None:
@@ -277,7 +277,7 @@ def test_what_could_not_be_shown_is_not_acknowledged(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("command", [("send",), ("recv",)])
-def test_each_trouble_is_one_line(hub: Hub, tmp_path: Path, command: tuple[str]) -> None:
+def test_send_and_recv_report_login_and_vhost_errors_in_one_line(hub: Hub, tmp_path: Path, command: tuple[str]) -> None:
     arguments = [*command, *([str(hub.folder / "message.json")] if command == ("send",) else []), "--as", S]
     arguments += ["--config", str(hub.config)]
     (tmp_path / "wrong").write_text("wrong\n")
@@ -288,7 +288,7 @@ def test_each_trouble_is_one_line(hub: Hub, tmp_path: Path, command: tuple[str])
     one_line(hub.hubex(*arguments, HUBEX_BROKER__PORT="0"), "broker.port")
 
 
-def test_a_key_that_the_broker_refuses(hub: Hub) -> None:
+def test_send_reports_a_routing_key_that_the_broker_refuses(hub: Hub) -> None:
     """Its right was taken on the broker, whatever the directory says."""
     (right,) = hub.management.get("users", A2, "topic-permissions")
     given = {name: right[name] for name in ("exchange", "write", "read")}
@@ -319,7 +319,7 @@ main()
     )
 
 
-def test_a_broker_that_is_down_or_hangs_is_told(hub: Hub) -> None:
+def test_send_and_recv_report_a_broker_that_is_down_or_hangs(hub: Hub) -> None:
     config = ["--as", S, "--config", str(hub.config)]
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         for command in (["send", str(hub.folder / "message.json")], ["recv"]):
@@ -327,7 +327,7 @@ def test_a_broker_that_is_down_or_hangs_is_told(hub: Hub) -> None:
             one_line(impatient(*command, *config, port=deaf.getsockname()[1]), "does not answer")
 
 
-def test_a_broker_that_is_not_there_yet_is_waited_for_and_that_is_told(hub: Hub) -> None:
+def test_recv_retries_an_unreachable_broker_until_its_timeout_and_then_fails(hub: Hub) -> None:
     """In the time that was given for it; then it is an error, not an empty inbox."""
     arguments = ["--as", S, "--timeout", "1", "--config", str(hub.config)]
     done = hub.hubex("recv", *arguments, HUBEX_BROKER__PORT="1")

@@ -74,7 +74,7 @@ def ten_steps(text: str) -> None:
     assert re.search(rf"^RC-REF {SAMU}_\S+$", text, re.MULTILINE), text
 
 
-def test_once_plays_steps_and_story_beside_another_hub_and_leaves_nothing(cluster: LocalCluster, root: Path) -> None:
+def test_demo_once_runs_beside_another_hub_and_leaves_no_process_behind(cluster: LocalCluster, root: Path) -> None:
     before = cluster.status()
     assert before.serving
     # It finds data of another RabbitMQ, on which this one would crash.
@@ -96,7 +96,7 @@ def test_once_plays_steps_and_story_beside_another_hub_and_leaves_nothing(cluste
 
 
 @pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
-def test_two_linked_hubs_play_and_leave_nothing(tmp_path: Path) -> None:
+def test_the_mesh_demo_exchanges_messages_between_two_hubs_and_leaves_no_process_behind(tmp_path: Path) -> None:
     done = demo(tmp_path, "--mesh", "--once")
     assert (done.returncode, done.stderr) == (0, ""), done
     ways = re.findall(r"^(\S+) → (\S+): (\S+), \d+ ms$", done.stdout, re.MULTILINE)
@@ -111,7 +111,7 @@ def test_two_linked_hubs_play_and_leave_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
-def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
+def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
     config = root.resolve() / "demo" / "hubex.toml"
     with started("demo", "--root", str(root)) as running:
         said = until(running, "Ctrl-C")
@@ -149,7 +149,7 @@ def test_it_stays_up_is_killed_and_comes_again(root: Path) -> None:
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
-def test_a_signal_ends_all_of_it(root: Path, number: signal.Signals) -> None:
+def test_a_signal_stops_all_processes_of_the_demo(root: Path, number: signal.Signals) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "Ctrl-C")
         running.send_signal(number)
@@ -159,7 +159,7 @@ def test_a_signal_ends_all_of_it(root: Path, number: signal.Signals) -> None:
 
 
 @pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
-def test_a_signal_while_it_is_being_set_up_ends_all_of_it(root: Path) -> None:
+def test_a_signal_during_demo_startup_stops_all_its_processes(root: Path) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "The private broker starts")
         running.send_signal(signal.SIGINT)
@@ -168,7 +168,7 @@ def test_a_signal_while_it_is_being_set_up_ends_all_of_it(root: Path) -> None:
     assert left_of(root) == []
 
 
-def test_a_missing_step_is_told_and_ends_the_play(
+def test_the_demo_fails_with_the_number_of_the_step_that_did_not_happen(
     cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clients = [Client(each, format=Format.JSON, test=True) for each in (SDIS, SAMU)]

@@ -100,7 +100,9 @@ def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any]
 
 
 @pytest.mark.parametrize("version", ["0.10.7", "latest"])
-def test_ten_steps_by_amqplib_and_pika(hub: Hub, tmp_path: Path, version: str) -> None:
+def test_amqplib_and_pika_clients_exchange_a_case_and_its_acknowledgement_over_mutual_tls(
+    hub: Hub, tmp_path: Path, version: str
+) -> None:
     """amqplib 0.10.7 is the first whose frame_max RabbitMQ 4.1 accepts."""
     sdis = node_editor(hub, CLIENTS[0], tmp_path / "node", version)
     samu = in_python(hub, CLIENTS[1], tmp_path / "python")

@@ -121,7 +121,7 @@ def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
             left.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
 
 
-def test_a_client_gets_each_of_its_samples_delivered_and_acknowledged(kit: Kit) -> None:
+def test_an_example_client_gets_each_sample_of_the_kit_delivered_and_acknowledged(kit: Kit) -> None:
     samples = [str(path) for path in (kit.folder / "exemples").iterdir()]
     with kit.run(*samples) as program:
         program.wait("reçu Report", len(samples) - 2)  # the others are an acknowledgement and an error report
@@ -130,7 +130,7 @@ def test_a_client_gets_each_of_its_samples_delivered_and_acknowledged(kit: Kit) 
         wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
 
 
-def test_a_client_prints_the_hubs_faults_one_a_line_in_french_and_anothers_text_whole(hub: Hub, kit: Kit) -> None:
+def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_errors_whole(hub: Hub, kit: Kit) -> None:
     sample = (kit.folder / "exemples" / "RC-EDA.xml").read_text()
     (kit.folder / "wrong.xml").write_text(re.sub(r"<(caseId|creation)>[^<]*</\1>", "", sample))
     wrong = message(kit.id, A)
@@ -150,7 +150,7 @@ def test_a_client_prints_the_hubs_faults_one_a_line_in_french_and_anothers_text_
         assert program.wait("703") == ["Pas de lit / rappelez acquitté"]
 
 
-def test_a_client_keeps_an_overdue_case_unacknowledged_until_its_acknowledgement(hub: Hub, kit: Kit) -> None:
+def test_an_example_client_tracks_an_overdue_case_until_its_acknowledgement_arrives(hub: Hub, kit: Kit) -> None:
     sample = (kit.folder / "exemples" / "RS-EDA.xml").read_bytes()
     (kit.folder / "case.xml").write_bytes(with_recipient(sample, ABSENT))
     with Watch(hub) as watch, kit.run("case.xml") as program:
@@ -176,7 +176,7 @@ def outcome(content: Body) -> tuple[str, str]:
     return "refusé par le destinataire" if is_refused else "acquitté", said["reference"]["distributionID"].strip()
 
 
-def test_a_client_reads_each_form_that_the_hub_delivers_as_the_hub_does(hub: Hub, kit: Kit) -> None:
+def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delivers(hub: Hub, kit: Kit) -> None:
     """The conformance test. The router's outputs are put into one inbox, to mix both formats in a known order."""
     cases, outcomes = [], Counter[tuple[str, str]]()
     for form in delivered():
@@ -198,7 +198,9 @@ def test_a_client_reads_each_form_that_the_hub_delivers_as_the_hub_does(hub: Hub
 
 
 @pytest.mark.parametrize("resource", ["disk", pytest.param("memory", marks=LONG)])
-def test_a_client_waits_and_reads_under_an_alarm_and_goes_on_after_it(hub: Hub, kit: Kit, resource: str) -> None:
+def test_an_example_client_keeps_consuming_during_a_broker_alarm_and_publishes_after_it(
+    hub: Hub, kit: Kit, resource: str
+) -> None:
     waiting = [message(A, kit.id) for _ in range(120)]  # more than its prefetch
     for body in waiting:
         put(hub, f"{kit.id}.message", encoded(body))
@@ -216,7 +218,7 @@ def test_a_client_waits_and_reads_under_an_alarm_and_goes_on_after_it(hub: Hub, 
 
 
 @LONG
-def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker(hub: Hub) -> None:
+def test_each_example_client_processes_200_messages_once_across_a_broker_restart(hub: Hub) -> None:
     """With the oldest libraries."""
     ids = {f"fr.health.{each.__name__}": each for each in (python, node, java)}
     folders = {name: written(hub, name, "--test") for name in ids}
@@ -273,7 +275,7 @@ def test_each_client_processes_200_messages_once_through_a_restart_of_the_broker
             assert program.wait("sans acquittement")[0].startswith(f"{name}_")
 
 
-def test_samples_are_valid_and_only_those_that_the_client_may_send(hub: Hub, folder: Path) -> None:
+def test_the_client_kit_has_only_valid_samples_that_the_client_may_send(hub: Hub, folder: Path) -> None:
     own = sorted((folder / "exemples").iterdir())
     assert len(own) == len(pack().manifest.use_cases)
     for path in own:
@@ -288,7 +290,7 @@ def test_samples_are_valid_and_only_those_that_the_client_may_send(hub: Hub, fol
         assert told in steps
 
 
-def test_the_test_interface_gives_the_specifications_to_all_and_the_kit_to_whoever_is_invited(hub: Hub) -> None:
+def test_the_web_ui_serves_the_specifications_to_all_and_the_client_kit_only_to_invited_guests(hub: Hub) -> None:
     assert hub.cluster.certificates is not None
     hub.cluster.certificates.client(A)  # made, as for a pilot
     address = load_config(hub.config, {}).ihm.address

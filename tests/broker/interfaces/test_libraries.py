@@ -91,7 +91,9 @@ LIBRARIES = {
 
 
 @pytest.mark.parametrize("library", LIBRARIES)
-def test_a_library_reads_whatever_properties_the_sender_gave(hub: Hub, tmp_path: Path, library: str) -> None:
+def test_each_amqp_library_reads_forwarded_messages_whatever_properties_the_sender_set(
+    hub: Hub, tmp_path: Path, library: str
+) -> None:
     command = LIBRARIES[library](tmp_path)
     a, b = hub.party(A), hub.party(A2)
     sent = [(encoded(a.message(b)), properties) for properties in senders_properties()]

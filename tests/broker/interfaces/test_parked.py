@@ -143,7 +143,7 @@ asyncio.run(look())
 # ---- looking -------------------------------------------------------------------------------------
 
 
-def test_nothing_is_parked(hub: Hub) -> None:
+def test_parked_show_replay_and_drop_fail_for_an_unknown_id(hub: Hub) -> None:
     assert ids(hub) == []
     for command in ("show", "replay", "drop"):
         done = parked(hub, command, "0123456789ab")
@@ -151,7 +151,7 @@ def test_nothing_is_parked(hub: Hub) -> None:
     assert audited(hub) == []
 
 
-def test_looking_leaves_everything_where_it_was(hub: Hub) -> None:
+def test_parked_list_leaves_all_messages_in_the_queue_in_order(hub: Hub) -> None:
     bodies = [body_of() for _ in range(5)]
     for body in bodies:
         park(hub, body)
@@ -163,7 +163,7 @@ def test_looking_leaves_everything_where_it_was(hub: Hub) -> None:
     assert [each.body for each in found if each is not None] == bodies
 
 
-def test_a_list_of_many_is_whole(hub: Hub, scale: Scale) -> None:
+def test_parked_list_shows_all_of_several_hundred_messages(hub: Hub, scale: Scale) -> None:
     count = scale(300, 5000)
     for _ in range(count):
         park(hub, body_of())
@@ -171,7 +171,7 @@ def test_a_list_of_many_is_whole(hub: Hub, scale: Scale) -> None:
     assert len(found) == len(set(found)) == count
 
 
-def test_no_payload_without_body_and_what_is_shown_is_audited(hub: Hub) -> None:
+def test_parked_commands_print_payloads_only_with_the_body_option_and_audit_it(hub: Hub) -> None:
     body = body_of()
     park(hub, body)
     (identifier,) = ids(hub)
@@ -187,7 +187,7 @@ def test_no_payload_without_body_and_what_is_shown_is_audited(hub: Hub) -> None:
     assert audited(hub) == [("show --body", identifier), ("list --body", identifier)]
 
 
-def test_a_message_is_shown_by_its_distribution_id_as_often_as_it_was_parked(hub: Hub) -> None:
+def test_parked_show_finds_every_copy_with_a_given_distribution_id(hub: Hub) -> None:
     sentence = f"{S}_pour M. Dupont"  # logs and pages have a stand-in for it
     for identifier in ("a", sentence, "b", sentence):
         park(hub, body_of(identifier=identifier))
@@ -198,7 +198,7 @@ def test_a_message_is_shown_by_its_distribution_id_as_often_as_it_was_parked(hub
         assert [line.split()[1] for line in done.stdout.splitlines() if line.startswith("id ")] == [first, second]
 
 
-def test_what_cannot_be_audited_is_not_shown_replayed_or_dropped(hub: Hub) -> None:
+def test_parked_bodies_are_not_shown_replayed_or_dropped_if_the_audit_log_is_unwritable(hub: Hub) -> None:
     park(hub, body_of())
     (identifier,) = ids(hub)
     (hub.folder / "audit.log").mkdir()
@@ -213,7 +213,7 @@ def test_what_cannot_be_audited_is_not_shown_replayed_or_dropped(hub: Hub) -> No
     assert ids(hub) == [identifier]
 
 
-def test_a_killed_look_gives_everything_back(hub: Hub) -> None:
+def test_killing_a_reader_of_the_parking_queue_requeues_all_messages_in_order(hub: Hub) -> None:
     bodies = [body_of() for _ in range(3)]
     for body in bodies:
         park(hub, body)
@@ -255,7 +255,7 @@ def looked(hub: Hub, times: int = 1, tell: Callable[[str], None] = print) -> lis
     return [asyncio.run(look()) for _ in range(times)]
 
 
-def test_no_command_reads_under_an_operator_policy_and_its_advice_gives_the_messages_back(hub: Hub) -> None:
+def test_parked_commands_refuse_to_read_under_an_operator_policy_with_a_delivery_limit(hub: Hub) -> None:
     park(hub, body_of())
     (identifier,) = ids(hub)
     with policy(hub, "operator-policies", "poison", 3, limit=0):
@@ -276,7 +276,7 @@ def test_no_command_reads_under_an_operator_policy_and_its_advice_gives_the_mess
         ("policies", PRIORITY + 1, None, "policy 'theirs' sets no delivery-limit"),
     ),
 )
-def test_a_policy_stops_a_look_from_the_moment_it_is_set_until_it_is_deleted(
+def test_reading_the_parking_queue_is_refused_exactly_while_a_harmful_policy_is_set(
     hub: Hub, which: str, priority: int, limit: int | None, words: str
 ) -> None:
     park(hub, body_of())
@@ -295,13 +295,15 @@ def test_a_policy_stops_a_look_from_the_moment_it_is_set_until_it_is_deleted(
         pytest.param("operator-policies", 0, -1, marks=pytest.mark.needs(RABBITMQ_4)),
     ),
 )
-def test_a_policy_that_brings_no_limit_stops_no_look(hub: Hub, which: str, priority: int, limit: int | None) -> None:
+def test_a_policy_that_imposes_no_delivery_limit_does_not_prevent_reading_the_parking_queue(
+    hub: Hub, which: str, priority: int, limit: int | None
+) -> None:
     park(hub, body_of())
     with policy(hub, which, "theirs", priority, limit):
         assert looked(hub, 22) == [1] * 22  # the broker's default limit is 20
 
 
-def test_a_look_holds_its_messages_until_a_limit_that_came_meanwhile_is_lifted(hub: Hub) -> None:
+def test_a_parking_queue_reader_holds_its_messages_until_a_new_delivery_limit_is_removed(hub: Hub) -> None:
     park(hub, body_of())
     told: list[str] = []
 
@@ -320,7 +322,7 @@ def test_a_look_holds_its_messages_until_a_limit_that_came_meanwhile_is_lifted(h
     assert len(told) == 1 and "operator policy 'poison'" in told[0]
 
 
-def test_no_look_reads_without_the_hubs_policy_or_under_an_argument(hub: Hub) -> None:
+def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_a_limit_argument(hub: Hub) -> None:
     try:
         hub.management.delete("policies", hub.vhost, "hub-parked")
         with pytest.raises(ClientError, match="policy is missing.*hubex topology apply"):
@@ -339,7 +341,7 @@ def test_no_look_reads_without_the_hubs_policy_or_under_an_argument(hub: Hub) ->
 # ---- replay --------------------------------------------------------------------------------------
 
 
-def test_a_replay_goes_to_the_clients_shard_with_the_mark(hub: Hub) -> None:
+def test_parked_replay_publishes_to_the_shard_of_the_client_as_a_possible_duplicate(hub: Hub) -> None:
     mine = {"tracestate": "kept", "CC": ["x"], "x-death": [{"count": 1}]}
     client = {"message_id": "m", "correlation_id": "c"}
     body = body_of()
@@ -364,14 +366,14 @@ def test_a_replay_goes_to_the_clients_shard_with_the_mark(hub: Hub) -> None:
     assert audited(hub) == [("replay", one)]
 
 
-def test_a_replay_adds_no_message_id(hub: Hub) -> None:
+def test_parked_replay_adds_no_amqp_message_id(hub: Hub) -> None:
     park(hub, body_of())
     assert [result.why for result in replayed(hub)] == [""]
     arrived = hub.admin.take(names.shard_queue(hub.shard(S)))
     assert arrived is not None and arrived.properties.message_id is None
 
 
-def test_all_of_one_reason_in_their_order(hub: Hub) -> None:
+def test_parked_replay_by_reason_replays_the_matching_messages_in_order(hub: Hub) -> None:
     bodies = [body_of() for _ in range(6)]
     for index, body in enumerate(bodies):
         park(hub, body, reason="poison" if index % 2 else "inbox_full")
@@ -386,14 +388,14 @@ def test_all_of_one_reason_in_their_order(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("arguments", [(), ("--reason", "x"), ("012345", "--all"), ("012345", "--reason", "x")])
-def test_a_replay_says_which(hub: Hub, arguments: tuple[str, ...]) -> None:
+def test_parked_replay_fails_without_a_clear_choice_of_messages(hub: Hub, arguments: tuple[str, ...]) -> None:
     park(hub, body_of())
     done = parked(hub, "replay", *arguments)
     assert done.returncode == 2 and "no messages chosen" in done.stderr
     assert len(ids(hub)) == 1
 
 
-def test_a_key_of_nobody_stays(hub: Hub) -> None:
+def test_parked_replay_keeps_a_message_of_an_unknown_client_parked(hub: Hub) -> None:
     park(hub, body_of(), key="fr.health.gone.out.message", reason=names.REASON_UNKNOWN_KEY)
     park(hub, body_of())
     done = parked(hub, "replay", "--all")
@@ -402,7 +404,9 @@ def test_a_key_of_nobody_stays(hub: Hub) -> None:
     assert len(ids(hub, "--reason", names.REASON_UNKNOWN_KEY)) == 1
 
 
-def test_a_crash_between_publish_and_acknowledgement_only_duplicates(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_crash_during_parked_replay_duplicates_the_message_instead_of_losing_it(
+    hub: Hub, monkeypatch: pytest.MonkeyPatch
+) -> None:
     body = body_of()
     park(hub, body)
     shard = names.shard_queue(hub.shard(S))
@@ -422,7 +426,9 @@ def test_a_crash_between_publish_and_acknowledgement_only_duplicates(hub: Hub, m
     assert all(copy and copy.body == body and copy.headers[names.HEADER_POSSIBLE_DUPLICATE] is True for copy in copies)
 
 
-def test_a_missing_shard_queue_keeps_it_parked(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_parked_replay_keeps_the_message_parked_when_its_dispatch_queue_is_missing(
+    cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     with Hub(cluster, tmp_path_factory.mktemp("returned"), CLIENTS, vhost="parked-returned") as hub:
         hub.apply()
         park(hub, body_of())
@@ -433,7 +439,9 @@ def test_a_missing_shard_queue_keeps_it_parked(cluster: LocalCluster, tmp_path_f
         assert len(ids(hub)) == 1
 
 
-def test_a_full_shard_keeps_the_rest_parked(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> None:
+def test_parked_replay_keeps_the_remaining_messages_parked_when_the_dispatch_queue_is_full(
+    cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     tight = SMALL_LIMITS | {"shard_max_bytes": 1024}
     with Hub(cluster, tmp_path_factory.mktemp("full"), CLIENTS, vhost="parked-full", topology=tight) as hub:
         hub.apply()
@@ -451,7 +459,7 @@ def test_a_full_shard_keeps_the_rest_parked(cluster: LocalCluster, tmp_path_fact
 # ---- drop ----------------------------------------------------------------------------------------
 
 
-def test_a_drop_takes_those_and_no_others(hub: Hub) -> None:
+def test_parked_drop_deletes_and_audits_only_the_named_messages(hub: Hub) -> None:
     for _ in range(4):
         park(hub, body_of())
     one, two, three, four = ids(hub)
@@ -468,7 +476,7 @@ def test_a_drop_takes_those_and_no_others(hub: Hub) -> None:
 # ---- what stands in the way ----------------------------------------------------------------------
 
 
-def test_each_trouble_is_one_line(hub: Hub) -> None:
+def test_parked_list_reports_connection_and_vhost_errors_in_one_line(hub: Hub) -> None:
     arguments = ("parked", "list", "--config", str(hub.config))
     for environment, words in (
         ({"HUBEX_BROKER__PASSWORD_FILE": "", "HUBEX_BROKER__PASSWORD": "wrong"}, "refuses the login"),
@@ -485,7 +493,7 @@ def test_each_trouble_is_one_line(hub: Hub) -> None:
 # ---- with the hub at work ------------------------------------------------------------------------
 
 
-def test_the_hub_parks_reports_and_decides_a_replay_anew(
+def test_a_running_hub_parks_a_message_reports_it_and_routes_it_again_after_a_replay(
     cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     with Hub(cluster, tmp_path_factory.mktemp("working"), CLIENTS, vhost="parked-working") as hub:
@@ -517,7 +525,9 @@ def test_the_hub_parks_reports_and_decides_a_replay_anew(
 
 
 @pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)
-def test_an_odd_timestamp_hides_nobody(hub: Hub, timestamp: bytes) -> None:
+def test_a_parked_message_with_an_out_of_range_timestamp_is_listed_shown_and_replayed(
+    hub: Hub, timestamp: bytes
+) -> None:
     """Of three parked messages the one in the middle has a time that Python's calendar does not know."""
     bodies = [body_of() for _ in range(3)]
     park(hub, bodies[0])

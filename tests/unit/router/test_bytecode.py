@@ -16,7 +16,9 @@ mount -t tmpfs -o size=2m tmpfs /mnt || exit
 """
 
 
-def test_bytecode_that_a_full_disk_would_cut_is_not_written(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_starting_on_a_full_disk_leaves_no_truncated_bytecode_that_breaks_the_next_start(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     need_mounts()
     monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
     command = [
@@ -36,7 +38,7 @@ def test_bytecode_that_a_full_disk_would_cut_is_not_written(monkeypatch: pytest.
     assert done.returncode == 0, done.stderr[-300:]
 
 
-def test_where_there_is_room_it_is_written() -> None:
+def test_bytecode_caching_stays_enabled_when_the_disk_has_room() -> None:
     free = os.statvfs(ROOT)
     if free.f_bavail * free.f_frsize < 2**30:
         pytest.skip("the disk of this checkout is nearly full")

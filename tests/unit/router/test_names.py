@@ -16,7 +16,7 @@ NEIGHBOURS = [
 
 
 @pytest.mark.parametrize("name, neighbour", NEIGHBOURS)
-def test_a_pattern_matches_its_name_and_no_neighbour(name: str, neighbour: str) -> None:
+def test_a_permission_pattern_matches_its_exact_name_and_no_similar_one(name: str, neighbour: str) -> None:
     pattern = re.compile(names.exactly(name))
     assert pattern.search(name)
     for other in (neighbour, name + ".x", "x." + name, name + "0", "0" + name, ""):
@@ -24,18 +24,18 @@ def test_a_pattern_matches_its_name_and_no_neighbour(name: str, neighbour: str) 
 
 
 @pytest.mark.parametrize("name, neighbour", NEIGHBOURS)
-def test_a_pattern_of_several_names_matches_each_alone(name: str, neighbour: str) -> None:
+def test_a_permission_pattern_of_several_names_matches_exactly_those_names(name: str, neighbour: str) -> None:
     pattern = re.compile(names.exactly(f"{name}.ack", f"{name}.info"))
     assert pattern.search(f"{name}.ack") and pattern.search(f"{name}.info")
     for other in (name, f"{neighbour}.ack", f"x{name}.ack", f"{name}.infos", f"{name}.ack|{name}.info"):
         assert not pattern.search(other), other
 
 
-def test_a_pattern_of_nothing_matches_nothing() -> None:
+def test_a_permission_pattern_without_names_matches_only_the_empty_string() -> None:
     assert names.exactly() == "^$"
 
 
-def test_braces_are_never_left_for_the_broker_to_expand() -> None:
+def test_a_permission_pattern_escapes_braces_that_the_broker_would_expand() -> None:
     assert "{username}" not in names.exactly("fr.{username}")
     assert "{vhost}" not in names.exactly("fr.{vhost}")
 
@@ -50,7 +50,7 @@ def test_every_distribution_kind_has_an_inbox_kind() -> None:
     }
 
 
-def test_the_names_of_both_styles() -> None:
+def test_routing_keys_inboxes_and_dispatch_queues_get_their_protocol_names() -> None:
     assert names.in_out_key("fr.x", names.ACK) == "fr.x.out.ack"
     assert names.in_out_inbox("fr.x", names.ACK) == "fr.x.in.ack"
     assert names.flat_inbox("fr.x", names.INFO) == "fr.x.info"
@@ -66,7 +66,7 @@ def test_retry_queues_are_named_after_their_delay() -> None:
     assert [delay.ttl_ms for delay in names.RETRY_QUEUES] == sorted(delay.ttl_ms for delay in names.RETRY_QUEUES)
 
 
-def test_every_hub_header_has_the_prefix_that_is_stripped_at_the_entrance() -> None:
+def test_every_hub_header_has_the_reserved_prefix_that_is_stripped_from_client_messages() -> None:
     headers = [value for key, value in vars(names).items() if key.startswith("HEADER_")]
     assert len(headers) == len(set(headers)) >= 10
     assert all(re.match(names.RESERVED_HEADERS, header) for header in headers)

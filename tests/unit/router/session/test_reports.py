@@ -68,7 +68,7 @@ def nack_last(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("begin", (*FINAL, *NOTICES, not_parked))
-def test_a_report_to_a_full_inbox_is_recorded_and_its_input_settled(begin: Begin) -> None:
+def test_a_report_nacked_by_a_full_inbox_is_logged_and_its_message_is_acked(begin: Begin) -> None:
     begin(stage := Stage())
     published = len(stage.published)
     assert (stage.last.key, stage.acked) == (INFO, [])
@@ -78,7 +78,7 @@ def test_a_report_to_a_full_inbox_is_recorded_and_its_input_settled(begin: Begin
 
 
 @pytest.mark.parametrize("begin", (*FINAL, *NOTICES, not_parked))
-def test_a_report_to_a_client_that_reads_none_is_recorded_and_never_published(begin: Begin) -> None:
+def test_a_report_for_a_client_with_reports_disabled_is_logged_instead_of_published(begin: Begin) -> None:
     begin(stage := Stage(rules(EasyPack(), (replace(SAMU, reports=False), SDIS))))
     assert stage.unreported == [(SAMU.id, Untold.READS_NO_REPORTS)] and stage.acked_tags() == [1]
     assert "report" not in stage.kinds
@@ -86,7 +86,9 @@ def test_a_report_to_a_client_that_reads_none_is_recorded_and_never_published(be
 
 @pytest.mark.parametrize("begin", FINAL)
 @pytest.mark.parametrize("is_late", (False, True))
-def test_a_final_report_that_the_broker_fails_sends_its_input_to_a_retry_queue(begin: Begin, is_late: bool) -> None:
+def test_a_message_goes_to_a_retry_queue_when_a_broker_fault_loses_its_final_report(
+    begin: Begin, is_late: bool
+) -> None:
     """A nack that is late, or whose inbox counts no message, is not that of a full inbox."""
     begin(stage := Stage())
     if is_late:
@@ -99,7 +101,7 @@ def test_a_final_report_that_the_broker_fails_sends_its_input_to_a_retry_queue(b
     assert stage.acked_tags() == [1] and stage.unreported == []
 
 
-def test_an_input_whose_report_keeps_failing_repeats_the_longest_delay_and_is_never_parked(stage: Stage) -> None:
+def test_a_message_whose_report_keeps_failing_stays_on_the_longest_retry_delay(stage: Stage) -> None:
     stage.not_running.add(INFO)
     late = message("a", dateTimeExpires=when(-1))
     stage.consumed([stage.from_hub(stage.pipelines[0], late, headers={names.HEADER_ATTEMPT: 7})])
@@ -110,7 +112,7 @@ def test_an_input_whose_report_keeps_failing_repeats_the_longest_delay_and_is_ne
 
 
 @pytest.mark.parametrize("begin", NOTICES)
-def test_a_notice_that_the_broker_fails_is_sent_again_each_second_and_enters_no_queue(begin: Begin) -> None:
+def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_without_a_retry_queue(begin: Begin) -> None:
     begin(stage := Stage())
     stage.not_running.add(INFO)
     before = stage.kinds
@@ -123,7 +125,7 @@ def test_a_notice_that_the_broker_fails_is_sent_again_each_second_and_enters_no_
     assert stage.acked_tags() == [1] and stage.unreported == []
 
 
-def test_a_notice_is_recorded_before_the_broker_would_end_its_channel() -> None:
+def test_a_failing_notice_is_logged_and_given_up_before_the_consumer_timeout() -> None:
     parked(stage := Stage())
     stage.not_running.add(INFO)
     nack_last(stage)
@@ -143,7 +145,7 @@ def test_held_notices_leave_half_of_the_prefetch_to_other_clients() -> None:
     assert stage.kinds == ["park"] * 8 and pipeline.inputs.held == 4 and len(stage.acked_tags()) == 4
 
 
-def test_a_strict_clients_next_message_does_not_wait_for_the_notice_about_a_parked_one() -> None:
+def test_a_failing_parking_notice_does_not_block_the_next_message_in_strict_order() -> None:
     pipeline = parked(stage := Stage(rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS))))
     stage.deliver(pipeline, message("b"))
     stage.not_running.add(INFO)
@@ -151,7 +153,7 @@ def test_a_strict_clients_next_message_does_not_wait_for_the_notice_about_a_park
     assert stage.kinds == ["park", "report", "forward"] and pipeline.inputs.held == 1
 
 
-def test_a_clients_own_report_to_a_full_inbox_is_recorded_in_its_readers_name(stage: Stage) -> None:
+def test_a_client_error_report_nacked_by_a_full_inbox_is_logged_under_its_recipient(stage: Stage) -> None:
     report = message("r", recipient=SAMU2, distributionKind="Error", content=[error()])
     stage.deliver(stage.pipelines[0], report, key=SAMU.publish_keys[2])
     nack_last(stage)
@@ -159,14 +161,14 @@ def test_a_clients_own_report_to_a_full_inbox_is_recorded_in_its_readers_name(st
     assert stage.acked_tags() == [1]
 
 
-def test_a_probe_that_a_full_inbox_nacks_is_recorded(stage: Stage) -> None:
+def test_a_report_whose_probe_is_nacked_by_a_full_inbox_is_logged_as_undeliverable(stage: Stage) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
     stage.end_probe(stage.probes[0], Outcome.NACKED)
     assert stage.unreported == [(SAMU.id, Untold.INBOX_FULL)] and stage.acked_tags() == [1]
 
 
-def test_an_unknown_key_without_parking_or_inbox_is_recorded(stage: Stage) -> None:
+def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logged_and_acked(stage: Stage) -> None:
     pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
     stage.deliver(pipeline, message("a"), key="who.knows")
     stage.confirm(1, pipeline=pipeline, stored=False)
@@ -174,21 +176,21 @@ def test_an_unknown_key_without_parking_or_inbox_is_recorded(stage: Stage) -> No
     assert stage.unreported == [("who.knows", Untold.NO_INBOX)] and stage.acked_tags(pipeline) == [1]
 
 
-def test_a_request_for_a_report_to_nobody_is_recorded_and_not_parked() -> None:
+def test_an_overdue_request_without_a_valid_client_is_logged_and_not_parked() -> None:
     pipeline = (stage := Stage()).pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     request = msgspec.json.encode(Overdue("a", "", "", Reason.LOST))
     stage.deliver(pipeline, request, key="", exchange=names.OVERDUE, headers={names.HEADER_CLIENT: "no client"})
     assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [("no client", Untold.NOBODY)], [1])
 
 
-def test_a_request_that_cannot_be_read_is_recorded_and_not_parked() -> None:
+def test_an_unreadable_overdue_request_is_logged_and_not_parked() -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     stage.deliver(pipeline, b"{}", key="", exchange=names.OVERDUE, headers=HEADERS)
     assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [(SAMU.id, Untold.BUG)], [1])
 
 
-def test_a_held_message_that_meets_a_bug_is_offered_to_parking_again(
+def test_parking_is_attempted_again_for_a_held_message_that_raises_an_internal_error(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("router.session.pipeline.decide", lambda *_: 1 / 0)

@@ -16,7 +16,7 @@ INBOX = SDIS.inboxes[0]
 # ---- retry queues and parking ------------------------------------------------------------------------
 
 
-def test_a_nacked_message_is_retried_as_it_came_and_acknowledged_once_the_retry_queue_has_it(stage: Stage) -> None:
+def test_a_nacked_message_is_acked_only_after_the_retry_queue_confirms_its_copy(stage: Stage) -> None:
     payload = message("a")
     stage.consumed([stage.content(stage.pipelines[0], payload, headers={"own": "1"}, correlation_id="c")])
     stage.confirm(1, stored=False)
@@ -52,7 +52,7 @@ def test_a_message_passes_each_retry_queue_and_is_parked_after_the_last(stage: S
     assert stage.acked_tags()[-1] == 4
 
 
-def test_a_sender_is_told_that_its_message_is_parked_when_it_is(stage: Stage) -> None:
+def test_the_parking_report_is_sent_only_after_the_parking_queue_confirms(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], redelivered=True, headers={"x-delivery-count": 8})
     assert stage.kinds == ["park"]
     stage.confirm(1)
@@ -61,7 +61,7 @@ def test_a_sender_is_told_that_its_message_is_parked_when_it_is(stage: Stage) ->
     assert stage.acked == [(1, 1, True)]
 
 
-def test_a_decision_to_retry_publishes_the_input_to_a_retry_queue(stage: Stage) -> None:
+def test_a_message_for_a_vhost_without_its_schema_pack_goes_to_a_retry_queue(stage: Stage) -> None:
     """This worker lacks the pack of the recipient's vhost."""
     stage.replace_rules(replace(rules_between(Side("v3"), Side("v3"), (SAMU,), (SAMU2,)), other_vhosts={}))
     stage.deliver(stage.pipelines[0], message("a", recipient=SAMU2))
@@ -90,7 +90,7 @@ def refuse_all(stage: Stage, *kinds: str) -> None:
         stage.confirm(numbers[0], stored=False)
 
 
-def test_what_cannot_be_parked_goes_back_to_its_sender_and_the_others_go_on(stage: Stage) -> None:
+def test_a_message_that_cannot_be_parked_is_reported_as_undeliverable_and_blocks_no_other(stage: Stage) -> None:
     without_room(stage, "a")
     assert stage.kinds == ["forward", "park", "report"] and stage.broken == [] and stage.acked == []
     assert (stage.last.code, stage.last.about) == (500, f"{SAMU.id}_a")
@@ -103,7 +103,7 @@ def test_what_cannot_be_parked_goes_back_to_its_sender_and_the_others_go_on(stag
     assert stage.acked == [(1, 2, True)]
 
 
-def test_what_can_neither_be_parked_nor_reported_is_tried_again_each_minute(stage: Stage) -> None:
+def test_a_message_that_can_be_neither_parked_nor_reported_goes_to_the_60s_retry_queue(stage: Stage) -> None:
     without_room(stage, "a")
     stage.confirm(3, stored=False)
     assert (stage.last.kind, stage.last.exchange, stage.last.headers["x-hub-attempt"]) == ("retry", "hub.retry.60s", 4)
@@ -116,7 +116,7 @@ def test_what_can_neither_be_parked_nor_reported_is_tried_again_each_minute(stag
     assert stage.acked_tags() == [1, 2]
 
 
-def test_where_nothing_takes_a_message_it_waits_in_its_place_and_others_pass(stage: Stage) -> None:
+def test_a_message_that_every_queue_nacks_stays_unacked_while_later_ones_are_delivered(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     without_room(stage, "a")
     refuse_all(stage, "report", "retry")
@@ -132,7 +132,7 @@ def test_where_nothing_takes_a_message_it_waits_in_its_place_and_others_pass(sta
     assert stage.acked[2:] == [(1, 1, True)] and pipeline.inputs.held == 0
 
 
-def test_what_waits_in_its_place_is_retried_as_soon_as_a_retry_queue_has_room(stage: Stage) -> None:
+def test_a_held_message_moves_to_a_retry_queue_as_soon_as_that_has_room(stage: Stage) -> None:
     without_room(stage, "a")
     refuse_all(stage, "report", "retry")
     stage.now += AGAIN_SECONDS
@@ -143,7 +143,7 @@ def test_what_waits_in_its_place_is_retried_as_soon_as_a_retry_queue_has_room(st
     assert stage.acked == [(1, 1, True)]
 
 
-def test_poison_that_nothing_takes_waits_in_its_place_and_is_never_decoded(
+def test_a_poison_message_that_cannot_be_parked_or_reported_stays_unacked_and_unparsed(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Back from a retry queue it would have no count, and end the workers anew."""
@@ -159,7 +159,7 @@ def test_poison_that_nothing_takes_waits_in_its_place_and_is_never_decoded(
     assert stage.acked == [(1, 1, True)]
 
 
-def test_many_that_nothing_takes_are_tried_once_a_second_however_crowded() -> None:
+def test_messages_that_every_queue_nacks_stay_unacked_even_when_they_fill_the_prefetch() -> None:
     stage = Stage()
     stage.pipeline(prefetch=4)
     without_room(stage, *"abcd")

@@ -44,7 +44,7 @@ def wait(stage: Stage, seconds: float) -> None:
     stage.try_held()
 
 
-def test_a_message_goes_out_when_the_one_before_it_is_settled(stage: Stage) -> None:
+def test_in_strict_order_a_message_is_published_only_after_the_previous_one_is_confirmed(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for number in (1, 2, 3):
         assert identifiers(stage.published) == list("abc"[:number])
@@ -53,7 +53,7 @@ def test_a_message_goes_out_when_the_one_before_it_is_settled(stage: Stage) -> N
     assert stage.shared.sizes.pending_bytes == 0 and stage.held_up == []
 
 
-def test_a_message_with_a_new_key_waits_behind_one_with_the_former_key(stage: Stage) -> None:
+def test_strict_order_is_kept_when_a_client_changes_its_routing_key(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     nack(stage)
     rekeyed = structs.replace(STRICT, key="fr.health.new")
@@ -65,13 +65,13 @@ def test_a_message_with_a_new_key_waits_behind_one_with_the_former_key(stage: St
     assert identifiers(stage.published) == ["a", "a", "b"]
 
 
-def test_other_clients_do_not_wait_for_it(stage: Stage) -> None:
+def test_a_strict_order_client_does_not_delay_other_clients(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     others(stage, "x", "y")
     assert identifiers(stage.published) == ["a", "x", "y"]
 
 
-def test_what_fails_is_tried_again_in_front_of_its_followers(stage: Stage) -> None:
+def test_in_strict_order_a_nacked_message_is_republished_before_later_ones(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     nack(stage)
     assert stage.kinds == ["forward"] and len(stage.held_up) == 1
@@ -86,7 +86,7 @@ def test_what_fails_is_tried_again_in_front_of_its_followers(stage: Stage) -> No
     assert [delivery.tag for delivery in stage.received_from] == [1, 2]
 
 
-def test_after_a_half_open_probe_the_followers_go_out(stage: Stage) -> None:
+def test_in_strict_order_the_next_message_is_published_after_a_confirmed_half_open_probe(stage: Stage) -> None:
     """Its confirm comes by another connection: nothing else may happen in the queue for a long time."""
     stage.breaker.open.add(SDIS.inboxes[0])
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
@@ -94,7 +94,7 @@ def test_after_a_half_open_probe_the_followers_go_out(stage: Stage) -> None:
     assert identifiers(stage.published) == ["b"]
 
 
-def test_past_what_is_held_others_are_acknowledged_one_by_one(stage: Stage) -> None:
+def test_deliveries_behind_a_held_message_are_acked_individually(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     others(stage, "x", "y")
     stage.answered([Confirm(1, 1, False, False)])
@@ -106,7 +106,7 @@ def test_past_what_is_held_others_are_acknowledged_one_by_one(stage: Stage) -> N
     assert stage.acked[2:] == [(1, 4, True)]
 
 
-def test_after_a_minute_it_is_parked_with_its_followers_in_order(stage: Stage) -> None:
+def test_a_strict_order_message_failing_for_a_minute_is_parked_in_order_with_those_behind_it(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):
         assert stage.last.kind == "forward"
@@ -124,7 +124,7 @@ def test_after_a_minute_it_is_parked_with_its_followers_in_order(stage: Stage) -
     assert stage.acked_tags()[-1] == 4 and stage.shared.sizes.pending_bytes == 0
 
 
-def test_time_that_the_broker_blocks_does_not_count(stage: Stage) -> None:
+def test_a_broker_alarm_does_not_count_towards_the_hold_time_of_a_strict_order_message(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     nack(stage)
     stage.block()
@@ -136,7 +136,7 @@ def test_time_that_the_broker_blocks_does_not_count(stage: Stage) -> None:
     assert stage.kinds == ["forward", "forward"]
 
 
-def test_those_held_leave_half_of_the_prefetch_to_the_others(stage: Stage) -> None:
+def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_prefetch(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(8)))
     nack(stage)
     assert stage.kinds == ["forward"]
@@ -147,7 +147,7 @@ def test_those_held_leave_half_of_the_prefetch_to_the_others(stage: Stage) -> No
     assert stage.acked_tags()[-1] == 9
 
 
-def test_a_refusal_whose_report_the_broker_fails_holds_too(stage: Stage) -> None:
+def test_in_strict_order_later_messages_wait_until_a_failed_error_report_is_confirmed(stage: Stage) -> None:
     stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("b"))
     nack(stage)
@@ -157,14 +157,14 @@ def test_a_refusal_whose_report_the_broker_fails_holds_too(stage: Stage) -> None
     assert identifiers(stage.published) == ["a", "a", "b"]
 
 
-def test_it_is_decided_anew_and_may_have_expired_meanwhile(stage: Stage) -> None:
+def test_a_strict_order_message_that_expires_while_held_is_refused_with_400(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(10)))
     nack(stage)
     wait(stage, 20.0)
     assert stage.kinds == ["forward", "report"] and stage.last.code == 400
 
 
-def test_each_client_has_a_line_of_its_own(stage: Stage) -> None:
+def test_a_held_strict_order_message_does_not_block_another_strict_order_client(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     flat = (body(FLAT, SDIS, distributionID=f"{FLAT.id}_{name}") for name in ("x", "y"))
     stage.deliver(stage.pipelines[0], *flat, key=FLAT.publish_keys[0])
@@ -174,7 +174,7 @@ def test_each_client_has_a_line_of_its_own(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("how", ("stop", "forget"))
-def test_a_drain_waits_for_what_is_published_and_not_for_those_in_line(stage: Stage, how: str) -> None:
+def test_a_drain_waits_for_published_messages_but_not_for_those_queued_in_strict_order(stage: Stage, how: str) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     others(stage, "x")
     if how == "stop":
@@ -189,7 +189,7 @@ def test_a_drain_waits_for_what_is_published_and_not_for_those_in_line(stage: St
     assert identifiers(stage.published) == ["a", "x"] and stage.shared.sizes.pending_bytes == 0
 
 
-def test_a_head_that_fails_while_draining_is_left_to_the_broker(stage: Stage) -> None:
+def test_a_strict_order_message_nacked_during_a_drain_is_left_unacked_for_redelivery(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     stage.leave(stage.pipelines[0])
     nack(stage)
@@ -197,7 +197,7 @@ def test_a_head_that_fails_while_draining_is_left_to_the_broker(stage: Stage) ->
     assert stage.kinds == ["forward"] and stage.acked == [] and len(stage.pipelines[0].inputs) == 0
 
 
-def test_a_turn_that_came_while_blocked_is_left_to_the_broker_too(stage: Stage) -> None:
+def test_a_strict_order_message_delayed_by_an_alarm_is_not_published_after_a_handover(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     stage.flow.blocked_since = stage.now
     stage.confirm(1)
@@ -209,7 +209,7 @@ def test_a_turn_that_came_while_blocked_is_left_to_the_broker_too(stage: Stage) 
     assert identifiers(stage.published) == ["a"]
 
 
-def test_a_fresh_channel_begins_with_fresh_lines(stage: Stage) -> None:
+def test_strict_order_restarts_from_the_redeliveries_after_a_channel_is_reopened(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"), message("b"))
     nack(stage)
@@ -222,7 +222,7 @@ def test_a_fresh_channel_begins_with_fresh_lines(stage: Stage) -> None:
     assert stage.shared.sizes.pending_bytes == 0
 
 
-def test_a_pair_that_hands_over_owes_nothing_for_what_was_settled_behind_a_head_that_is_not_decided_on(
+def test_a_handover_acks_confirmed_messages_behind_an_unpublished_strict_order_message(
     stage: Stage,
 ) -> None:
     """Nothing is under way that could end the wait for it: hand-over and shard stood still for good."""
@@ -237,7 +237,7 @@ def test_a_pair_that_hands_over_owes_nothing_for_what_was_settled_behind_a_head_
     assert len(pipeline.inputs) == 0 and stage.acked_tags() == [1, 3]
 
 
-def test_nor_for_what_was_settled_behind_a_head_that_fails_meanwhile(stage: Stage) -> None:
+def test_a_handover_acks_confirmed_messages_behind_a_nacked_strict_order_message(stage: Stage) -> None:
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, message("a"))
     others(stage, "x")
@@ -260,7 +260,7 @@ def story(stage: Stage) -> list[str]:
     return [f"{one.kind} {identifiers([one])[0]}{'+' * one.possible_duplicate}" for one in stage.published]
 
 
-def test_who_waits_in_line_goes_first_when_its_client_comes_into_relaxed_order(stage: Stage) -> None:
+def test_switching_to_relaxed_order_publishes_waiting_messages_before_new_ones(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     relax(stage)
     stage.deliver(stage.pipelines[0], message("d"))
@@ -272,7 +272,7 @@ def test_who_waits_in_line_goes_first_when_its_client_comes_into_relaxed_order(s
     assert stage.acked_tags() == [4] and stage.shared.sizes.unsettled_bytes == 0
 
 
-def test_so_it_does_behind_a_head_that_fails(stage: Stage) -> None:
+def test_switching_to_relaxed_order_republishes_a_nacked_message_first(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     nack(stage)
     relax(stage)
@@ -284,7 +284,7 @@ def test_so_it_does_behind_a_head_that_fails(stage: Stage) -> None:
     assert stage.acked_tags() == [4] and stage.pipelines[0].inputs.held == 0
 
 
-def test_so_it_does_while_nothing_may_be_decided(stage: Stage) -> None:
+def test_switching_to_relaxed_order_during_a_broker_alarm_keeps_waiting_messages_in_order(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     nack(stage)
     stage.block()
@@ -294,7 +294,7 @@ def test_so_it_does_while_nothing_may_be_decided(stage: Stage) -> None:
     assert story(stage) == ["forward a", "forward a+", "forward b", "forward c", "forward d"]
 
 
-def test_so_it_does_behind_one_that_was_given_up(stage: Stage) -> None:
+def test_switching_to_relaxed_order_forwards_the_messages_behind_a_parked_one_in_order(stage: Stage) -> None:
     """The one that is overtaken is parked, and marked when it is replayed."""
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):
@@ -311,7 +311,7 @@ def test_so_it_does_behind_one_that_was_given_up(stage: Stage) -> None:
     assert stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
 
 
-def test_a_client_that_comes_into_strict_order_has_it_from_its_next_message_on(stage: Stage) -> None:
+def test_switching_to_strict_order_takes_effect_from_the_next_message(stage: Stage) -> None:
     (pipeline,) = stage.pipelines
     relax(stage)
     stage.deliver(pipeline, message("a"), message("b"))
@@ -326,7 +326,7 @@ def test_a_client_that_comes_into_strict_order_has_it_from_its_next_message_on(s
     assert story(stage)[-2:] == ["forward d", "forward a+"], "what was overtaken is marked"
 
 
-def test_nobody_is_parked_behind_a_head_that_could_not_be(stage: Stage) -> None:
+def test_strict_order_messages_are_not_parked_when_parking_the_first_one_failed(stage: Stage) -> None:
     """Nothing took it, and its recipient takes it again before parking has room: they are delivered, all of them."""
     stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
@@ -345,7 +345,7 @@ def test_nobody_is_parked_behind_a_head_that_could_not_be(stage: Stage) -> None:
     assert stage.acked_tags() == [1, 2, 3]
 
 
-def test_the_backlog_of_another_client_parks_no_held_message() -> None:
+def test_the_backlog_of_another_client_does_not_cause_a_held_message_to_be_parked() -> None:
     stage = Stage(strict_rules(), pending_max_bytes=10 * len(message("a")))
     stage.deliver(stage.pipeline(0), message("a"))
     stage.flow.writable = False
@@ -356,7 +356,7 @@ def test_the_backlog_of_another_client_parks_no_held_message() -> None:
     assert stage.kinds == ["forward"] * 9 and stage.pipelines[0].inputs.held == 1
 
 
-def test_held_messages_leave_half_of_the_memory_to_the_others() -> None:
+def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_memory_limit() -> None:
     stage = Stage(strict_rules(), pending_max_bytes=10 * len(message("a")))
     stage.deliver(stage.pipeline(0), *map(message, "abcde"))
     nack(stage)
@@ -365,7 +365,7 @@ def test_held_messages_leave_half_of_the_memory_to_the_others() -> None:
     assert stage.kinds == ["forward", "park"]
 
 
-def test_a_follower_has_a_minute_of_its_own(stage: Stage) -> None:
+def test_each_strict_order_message_gets_its_own_full_hold_time(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     nack(stage)
     wait(stage, HELD_MAX_SECONDS)
@@ -374,7 +374,7 @@ def test_a_follower_has_a_minute_of_its_own(stage: Stage) -> None:
     assert identifiers(stage.published) == ["a", "a", "b"] and stage.pipelines[0].inputs.held == 1
 
 
-def test_a_message_that_nothing_takes_is_tried_again_only_after_a_pause() -> None:
+def test_a_strict_order_message_that_every_queue_nacks_is_not_retried_immediately() -> None:
     stage = Stage(strict_rules())
     stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipeline(0, prefetch=1), message("a"))
@@ -383,7 +383,7 @@ def test_a_message_that_nothing_takes_is_tried_again_only_after_a_pause() -> Non
     assert stage.kinds == ["forward", "park", "report"]
 
 
-def test_a_message_that_fails_during_a_hand_over_is_left_to_the_broker(stage: Stage) -> None:
+def test_a_message_nacked_during_a_handover_is_left_unacked_for_redelivery(stage: Stage) -> None:
     stage.deliver(pipeline := stage.pipelines[0], message("a"))
     stage.leave(pipeline)
     nack(stage)

@@ -7,7 +7,7 @@ from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body
 from tests.unit.router.session.stage import Stage, identifiers, message
 
 
-def test_a_flooding_shard_delays_another_by_at_most_a_slice(stage: Stage) -> None:
+def test_a_flooded_shard_delays_another_shard_by_at_most_one_batch(stage: Stage) -> None:
     flood, calm = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
     stage.block()
     stage.deliver(flood, *(message(str(at)) for at in range(200)))
@@ -18,7 +18,7 @@ def test_a_flooding_shard_delays_another_by_at_most_a_slice(stage: Stage) -> Non
     assert [name for name in order if name != "calm"] == [str(at) for at in range(200)]
 
 
-def test_shards_take_turns_in_slices(stage: Stage) -> None:
+def test_busy_shards_are_served_round_robin_in_batches_of_16(stage: Stage) -> None:
     flood, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
     stage.block()
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
@@ -29,7 +29,7 @@ def test_shards_take_turns_in_slices(stage: Stage) -> None:
     assert runs == ("a" * 16 + "b" * 16) * 2 + "a" * 8 + "b" * 8
 
 
-def test_after_its_time_the_loop_gets_its_turn_and_the_next_shard_comes_first() -> None:
+def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_the_next_shard() -> None:
     stage = Stage(decision_seconds=0.02)
     flood, calm = stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
     stage.block()
@@ -43,7 +43,7 @@ def test_after_its_time_the_loop_gets_its_turn_and_the_next_shard_comes_first() 
     assert identifiers(stage.published)[1] == "calm"
 
 
-def test_what_is_read_before_the_next_turn_takes_part_in_it_and_decides_nothing() -> None:
+def test_deliveries_read_between_two_time_slices_are_routed_only_when_routing_resumes() -> None:
     """However many reads there are: a flood's bytes do not keep the others' in the socket, a turn for each read."""
     stage = Stage(decision_seconds=0.02)
     flood, calm = stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
@@ -62,7 +62,7 @@ def test_what_is_read_before_the_next_turn_takes_part_in_it_and_decides_nothing(
     assert "calm" in identifiers(stage.published)
 
 
-def test_a_costly_message_ends_the_turn_and_whoever_has_few_goes_before_those_who_have_many() -> None:
+def test_a_slow_message_ends_the_time_slice_and_quiet_shards_go_before_busy_ones() -> None:
     stage = Stage(decision_seconds=0.0025)
     flood, other, calm = stage.pipeline(), stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
@@ -78,7 +78,7 @@ def test_a_costly_message_ends_the_turn_and_whoever_has_few_goes_before_those_wh
     assert identifiers(stage.published) == ["a0", "b0", "a1", "calm", "b1", "a2", "b2", "a3"]
 
 
-def test_a_message_that_waited_for_a_processor_does_not_end_the_turn() -> None:
+def test_waiting_for_a_cpu_does_not_make_a_message_count_as_slow_for_scheduling() -> None:
     stage = Stage(decision_seconds=0.0025, without_processor=True)
     stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(40)))
     assert (len(stage.published), stage.again) == (4, 1)  # the turn's 10 ms ended it
@@ -95,7 +95,7 @@ def costly() -> Stage:
     return stage
 
 
-def test_what_a_flood_has_published_is_written_once_a_turn(costly: Stage) -> None:
+def test_publishes_of_a_flooded_shard_are_written_to_the_socket_once_per_time_slice(costly: Stage) -> None:
     costly.confirm(1)
     assert costly.acked_tags() == [1]  # acknowledgements wait for nothing
     written = len(costly.writes)
@@ -105,13 +105,13 @@ def test_what_a_flood_has_published_is_written_once_a_turn(costly: Stage) -> Non
     assert identifiers(costly.published) == [f"a{at}" for at in range(5)]
 
 
-def test_what_was_gathered_is_written_when_nothing_more_may_be_decided(costly: Stage) -> None:
+def test_buffered_publishes_are_flushed_when_the_worker_stops_routing(costly: Stage) -> None:
     costly.stop()
     costly.resume()
     assert identifiers(costly.published) == ["a0", "a1", "a2"]
 
 
-def test_what_was_gathered_is_written_before_a_channel_may_be_closed(costly: Stage) -> None:
+def test_buffered_publishes_are_flushed_before_their_channel_is_closed(costly: Stage) -> None:
     """A publish on a closed channel would end the connection."""
     costly.leave(costly.pipelines[0])
     assert identifiers(costly.published) == ["a0", "a1", "a2"]
@@ -127,7 +127,7 @@ def backlog() -> Stage:
     return stage
 
 
-def test_a_backlog_is_written_every_50_ms_and_its_end_after_each_turn(backlog: Stage) -> None:
+def test_publishes_of_a_large_backlog_are_flushed_every_50_ms_and_more_often_near_its_end(backlog: Stage) -> None:
     batches = []
     while backlog.flow.must_read:
         before = len(backlog.published)
@@ -138,7 +138,7 @@ def test_a_backlog_is_written_every_50_ms_and_its_end_after_each_turn(backlog: S
     assert identifiers(backlog.published) == [f"a{at}" for at in range(250)]
 
 
-def test_another_shard_does_not_wait_for_the_batch_of_a_backlog(backlog: Stage) -> None:
+def test_a_quiet_shard_is_not_delayed_by_the_write_batching_of_a_backlog(backlog: Stage) -> None:
     calm = backlog.pipeline(SHARDS[SDIS.id])
     for name in ("first", "second"):  # the second comes while its pipeline still counts as busy
         backlog.deliver(calm, body(SDIS, SAMU, distributionID=f"x_{name}"), key=SDIS.publish_keys[0])
@@ -146,7 +146,7 @@ def test_another_shard_does_not_wait_for_the_batch_of_a_backlog(backlog: Stage) 
         assert name in identifiers(backlog.published)
 
 
-def test_a_shard_with_a_little_each_time_does_not_shut_out_one_with_much() -> None:
+def test_a_shard_with_steady_light_traffic_does_not_starve_a_shard_with_a_backlog() -> None:
     stage = Stage(decision_seconds=0.0025)
     flood, steady = stage.pipeline(), stage.pipeline()
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))

@@ -42,7 +42,9 @@ def wait(stage: Stage, seconds: float) -> None:
 
 
 @NAMINGS
-def test_they_are_delivered_in_order_when_a_version_with_their_client_comes(stage: Stage, client: Client) -> None:
+def test_messages_of_an_unknown_client_are_delivered_in_order_once_the_directory_adds_it(
+    stage: Stage, client: Client
+) -> None:
     (pipeline,), key = stage.pipelines, client.publish_keys[0]
     stage.deliver(pipeline, *sent("a", "b"), key=key)
     stage.deliver(pipeline, message("x"))
@@ -67,7 +69,7 @@ def test_they_are_delivered_in_order_when_a_version_with_their_client_comes(stag
 
 
 @pytest.mark.parametrize("how", ("blocked", "not writable"))
-def test_nothing_overtakes_them_when_the_version_comes_while_nothing_may_be_decided(stage: Stage, how: str) -> None:
+def test_messages_keep_their_order_when_their_client_is_added_while_routing_is_paused(stage: Stage, how: str) -> None:
     (pipeline,), key = stage.pipelines, IN_OUT.publish_keys[0]
     stage.deliver(pipeline, *sent("a", "b"), key=key)
     if how == "blocked":
@@ -82,7 +84,7 @@ def test_nothing_overtakes_them_when_the_version_comes_while_nothing_may_be_deci
     assert identifiers(stage.published) == ["a", "b", "c"]
 
 
-def test_each_is_decided_on_once_though_the_version_comes_when_its_turn_has_come() -> None:
+def test_held_messages_are_published_only_once_when_their_client_is_added_between_time_slices() -> None:
     """Its second copy would be published without its body, which is let go with the first."""
     stage = Stage(known(), decision_seconds=2 * TURN_SECONDS)
     pipeline = stage.pipeline(0)
@@ -99,7 +101,7 @@ def test_each_is_decided_on_once_though_the_version_comes_when_its_turn_has_come
     assert stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0 and stage.failures == []
 
 
-def test_many_that_become_known_leave_the_loop_its_turns() -> None:
+def test_releasing_the_backlog_of_a_newly_added_client_yields_to_the_event_loop() -> None:
     stage = Stage(known(), decision_seconds=TURN_SECONDS)
     stage.deliver(stage.pipeline(0), *sent(*"abcd"), key=IN_OUT.publish_keys[0])
     stage.replace_rules(known(IN_OUT))
@@ -109,7 +111,7 @@ def test_many_that_become_known_leave_the_loop_its_turns() -> None:
     assert len(stage.published) == 4
 
 
-def test_a_client_that_becomes_known_in_strict_order_has_it_at_once(stage: Stage) -> None:
+def test_strict_order_applies_at_once_to_the_held_messages_of_a_newly_added_client(stage: Stage) -> None:
     (pipeline,), key = stage.pipelines, IN_OUT.publish_keys[0]
     stage.deliver(pipeline, *sent("a", "b"), key=key)
     stage.replace_rules(known(structs.replace(IN_OUT, ordering=Ordering.STRICT)))
@@ -123,7 +125,7 @@ def test_a_client_that_becomes_known_in_strict_order_has_it_at_once(stage: Stage
 
 
 @NAMINGS
-def test_after_a_minute_they_are_parked_and_reported_where_their_key_says(stage: Stage, client: Client) -> None:
+def test_messages_of_an_unknown_client_are_parked_and_reported_after_a_minute(stage: Stage, client: Client) -> None:
     (pipeline,), key = stage.pipelines, client.publish_keys[0]
     stage.deliver(pipeline, *sent("a", "b"), key=key)
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS) - 1):
@@ -141,7 +143,7 @@ def test_after_a_minute_they_are_parked_and_reported_where_their_key_says(stage:
     assert len(stage.published) == 4 and pipeline.inputs.held == 1, "the next one waits for a minute of its own"
 
 
-def test_they_leave_half_of_the_prefetch_to_the_others(stage: Stage) -> None:
+def test_messages_of_an_unknown_client_are_parked_once_they_exceed_half_the_prefetch(stage: Stage) -> None:
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, *sent(*"abcdefgh"), key=IN_OUT.publish_keys[0])
     assert stage.published == []
@@ -154,7 +156,7 @@ def test_they_leave_half_of_the_prefetch_to_the_others(stage: Stage) -> None:
     assert sorted(stage.acked_tags()) == [*range(1, 11)]
 
 
-def test_who_becomes_known_while_its_line_is_parked_has_the_rest_delivered(stage: Stage) -> None:
+def test_adding_a_client_while_its_messages_are_being_parked_delivers_the_rest(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *sent("a", "b", "c"), key=IN_OUT.publish_keys[0])
     wait(stage, HELD_MAX_SECONDS / 2)
     wait(stage, HELD_MAX_SECONDS / 2)
@@ -171,7 +173,9 @@ def test_who_becomes_known_while_its_line_is_parked_has_the_rest_delivered(stage
 
 
 @NAMINGS
-def test_their_dead_letters_are_reported_to_the_inbox_that_they_turn_out_to_have(stage: Stage, client: Client) -> None:
+def test_dead_letters_of_an_unknown_client_are_reported_once_the_directory_adds_it(
+    stage: Stage, client: Client
+) -> None:
     """Another worker knew them already, and forwarded the message."""
     pipeline = stage.pipeline(-1, Role.DEAD_INBOX, names.DEAD_INBOX)
     headers = {names.HEADER_CLIENT: NEW, "x-death": [{"reason": "rejected", "queue": SDIS.inboxes[0]}]}
@@ -189,7 +193,7 @@ def test_their_dead_letters_are_reported_to_the_inbox_that_they_turn_out_to_have
     )
 
 
-def test_with_their_channel_they_are_the_brokers_again(stage: Stage) -> None:
+def test_held_messages_of_an_unknown_client_are_released_when_their_channel_closes(stage: Stage) -> None:
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0])
     stage.leave(pipeline)
@@ -202,7 +206,7 @@ def test_with_their_channel_they_are_the_brokers_again(stage: Stage) -> None:
     assert identifiers(stage.published) == ["a", "b"] and all(one.possible_duplicate for one in stage.published)
 
 
-def test_a_client_that_becomes_known_while_its_messages_are_parked_has_the_rest_delivered(stage: Stage) -> None:
+def test_adding_a_client_during_a_broker_alarm_delivers_its_messages_not_yet_parked(stage: Stage) -> None:
     """The next one is ready, and waits for the end of a resource alarm."""
     stage.deliver(stage.pipelines[0], *sent("a", "b"), key=IN_OUT.publish_keys[0])
     while not stage.published:

@@ -97,7 +97,7 @@ def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Qu
 
 
 @pytest.mark.parametrize("failure", Failure)
-def test_each_failure_is_counted_and_ends_what_its_scope_says(failure: Failure) -> None:
+def test_each_broker_failure_is_counted_and_only_session_level_ones_end_the_session(failure: Failure) -> None:
     async def play(scope: ConnectionScope) -> None:
         assert scope.broke(failure, "why")
         assert scope.ended.done() is (SCOPES[failure] is Scope.SESSION)
@@ -105,7 +105,7 @@ def test_each_failure_is_counted_and_ends_what_its_scope_says(failure: Failure) 
     assert run(play) == dict.fromkeys(Failure, 0) | {failure: 1}
 
 
-def test_what_follows_from_the_end_of_a_life_does_not_count() -> None:
+def test_only_the_first_failure_of_a_broker_session_is_counted() -> None:
     async def play(scope: ConnectionScope) -> None:
         scope.broke(Failure.HEARTBEAT_MISSED, "first")
         assert not scope.broke(Failure.CONNECTION_LOST, "its socket was cut")
@@ -114,7 +114,7 @@ def test_what_follows_from_the_end_of_a_life_does_not_count() -> None:
     assert sum(run(play).values()) == 1
 
 
-def test_a_task_that_fails_ends_the_life() -> None:
+def test_an_exception_in_a_background_task_ends_the_broker_session() -> None:
     async def fail() -> None:
         raise ZeroDivisionError
 
@@ -161,7 +161,7 @@ class Carrying(Connections):
         self.asked.append(pipeline)
 
 
-def test_each_request_of_a_flow_is_carried_out() -> None:
+def test_the_session_performs_each_action_that_the_routing_core_requests() -> None:
     async def play(scope: ConnectionScope) -> None:
         stage = Stage()
         pipeline = stage.pipeline()
@@ -182,7 +182,7 @@ def test_each_request_of_a_flow_is_carried_out() -> None:
     assert run(play) == dict.fromkeys(Failure, 0) | {Failure.BLOCKED: 1, Failure.SILENT: 1}
 
 
-def test_a_half_open_probe_that_ends_before_its_first_step_leaves_the_next_one_free() -> None:
+def test_a_half_open_probe_cancelled_before_it_starts_does_not_block_later_probes() -> None:
     """Otherwise no inbox would be probed again in this worker."""
 
     async def play(scope: ConnectionScope) -> None:
@@ -202,7 +202,7 @@ def test_a_half_open_probe_that_ends_before_its_first_step_leaves_the_next_one_f
 # ---- channels and queues --------------------------------------------------------------------------
 
 
-def test_all_assigned_queues_are_subscribed_to_at_once() -> None:
+def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
     """One queue after the other, a start with a backlog took seconds: each answer came behind the messages so far."""
     queues = [names.shard_queue(shard) for shard in range(8)]
 
@@ -215,7 +215,7 @@ def test_all_assigned_queues_are_subscribed_to_at_once() -> None:
     run(play)
 
 
-def test_a_resend_after_the_hubs_own_connections_broke_is_marked() -> None:
+def test_duplicate_detection_survives_a_reconnect_of_the_hub() -> None:
     """What was read from a queue outlives its channels: a client sends again what it saw no confirm of, on its own."""
     queues, marked = queues_of(QUEUE), []
 
@@ -230,7 +230,7 @@ def test_a_resend_after_the_hubs_own_connections_broke_is_marked() -> None:
     assert marked == [False, True]
 
 
-def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -> None:
+def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_consume() -> None:
     """The channel would be closed without the broker, and its consumer would hold the queue, read by nobody."""
 
     async def play(scope: ConnectionScope) -> None:
@@ -261,7 +261,7 @@ def test_a_queue_is_not_left_before_the_broker_has_answered_its_subscription() -
     run(play)
 
 
-def test_dead_letters_are_subscribed_to_only_after_the_worker_has_survived_its_dispatch_queues() -> None:
+def test_a_worker_subscribes_to_the_dead_letter_queue_only_after_its_dispatch_queues() -> None:
     async def play(scope: ConnectionScope) -> None:
         stage, consuming, both = Stage(), Slow(1), (names.DEAD_INBOX, QUEUE)
         sources = [Source(names.DEAD_INBOX, Role.DEAD_INBOX), Source(QUEUE, Role.SHARD)]
@@ -277,7 +277,7 @@ def test_dead_letters_are_subscribed_to_only_after_the_worker_has_survived_its_d
     run(play)
 
 
-def test_a_restart_opens_both_channels_again_and_forgets_what_was_open() -> None:
+def test_a_pipeline_restart_reopens_both_channels_and_clears_its_unconfirmed_state() -> None:
     async def play(scope: ConnectionScope) -> None:
         stage, consuming = Stage(), Slow(1)
         pipeline = stage.pipeline()
@@ -290,7 +290,7 @@ def test_a_restart_opens_both_channels_again_and_forgets_what_was_open() -> None
     run(play)
 
 
-def test_a_configured_prefetch_of_one_is_not_a_poison_for_ever() -> None:
+def test_a_configured_prefetch_of_one_is_not_mistaken_for_poison_isolation() -> None:
     """Each settled message would make the pipeline subscribe anew."""
     stage = Stage()
     stage.deliver(stage.pipeline(prefetch=1))
@@ -298,7 +298,7 @@ def test_a_configured_prefetch_of_one_is_not_a_poison_for_ever() -> None:
     assert stage.isolated == stage.past == []
 
 
-def test_messages_held_in_strict_order_put_a_hand_over_off_for_a_minute() -> None:
+def test_held_strict_order_messages_delay_a_queue_handover_by_up_to_a_minute() -> None:
     pipeline, held = Stage().pipeline(), delivery(b"{}")
     pipeline.inputs.arrive(held)
     assert may_hand_over(pipeline, 100.0)
@@ -349,7 +349,7 @@ class Brief(Connections):
 
 
 @pytest.mark.parametrize("comes", (True, False))
-def test_a_session_is_ready_when_its_queues_are_delivered_to_it_or_others_let_it_wait(
+def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeout(
     comes: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise the first messages after `ready` would come again from the other worker, as possible duplicates."""
@@ -384,7 +384,7 @@ def test_a_session_is_ready_when_its_queues_are_delivered_to_it_or_others_let_it
     assert ready and (after == 4 if comes else after > 4)
 
 
-def test_a_queue_that_is_full_of_held_messages_is_told() -> None:
+def test_a_queue_whose_prefetch_is_full_of_held_messages_counts_as_stalled() -> None:
     stage, made = Stage(), session(lambda *_: None, Assignment("me", {"me"}, (), "v"), read_nothing)
     for count in (2, 1):
         pipeline = stage.pipeline(prefetch=2)
@@ -395,7 +395,7 @@ def test_a_queue_that_is_full_of_held_messages_is_told() -> None:
     assert (made.gauges()["held_messages"], made.gauges()["stalled_queues"]) == (3, 1)
 
 
-def test_circuit_breakers_outlive_connections() -> None:
+def test_the_session_keeps_and_exports_open_circuit_breakers_without_a_connection() -> None:
     made = session(lambda *_: None, Assignment("me", {"me"}, (), "v"), read_nothing)
     assert isinstance(made._breaker, CircuitBreaker)
     made._breaker.open.add("x.in.message")

@@ -29,7 +29,7 @@ LEAF = signed(OLD, "CN=leaf")
         ([RENEWED, OLD_ROOT], [], OLD_ROOT),
     ],
 )
-def test_a_certificate_ends_with_the_chain_that_a_peer_builds(
+def test_the_expiry_of_a_certificate_is_the_earliest_expiry_in_its_chain(
     shown: list[Signer], trusted: list[Signer], first: Signer
 ) -> None:
     assert chain_ends([each.certificate for each in (LEAF, *shown)], [each.certificate for each in trusted]) == ends_of(
@@ -48,6 +48,8 @@ def test_a_certificate_ends_with_the_chain_that_a_peer_builds(
         (OLD, 99, True),
     ],
 )
-def test_an_authoritys_end_is_told_until_it_is_replaced(beside: Signer, hours_later: int, is_told: bool) -> None:
+def test_the_expiry_of_a_ca_is_reported_until_the_ca_is_replaced(
+    beside: Signer, hours_later: int, is_told: bool
+) -> None:
     ends = authority_ends([OLD.certificate, beside.certificate], time.time() + hours_later * 3600)
     assert (ends_of(OLD) in ends.values()) is is_told

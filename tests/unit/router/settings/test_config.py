@@ -25,7 +25,7 @@ def refused(tmp_path: Path, text: str = "", **environ: str) -> ConfigError:
     return caught.value
 
 
-def test_no_file_gives_the_defaults() -> None:
+def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
     config = load_config(None, {})
     assert (config.broker.port, config.hub.vhost, config.delivery.max_message_bytes) == (5672, HUB_VHOST, 1 << 20)
     assert config.directory.file == Path.cwd() / "clients.toml"
@@ -85,7 +85,7 @@ def test_no_file_gives_the_defaults() -> None:
         ),
     ],
 )
-def test_a_wrong_key_or_value_is_refused_with_its_path_and_what_is_allowed(
+def test_an_invalid_setting_is_rejected_with_its_path_and_the_allowed_values(
     tmp_path: Path, text: str, path: str, allowed: str
 ) -> None:
     error = refused(tmp_path, text)
@@ -101,16 +101,18 @@ def test_a_wrong_key_or_value_is_refused_with_its_path_and_what_is_allowed(
         "host = 'mq.example.org'\nplain_amqp = true",
     ],
 )
-def test_messages_go_by_tls_or_stay_on_the_machine_or_somebody_answers_for_it(tmp_path: Path, broker: str) -> None:
+def test_a_broker_host_is_accepted_with_tls_on_loopback_or_with_plaintext_explicitly_allowed(
+    tmp_path: Path, broker: str
+) -> None:
     assert load(tmp_path, f"[broker]\n{broker}").broker.host in broker
 
 
 @pytest.mark.parametrize("address", ["", "hub.example.org:5671", "192.0.2.1:5671", "[2001:db8::1]:5671"])
-def test_clients_may_be_told_any_address(tmp_path: Path, address: str) -> None:
+def test_the_public_broker_address_accepts_any_host(tmp_path: Path, address: str) -> None:
     assert load(tmp_path, f"[broker]\npublic_address = '{address}'").broker.public_address == address
 
 
-def test_every_fault_is_listed_at_once(tmp_path: Path) -> None:
+def test_all_configuration_errors_are_listed_at_once(tmp_path: Path) -> None:
     error = refused(tmp_path, "[broker]\nprot = 1\nport = 0\n[http]\nport = 'x'", HUBEX_LOG__TRAGET="-")
     assert [str(fault).partition(":")[0] for fault in error.faults] == [
         "HUBEX_LOG__TRAGET",
@@ -120,7 +122,7 @@ def test_every_fault_is_listed_at_once(tmp_path: Path) -> None:
     ]
 
 
-def test_files_that_are_none(tmp_path: Path) -> None:
+def test_a_missing_non_toml_or_non_utf8_configuration_file_is_rejected(tmp_path: Path) -> None:
     assert "is not TOML" in str(refused(tmp_path, "[broker"))
     with pytest.raises(ConfigError, match="cannot be read"):
         load_config(tmp_path / "absent.toml", {})
@@ -129,11 +131,11 @@ def test_files_that_are_none(tmp_path: Path) -> None:
         load_config(tmp_path / "latin.toml", {})
 
 
-def test_a_byte_order_mark_is_let_pass(tmp_path: Path) -> None:
+def test_a_configuration_file_with_a_byte_order_mark_is_accepted(tmp_path: Path) -> None:
     assert load(tmp_path, "\ufeff[broker]\nport = 1").broker.port == 1
 
 
-def test_the_environment_wins_over_the_file(tmp_path: Path) -> None:
+def test_environment_variables_override_the_configuration_file(tmp_path: Path) -> None:
     config = load(
         tmp_path,
         "[broker]\nport = 1\nuser = 'u'\n[workers]\ncount = 1",
@@ -153,7 +155,7 @@ def test_the_environment_wins_over_the_file(tmp_path: Path) -> None:
     assert config.directory.extra_ids == ("A_b",) and config.workers.count == 1
 
 
-def test_a_whole_section_may_be_json_and_its_keys_win_over_it(tmp_path: Path) -> None:
+def test_a_json_environment_variable_sets_a_section_and_single_key_variables_override_it(tmp_path: Path) -> None:
     config = load(
         tmp_path,
         "[http]\nhost = '::1'",
@@ -178,28 +180,28 @@ def test_a_whole_section_may_be_json_and_its_keys_win_over_it(tmp_path: Path) ->
         ("HUBEX_BROKER", "[", "JSON"),
     ],
 )
-def test_a_wrong_variable_is_refused_with_what_is_allowed(
+def test_an_invalid_environment_variable_is_rejected_with_the_allowed_values(
     tmp_path: Path, variable: str, value: str, allowed: str
 ) -> None:
     error = refused(tmp_path, **{variable: value})
     assert error.path == variable and allowed in error.allowed and len(error.faults) == 1
 
 
-def test_a_readable_variable_out_of_range_is_refused_with_the_keys_path(tmp_path: Path) -> None:
+def test_an_out_of_range_environment_variable_is_rejected_with_the_path_of_its_setting(tmp_path: Path) -> None:
     assert refused(tmp_path, HUBEX_HTTP__PORT="0").path == "http.port"
 
 
 @pytest.mark.parametrize("text", [f"[broker]\npassword = ['{SECRET}']", f"[management]\nurl = 'http://u:{SECRET}@h'"])
-def test_a_refusal_never_repeats_a_text(tmp_path: Path, text: str) -> None:
+def test_a_configuration_error_never_echoes_a_text_value(tmp_path: Path, text: str) -> None:
     assert SECRET not in str(refused(tmp_path, text))
 
 
-def test_a_refusal_never_repeats_a_secret_number(tmp_path: Path) -> None:
+def test_a_configuration_error_never_echoes_a_numeric_password(tmp_path: Path) -> None:
     error = refused(tmp_path, "[broker]\npassword = 123456")
     assert "123456" not in str(error) and "is a number" in str(error)
 
 
-def test_no_repr_shows_a_secret(tmp_path: Path) -> None:
+def test_the_repr_of_the_configuration_hides_passwords(tmp_path: Path) -> None:
     config = load(tmp_path, f"[broker]\npassword='{SECRET}'\n[management]\npassword='{SECRET}'")
     for shown in (repr(config), str(config), f"{config.broker}", repr(config.management)):
         assert SECRET not in shown
@@ -217,7 +219,7 @@ def test_secrets_come_from_files_beside_the_configuration(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("content", [None, b"", b"\n", b"\xff"])
-def test_a_secrets_file_that_holds_none_is_the_operators_fault(tmp_path: Path, content: bytes | None) -> None:
+def test_an_empty_or_unreadable_password_file_is_a_configuration_error(tmp_path: Path, content: bytes | None) -> None:
     if content is not None:
         (tmp_path / "secret").write_bytes(content)
     config = load(tmp_path, "[broker]\npassword_file='secret'")
@@ -225,7 +227,7 @@ def test_a_secrets_file_that_holds_none_is_the_operators_fault(tmp_path: Path, c
         config.broker.secret()
 
 
-def test_relative_paths_are_taken_from_the_files_folder(tmp_path: Path) -> None:
+def test_relative_paths_are_resolved_from_the_folder_of_the_configuration_file(tmp_path: Path) -> None:
     config = load(tmp_path, "[directory]\nfile='a/clients.toml'\n[log]\ntarget='x.log'", HUBEX_PACKS__FOLDER="p")
     assert config.directory.file == tmp_path / "a/clients.toml"
     assert config.packs.folder == tmp_path / "p"
@@ -234,7 +236,9 @@ def test_relative_paths_are_taken_from_the_files_folder(tmp_path: Path) -> None:
     assert load(tmp_path, "[directory]\nfile='/etc/c.toml'").directory.file == Path("/etc/c.toml")
 
 
-def test_which_file_a_command_reads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_configuration_file_is_chosen_by_option_then_environment_then_working_directory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     assert find_config(None, {}) is None
     (tmp_path / "hubex.toml").touch()
@@ -243,7 +247,7 @@ def test_which_file_a_command_reads(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert find_config(Path("y"), {"HUBEX_CONFIG": "/x"}) == Path("y")
 
 
-def test_the_reference_names_every_key_with_a_meaning_and_its_true_default() -> None:
+def test_the_configuration_reference_lists_every_key_with_its_meaning_and_default() -> None:
     rows = config_reference()
     assert len(rows) == len({key for key, _, _ in rows}) > 30
     assert all(meaning.endswith(".") for _, _, meaning in rows)

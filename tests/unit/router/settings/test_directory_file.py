@@ -46,7 +46,7 @@ def faults(path: Path, *extra_ids: str) -> list[str]:
     return [str(fault) for fault in caught.value.faults]
 
 
-def test_what_is_written_is_read(tmp_path: Path) -> None:
+def test_clients_written_to_the_directory_file_are_read_back_unchanged(tmp_path: Path) -> None:
     path = tmp_path / "clients.toml"
     write_directory(path, CLIENTS)
     assert read_directory(path) == CLIENTS
@@ -54,13 +54,13 @@ def test_what_is_written_is_read(tmp_path: Path) -> None:
     assert read_directory(path) == ()
 
 
-def test_defaults_are_not_written(tmp_path: Path) -> None:
+def test_writing_the_directory_file_omits_default_values(tmp_path: Path) -> None:
     path = tmp_path / "clients.toml"
     write_directory(path, (Client("a"), Client("b", test=True)))
     assert path.read_text() == '[[client]]\nid = "a"\n\n[[client]]\nid = "b"\ntest = true\n'
 
 
-def test_head_comments_the_mode_and_the_link_survive_a_write(tmp_path: Path) -> None:
+def test_rewriting_the_directory_file_keeps_its_header_comments_permissions_and_symlink(tmp_path: Path) -> None:
     path = write(tmp_path, "# ours\n# really\n\n[[client]]\nid = 'a' # gone\n")
     path.chmod(0o640)
     link = tmp_path / "link.toml"
@@ -71,7 +71,7 @@ def test_head_comments_the_mode_and_the_link_survive_a_write(tmp_path: Path) -> 
     assert sorted(os.listdir(tmp_path)) == ["clients.toml", "link.toml"]
 
 
-def test_a_write_that_fails_leaves_the_old_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_write_leaves_the_old_directory_file_intact(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = write(tmp_path, "[[client]]\nid = 'a'\n")
 
     def full(*_: object) -> None:
@@ -83,7 +83,7 @@ def test_a_write_that_fails_leaves_the_old_file(tmp_path: Path, monkeypatch: pyt
     assert read_directory(path) == (Client("a"),) and os.listdir(tmp_path) == ["clients.toml"]
 
 
-def test_every_wrong_key_and_value_is_listed(tmp_path: Path) -> None:
+def test_all_invalid_keys_and_values_of_the_directory_file_are_listed(tmp_path: Path) -> None:
     path = write(
         tmp_path,
         "[[client]]\nid='a'\nnaming='flatt'\neditr='x'\n[[client]]\nformat='yaml'\n[[client]]\nid='b'\ntest='yes'",
@@ -99,14 +99,14 @@ def test_every_wrong_key_and_value_is_listed(tmp_path: Path) -> None:
     ]
 
 
-def test_ids_are_checked_and_may_be_allowed_one_by_one(tmp_path: Path) -> None:
+def test_the_directory_file_rejects_invalid_client_ids_unless_explicitly_allowed(tmp_path: Path) -> None:
     path = write(tmp_path, "[[client]]\nid='Fr_A'\n[[client]]\nid='b'\n[[client]]\nid='b'")
     first, second = faults(path)
     assert "'Fr_A'" in first and "'b'" in second
     assert len(faults(path, "Fr_A")) == 1
 
 
-def test_a_file_that_is_not_there_or_not_toml(tmp_path: Path) -> None:
+def test_a_missing_or_malformed_directory_file_is_rejected_with_the_reason(tmp_path: Path) -> None:
     assert "cannot be read" in faults(tmp_path / "clients.toml")[0]
     assert "is not TOML" in faults(write(tmp_path, "[[client]"))[0]
     assert "client: is a table" in faults(write(tmp_path, "[client]\nid='a'"))[0]
@@ -127,7 +127,7 @@ use_cases = ["RC-EDA"]
 """
 
 
-def test_a_policy_is_read_and_survives_a_write(tmp_path: Path) -> None:
+def test_the_sharing_policy_survives_a_rewrite_of_the_directory_file(tmp_path: Path) -> None:
     path = write(tmp_path, "[[client]]\nid='a'\ngroups=['north']\n" + POLICY)
     file = read_directory_file(path)
     assert file.content.sharing == Policy(("group:north",), (SharingRule("r", False, ("a",), None, ("RC-EDA",)),))
@@ -136,7 +136,7 @@ def test_a_policy_is_read_and_survives_a_write(tmp_path: Path) -> None:
     assert path.read_text().endswith(POLICY)
 
 
-def test_wrong_policies_are_refused_with_their_place(tmp_path: Path) -> None:
+def test_an_invalid_sharing_policy_in_the_directory_file_is_rejected_with_its_path(tmp_path: Path) -> None:
     text = "[[client]]\nid='a'\n[sharing]\nexercice=[]\n[[sharing.rule]]\nname='R'\nallow='no'\nform=['a']\n"
     assert [fault.partition(";")[0] for fault in faults(write(tmp_path, text))] == [
         "sharing.exercice: unknown key",
@@ -148,7 +148,7 @@ def test_wrong_policies_are_refused_with_their_place(tmp_path: Path) -> None:
     assert faults(write(tmp_path, text)) == ["sharing.rule[0].to[0]: no client is in the group 'b'"]
 
 
-def test_a_client_that_the_policy_names_is_not_taken_away_without_it(tmp_path: Path) -> None:
+def test_a_client_named_by_a_sharing_rule_cannot_be_removed_from_the_directory_file(tmp_path: Path) -> None:
     rule = "[[sharing.rule]]\nname='r'\nallow=false\nfrom=['fr.health.a']\n"
     path = write(tmp_path, "[[client]]\nid='fr.health.a'\n[[client]]\nid='b'\n" + rule)
     before = path.read_bytes()
@@ -178,7 +178,7 @@ id = "c"
 """
 
 
-def test_comments_stay_with_their_client(tmp_path: Path) -> None:
+def test_editing_the_directory_file_keeps_comments_with_their_client(tmp_path: Path) -> None:
     path = write(tmp_path, BY_HAND)
     a, b, c = read_directory(path)
     write_directory(path, (a, c, Client("d", format=Format.XML)))
@@ -192,7 +192,7 @@ def test_comments_stay_with_their_client(tmp_path: Path) -> None:
     assert '# Rouen\n[[client]]\nid = "a"\neditor = "Y"\nmax_message_bytes = 4096\n' in path.read_text()
 
 
-def test_a_write_of_the_same_changes_no_byte(tmp_path: Path) -> None:
+def test_rewriting_the_directory_file_with_the_same_clients_changes_no_byte(tmp_path: Path) -> None:
     path = write(tmp_path, BY_HAND + POLICY.replace("group:north", "a"))
     before = path.read_bytes()
     write_directory(path, read_directory(path))
@@ -209,7 +209,7 @@ def test_a_write_of_the_same_changes_no_byte(tmp_path: Path) -> None:
         ('[[client]]\nid = "a"\neditor = """\nversion = 6"""\n', None),
     ],
 )
-def test_the_version_is_written_above_all_tables_whatever_their_layout(
+def test_the_version_number_is_written_above_all_tables_of_the_directory_file(
     tmp_path: Path, text: str, marked: str | None
 ) -> None:
     path = write(tmp_path, text)
@@ -228,7 +228,9 @@ def test_the_version_is_written_above_all_tables_whatever_their_layout(
         "[[client]\n",
     ],
 )
-def test_what_a_command_cannot_change_it_leaves(tmp_path: Path, text: str) -> None:
+def test_a_directory_file_whose_layout_cannot_be_edited_is_left_unchanged_with_an_error(
+    tmp_path: Path, text: str
+) -> None:
     path = write(tmp_path, text)
     with pytest.raises(DirectoryFileError, match="cannot be changed by a command"):
         write_directory_file(path, DirectoryFile(1, Content((Client("a", vhosts=("y",)),))))
@@ -282,7 +284,7 @@ id = "a"
     ],
     ids=("shards", "a pack", "a new vhost", "a perimeter", "a link's port", "no link"),
 )
-def test_a_change_of_one_table_leaves_all_other_lines(
+def test_changing_one_table_of_the_directory_file_keeps_all_other_lines(
     tmp_path: Path, change: dict[str, Any], old: str, new: str
 ) -> None:
     path = write(tmp_path, TABLES)
@@ -290,7 +292,7 @@ def test_a_change_of_one_table_leaves_all_other_lines(
     assert path.read_text() == TABLES.replace(old, new)
 
 
-def test_a_whole_directory_is_read_as_it_was_written(tmp_path: Path) -> None:
+def test_a_directory_file_with_all_kinds_of_tables_survives_a_write_and_read(tmp_path: Path) -> None:
     content = read_directory_file(write(tmp_path, TABLES)).content
     file = DirectoryFile(7, replace(content, links=(LINK, replace(LINK, vhost="w"))))
     write_directory_file(tmp_path / "new.toml", file)
@@ -308,6 +310,8 @@ def test_a_whole_directory_is_read_as_it_was_written(tmp_path: Path) -> None:
         (TABLES.replace("/ca.pem", "ca.pem"), "link[0].ca_file: is text"),
     ],
 )
-def test_a_wrong_table_is_refused_with_its_place(tmp_path: Path, text: str, fault: str) -> None:
+def test_an_invalid_table_in_the_directory_file_is_rejected_with_its_path(
+    tmp_path: Path, text: str, fault: str
+) -> None:
     (found,) = faults(write(tmp_path, text))
     assert found.startswith(fault)

@@ -26,7 +26,9 @@ AWAY = "http://logs.example.invalid"
         {"all_proxy": "socks5://127.0.0.1:9"},
     ],
 )
-def test_the_environment_names_no_proxy(environment: dict[str, str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_http_requests_ignore_proxy_environment_variables(
+    environment: dict[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     for name, value in environment.items():
         monkeypatch.setenv(name, value)
     with Collector() as collector:
@@ -39,7 +41,7 @@ def test_the_environment_names_no_proxy(environment: dict[str, str], monkeypatch
         assert [path for path, _ in collector.posts] == ["/v1/traces", "/v1/traces/hubex-logs-*/_search"]
 
 
-def test_a_proxy_of_the_configuration_is_used_whatever_the_environment_excepts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_configured_http_proxy_is_used_despite_no_proxy_in_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", "*")
     with Collector() as proxy:
         address = proxy.url.removesuffix("/v1/traces")
@@ -50,12 +52,12 @@ def test_a_proxy_of_the_configuration_is_used_whatever_the_environment_excepts(m
 
 
 @pytest.mark.parametrize("proxy", ["proxy:3128", "https://proxy:3128", "http://user:password@proxy:3128", "http://"])
-def test_what_is_no_address_of_a_proxy(proxy: str) -> None:
+def test_an_invalid_proxy_address_is_a_configuration_error(proxy: str) -> None:
     with pytest.raises(ConfigError, match="otlp.proxy"):
         load_config(None, {"HUBEX_OTLP__PROXY": proxy})
 
 
-def test_a_redirect_is_not_followed() -> None:
+def test_the_http_client_does_not_follow_redirects() -> None:
     class Elsewhere(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             self.send_response(302)

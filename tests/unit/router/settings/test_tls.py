@@ -48,7 +48,7 @@ def files(tmp_path: Path) -> Files:
     return Files(tmp_path)
 
 
-def test_each_connection_gets_the_files_as_they_are(files: Files) -> None:
+def test_each_new_connection_rereads_the_tls_files(files: Files) -> None:
     tls = files.tls()
     before = tls.context()
     assert len(before.get_ca_certs()) == 1
@@ -59,7 +59,7 @@ def test_each_connection_gets_the_files_as_they_are(files: Files) -> None:
     assert files.told == []
 
 
-def test_while_they_do_not_fit_the_last_ones_that_did_are_in_use_and_it_is_said_once(files: Files) -> None:
+def test_mismatched_tls_files_are_reported_once_while_the_last_valid_ones_stay_in_use(files: Files) -> None:
     tls = files.tls()
     last = tls.context()
     _, old_key = files.pair()
@@ -81,7 +81,7 @@ def test_while_they_do_not_fit_the_last_ones_that_did_are_in_use_and_it_is_said_
     assert (tls.why, files.told[1:]) == ("", [""])
 
 
-def test_files_that_never_fitted_are_refused_with_the_key_that_names_them(files: Files) -> None:
+def test_unusable_tls_files_at_startup_are_rejected_with_the_name_of_their_setting(files: Files) -> None:
     files.key.write_text("-")
     with pytest.raises(ConfigError, match=r"^broker\.certificate_file: cannot be used"):
         files.tls()
@@ -90,5 +90,5 @@ def test_files_that_never_fitted_are_refused_with_the_key_that_names_them(files:
         files.tls()
 
 
-def test_without_tls_there_are_none() -> None:
+def test_a_broker_configuration_without_tls_loads_no_tls_files() -> None:
     assert broker_tls(BrokerConfig()) is None

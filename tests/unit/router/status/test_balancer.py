@@ -89,7 +89,7 @@ def asked(serve: Serve, tls: TlsFiles | None = None, host: str = HOST) -> tuple[
     return part.health, part.why
 
 
-def test_the_balancer_must_answer_in_amqp() -> None:
+def test_the_load_balancer_is_healthy_only_if_it_answers_in_amqp() -> None:
     assert asked(saying(METHOD)) == (Health.UP, "")
     assert asked(saying(b"HTTP/1.1 400")) == (Health.DOWN, "what answers there is no AMQP broker")
     assert asked(lambda _: None)[0] is Health.DOWN
@@ -99,7 +99,7 @@ def test_the_balancer_must_answer_in_amqp() -> None:
     assert (away.health, away.why) == (Health.DOWN, "no connection (Connection refused)")
 
 
-def test_with_tls_it_is_spoken_to_as_the_router_does(authority: Authority) -> None:
+def test_the_load_balancer_health_check_works_over_tls(authority: Authority) -> None:
     assert asked(by_tls(authority), files(authority)) == (Health.UP, "")
     assert asked(by_tls(authority, b"HTTP"), files(authority)) == (Health.DOWN, "what answers there is no AMQP broker")
     with socket.create_server((HOST, 0)) as listener:
@@ -108,20 +108,22 @@ def test_with_tls_it_is_spoken_to_as_the_router_does(authority: Authority) -> No
 
 
 @pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="no IPv6 here")
-def test_an_ipv6_address_is_one(authority: Authority) -> None:
+def test_the_load_balancer_health_check_works_with_an_ipv6_address(authority: Authority) -> None:
     port = listening(by_tls(authority), "::1")
     part = balancer_part("::1", port, files(authority))
     assert (part.name, part.health, part.why) == (f"[::1]:{port}", Health.UP, "")
 
 
-def test_one_of_the_two_speaks_no_tls(authority: Authority) -> None:
+def test_the_load_balancer_health_check_reports_when_only_one_side_uses_tls(authority: Authority) -> None:
     health, why = asked(saying(HEADER), files(authority))
     assert health is Health.DOWN and why.startswith("no TLS: it does not speak TLS")
     alert = b"\x15\x03\x03\x00\x02\x02\x46"
     assert asked(saying(alert))[1] == "it speaks TLS, and the router does not: broker.ca_file is not set"
 
 
-def test_a_server_that_is_not_trusted_and_why(authority: Authority, stranger: Authority) -> None:
+def test_the_load_balancer_health_check_says_why_a_server_certificate_is_not_trusted(
+    authority: Authority, stranger: Authority
+) -> None:
     untrusted = "no TLS: its certificate is of an authority that is not trusted here"
     assert asked(by_tls(authority), files(authority, trusting=stranger)) == (Health.DOWN, untrusted)
     authority.issue("mq-late", (HOST,), lifetime=timedelta(seconds=-1))
@@ -131,14 +133,14 @@ def test_a_server_that_is_not_trusted_and_why(authority: Authority, stranger: Au
 
 
 @pytest.mark.parametrize("newest", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
-def test_a_broker_that_refuses_the_routers_certificate(
+def test_the_load_balancer_health_check_reports_a_rejected_router_certificate(
     authority: Authority, stranger: Authority, newest: ssl.TLSVersion
 ) -> None:
     refused = asked(by_tls(authority, newest=newest), files(stranger, trusting=authority))
     assert refused == (Health.DOWN, "no TLS: it refuses the handshake (unknown ca)")
 
 
-def test_files_that_cannot_be_used_any_more_are_told_while_the_old_ones_work(
+def test_health_is_degraded_when_the_tls_files_break_while_the_loaded_ones_still_work(
     authority: Authority, tmp_path: Path
 ) -> None:
     own = tmp_path / "own.pem"
@@ -149,7 +151,7 @@ def test_files_that_cannot_be_used_any_more_are_told_while_the_old_ones_work(
     assert health is Health.DEGRADED and why.startswith("broker.certificate_file: cannot be used")
 
 
-def test_a_refusal_that_a_revocation_list_explains_is_not_the_balancers_fault(
+def test_a_handshake_refused_because_of_a_crl_does_not_mark_the_load_balancer_down(
     authority: Authority, stranger: Authority
 ) -> None:
     def health(serve: Serve, tls: TlsFiles) -> Health:

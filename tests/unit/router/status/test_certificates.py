@@ -33,7 +33,7 @@ def node(name: str, server: Signer, *trusted: Signer) -> Node:
     return Node(name, True, applications=(Application(GUARD, msgspec.json.encode(guard).decode()),))
 
 
-def test_one_nodes_old_certificate_stays_shown_until_the_node_is_silent_for_a_day(config: Config) -> None:
+def test_the_certificate_expiry_of_an_unreachable_node_is_still_shown_for_a_day(config: Config) -> None:
     now = [0.0]
     watch = CertificateExpiry(config, None, lambda: now[0])
     for now[0], first in ((0, node("a", OLD)), (FORGET_SECONDS - 1, Node("a"))):
@@ -44,7 +44,7 @@ def test_one_nodes_old_certificate_stays_shown_until_the_node_is_silent_for_a_da
     assert set(watch.expiries()) == {("server", "b")}
 
 
-def test_an_authority_that_is_taken_out_is_forgotten_at_once(config: Config) -> None:
+def test_the_expiry_of_a_removed_ca_is_no_longer_shown(config: Config) -> None:
     watch = CertificateExpiry(config, None)
     watch.take_nodes([node("a", OLD, ROOT)])
     assert watch.expiries()["authority", "root (a)"] == ends_of(ROOT)
@@ -52,7 +52,7 @@ def test_an_authority_that_is_taken_out_is_forgotten_at_once(config: Config) -> 
     assert watch.expiries() == {("server", "a"): ends_of(NEW)}
 
 
-def test_it_tells_when_the_certificates_of_connected_clients_end(config: Config) -> None:
+def test_certificate_expiry_is_reported_for_connected_clients(config: Config) -> None:
     api = FakeManagement()
     api.connections = [
         {"user": "fr.health.a", "peer_cert_validity": "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z"},
@@ -68,7 +68,7 @@ def test_it_tells_when_the_certificates_of_connected_clients_end(config: Config)
     assert watch.expiries() == OWN | {("client", "fr.health.a"): latest}
 
 
-def test_the_routers_own_stay_shown_when_the_api_is_away_and_the_file_damaged(config: Config) -> None:
+def test_the_router_certificate_expiry_is_kept_when_the_api_is_down_and_the_file_is_damaged(config: Config) -> None:
     watch = CertificateExpiry(config, Monitor(Management("http://127.0.0.1:1", "x", "", timeout_seconds=1)))
     watch.check()
     Path(config.broker.certificate_file).write_text("half a file")

@@ -19,7 +19,9 @@ def said(part: Part) -> tuple[str, Health, str]:
 
 
 @pytest.mark.parametrize("target", ["-", "hub.log"])
-def test_the_log_and_how_far_its_shipping_is(target: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_health_reports_lost_lines_and_the_state_of_shipping_to_elasticsearch(
+    target: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     config = load_config(None, {"HUBEX_LOG__TARGET": target, "HUBEX_ELASTICSEARCH__URL": "http://127.0.0.1:1"})
     host, now = "hub-1", datetime.now(UTC)
     written_at = now.timestamp()
@@ -39,7 +41,7 @@ def test_the_log_and_how_far_its_shipping_is(target: str, monkeypatch: pytest.Mo
     assert dependencies.log_part(Config(), 0, written_at, host).health is Health.UP
 
 
-def test_a_configuration_spoilt_since_the_start_is_said(tmp_path: Path) -> None:
+def test_health_is_degraded_when_the_configuration_file_becomes_invalid_after_startup(tmp_path: Path) -> None:
     path = tmp_path / "hubex.toml"
     path.write_text("[workers]\ncount = 1\n")
     config = load_config(path, {})
@@ -50,7 +52,7 @@ def test_a_configuration_spoilt_since_the_start_is_said(tmp_path: Path) -> None:
     assert spoilt.why.startswith("a restart would not take it: ") and "cuont" in spoilt.why
 
 
-def test_a_directory_that_apply_would_refuse_is_said_and_none_is_no_fault(tmp_path: Path) -> None:
+def test_health_is_degraded_by_an_invalid_directory_file_but_not_by_a_missing_one(tmp_path: Path) -> None:
     config = load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "clients.toml")})
     assert [part.name for part in file_parts(config, None, LAYOUT)] == ["v3"]
     (tmp_path / "clients.toml").write_text("[[client]]\nid = 1\n")
@@ -59,7 +61,7 @@ def test_a_directory_that_apply_would_refuse_is_said_and_none_is_no_fault(tmp_pa
     assert directory.why.startswith("topology apply would not take it: ")
 
 
-def test_packs_are_those_of_the_vhosts(tmp_path: Path) -> None:
+def test_health_lists_the_schema_pack_of_each_vhost_and_flags_a_missing_one(tmp_path: Path) -> None:
     config = load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "none")})
     shipped, gone = file_parts(config, None, Layout(1, (*LAYOUT.vhosts, Vhost("b", "gone"))))
     assert (shipped.name, shipped.health) == ("v3", Health.UP) and shipped.why.startswith("version ")

@@ -31,7 +31,7 @@ def nodes(*health: Health) -> list[Part]:
         ([HUB, Part(PartKind.PACK, "v3", DEGRADED, "x")], DEGRADED),
     ],
 )
-def test_down_only_when_nothing_can_pass(parts: list[Part], whole: Health) -> None:
+def test_overall_health_is_down_only_when_no_message_can_be_routed(parts: list[Part], whole: Health) -> None:
     found = report(parts)
     assert found.health is whole
     assert found.why == tuple(f"{part.kind} {part.name}: {part.why}" for part in parts if part.health is not UP)
@@ -46,7 +46,7 @@ def of_hub(*workers: WorkerStatus, phase: Phase = Phase.RUNNING, now: float = 1.
     return hub.health, hub.why
 
 
-def test_the_hub_is_what_its_workers_are() -> None:
+def test_hub_health_follows_the_number_of_ready_workers() -> None:
     assert of_hub(worker(0), worker(1)) == (UP, "2 of 2 workers ready")
     assert of_hub(worker(0), worker(1, False, "no connection")) == (DEGRADED, "1 of 2 workers ready")
     assert of_hub(worker(0, False)) == of_hub() == (DOWN, "no worker is ready")
@@ -56,7 +56,7 @@ def test_the_hub_is_what_its_workers_are() -> None:
     assert replica == Part(PartKind.REPLICA, "worker 3", DOWN, "no connection")
 
 
-def test_the_directory_is_degraded_while_any_worker_does_not_serve_all_of_it() -> None:
+def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() -> None:
     def of_directory(*workers: WorkerStatus) -> list[tuple[Health, str]]:
         parts = hub_parts(HubStatus(0.0, Phase.RUNNING, workers), 1.0)
         return [(part.health, part.why) for part in parts if part.kind is PartKind.DIRECTORY]

@@ -43,7 +43,7 @@ def ask(path: str, now: HubStatus) -> tuple[int, Any]:
     return code, json.loads(body)
 
 
-def test_ready_only_when_every_worker_is() -> None:
+def test_readyz_returns_200_only_when_every_worker_is_ready() -> None:
     assert ask("/readyz", status(worker(), worker(1)))[0] == 200
     code, body = ask("/readyz", status(worker(), worker(1, ready=False, why="vhost a: no connection")))
     assert code == 503 and body["why"] == ["worker 1: vhost a: no connection"]
@@ -52,12 +52,12 @@ def test_ready_only_when_every_worker_is() -> None:
     assert ask("/readyz", status(worker(), phase=Phase.DRAINING))[1]["why"] == ["the hub is stopping"]
 
 
-def test_alive_as_long_as_the_supervisors_loop_turns() -> None:
+def test_livez_returns_200_as_long_as_the_supervisor_loop_is_running() -> None:
     assert ask("/livez", status(worker(ready=False))) == (200, {"alive": True, "phase": "running"})
     assert ask("/livez", status(worker(), age_seconds=6.0))[0] == 503
 
 
-def test_other_paths_are_not_there() -> None:
+def test_the_status_server_returns_404_for_unknown_paths() -> None:
     assert ask("/", status(worker()))[0] == 404
     assert ask("/readyz?verbose", status(worker()))[0] == 200
 
@@ -67,7 +67,7 @@ class Failing(Collector):
         raise RuntimeError("secret")
 
 
-def test_a_scrape_that_fails_is_answered_without_details(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_failing_metrics_scrape_returns_500_without_exception_details(caplog: pytest.LogCaptureFixture) -> None:
     registry = CollectorRegistry()
     registry.register(Failing())
     server = HttpServer("127.0.0.1", 0)
@@ -88,12 +88,12 @@ def server() -> Iterator[HttpServer]:
     server.stop()
 
 
-def test_a_port_in_use_is_an_error_at_once(server: HttpServer) -> None:
+def test_the_status_server_fails_at_once_when_its_port_is_in_use(server: HttpServer) -> None:
     with pytest.raises(OSError, match="in use"):
         HttpServer("127.0.0.1", server.port)
 
 
-def test_head_has_no_body(server: HttpServer) -> None:
+def test_the_status_server_answers_a_head_request_without_a_body(server: HttpServer) -> None:
     request = urllib.request.Request(f"http://127.0.0.1:{server.port}/livez", method="HEAD")
     with opener().open(request, timeout=5) as answer:
         assert answer.status == 200 and answer.read() == b""
@@ -101,13 +101,15 @@ def test_head_has_no_body(server: HttpServer) -> None:
 
 @pytest.mark.parametrize("framing", [b"Content-Length: 1000000000", b"Transfer-Encoding: chunked"])
 @pytest.mark.parametrize(("method", "status_code"), [(b"GET", b"200"), (b"POST", b"405")])
-def test_no_request_body_is_read(server: HttpServer, method: bytes, status_code: bytes, framing: bytes) -> None:
+def test_the_status_server_answers_without_reading_a_request_body(
+    server: HttpServer, method: bytes, status_code: bytes, framing: bytes
+) -> None:
     with socket.create_connection(("127.0.0.1", server.port), 30) as connection, connection.makefile("rb") as answer:
         connection.sendall(b"%b /livez HTTP/1.1\r\nHost: x\r\n%b\r\n\r\n" % (method, framing))
         assert answer.read().split()[1] == status_code
 
 
-def test_dripping_connections_are_cut_and_do_not_keep_others_out() -> None:
+def test_slow_connections_to_the_status_server_do_not_lock_out_other_clients() -> None:
     server = HttpServer("127.0.0.1", 0, request_seconds=0.5)
     server.serve(routes(status(worker())))
     drips = [socket.create_connection(("127.0.0.1", server.port)) for _ in range(http.MOST_CONNECTIONS + 4)]
@@ -130,7 +132,7 @@ def test_dripping_connections_are_cut_and_do_not_keep_others_out() -> None:
     assert answered
 
 
-def test_stop_before_start_lets_the_port_go() -> None:
+def test_stopping_a_status_server_that_never_started_frees_its_port() -> None:
     server = HttpServer("127.0.0.1", 0)
     port = server.port
     server.stop()

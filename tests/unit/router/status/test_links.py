@@ -48,7 +48,7 @@ def link_parts(api: Api) -> list[Part]:
     return links_in(reader)
 
 
-def test_a_link_is_up_when_all_its_shovels_run() -> None:
+def test_a_hub_link_is_healthy_only_when_all_its_shovels_run() -> None:
     assert {shovel.name for shovel in desired_vhost(CONFIG, VHOST, LINKED).shovels} == set(NAMES)
     running = dict.fromkeys(NAMES, "running")
     for states, health, why in (
@@ -82,7 +82,7 @@ def test_health_expects_exactly_the_shovels_that_the_topology_makes(
         assert state.is_sending is (way != "fetch" and "-to-" not in (missing or ""))
 
 
-def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale() -> None:
+def test_link_health_tolerates_a_failed_broker_poll_until_the_last_result_is_stale() -> None:
     api, now = Api(dict.fromkeys(NAMES, "running")), 0.0
     reader = BrokerReader(CONFIG, Monitor(api), "replica", lambda: LAYOUT, lambda: now)
     assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered yet"]
@@ -98,7 +98,7 @@ def test_a_failed_reading_is_no_fault_until_the_last_one_is_stale() -> None:
     assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered for 45 s"]
 
 
-def test_health_follows_a_link_that_is_added_and_removed() -> None:
+def test_health_shows_a_hub_link_after_it_is_added_and_not_after_it_is_removed() -> None:
     layout = replace(LAYOUT, links=())
     reader = BrokerReader(CONFIG, Monitor(Api(dict.fromkeys(NAMES, "running"))), "replica", lambda: layout)
     for links in ((), LAYOUT.links, ()):
@@ -107,12 +107,12 @@ def test_health_follows_a_link_that_is_added_and_removed() -> None:
         assert [part.health for part in links_in(reader)] == [Health.UP] * len(links)
 
 
-def test_without_a_monitoring_user_nothing_is_known() -> None:
+def test_link_health_is_unknown_without_a_monitoring_user() -> None:
     (part,) = BrokerReader(CONFIG, None, "replica", lambda: LAYOUT).parts()
     assert (part.health, part.why) == (Health.DEGRADED, "not known: monitor.password is not set")
 
 
-def test_a_linked_client_has_one_line() -> None:
+def test_the_client_list_shows_all_shovel_connections_of_a_link_as_one_line() -> None:
     own = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}
     connections = [{**own, "connected_at": 1_000 * at} for at in range(1, 7)] + [OVER_TLS]
     for state, shown in (("running", ("1970-01-01 00:00:01", f"{LINK.host}:5671", "link")), ("starting", None)):
@@ -121,7 +121,7 @@ def test_a_linked_client_has_one_line() -> None:
         assert row[2:5] == (shown or ("not connected", "-", "broken link"))
 
 
-def test_the_partner_of_a_one_way_link_has_a_line_of_its_own() -> None:
+def test_the_client_list_shows_the_partner_of_a_one_way_link_on_its_own_line() -> None:
     fetching = version(FIRE, links=(replace(LINK, way="fetch"),))
     links = [*link_states(fetching.content.shovels, Monitor(Api(dict.fromkeys(NAMES, "running"))))]
     shovel = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}

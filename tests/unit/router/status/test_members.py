@@ -21,7 +21,7 @@ def said(*nodes: Node) -> dict[str, str]:
     return {part.name: part.why for part in parts}
 
 
-def test_each_running_node_with_what_it_lacks_in_the_vhosts_of_this_hub() -> None:
+def test_health_lists_missing_queue_replicas_per_running_node_for_the_hub_vhosts_only() -> None:
     elsewhere = {"of another hub": {"count": 5, "first": "dispatch.00"}}
     assert said(node("a", elsewhere), node("b", THREE_LACK | elsewhere), Node("stopped")) == {
         "a": "",
@@ -29,11 +29,11 @@ def test_each_running_node_with_what_it_lacks_in_the_vhosts_of_this_hub() -> Non
     }
 
 
-def test_a_node_that_has_not_looked_or_is_in_maintenance_is_not_whole() -> None:
+def test_queue_replica_health_flags_a_node_that_has_not_reported_or_is_in_maintenance() -> None:
     nodes = node("a", None), Node("b", True), node("c", THREE_LACK, being_drained=True)
     assert said(*nodes) == {"a": NOT_REPORTED, "b": NOT_REPORTED, "c": DRAINED}
 
 
-def test_a_cluster_that_has_forgotten_its_third_node_is_not_whole_and_a_single_node_has_no_members() -> None:
+def test_queue_replica_health_flags_a_two_node_cluster_and_skips_a_single_node() -> None:
     assert said(node("a", {}), node("b", {})) == {"all": TWO_NODES, "a": "", "b": ""}
     assert said(node("a", None)) == {}

@@ -16,7 +16,7 @@ def seconds_still(name: str, *readings: tuple[int, int, int]) -> list[float]:
 
 
 @pytest.mark.parametrize("name", ["dispatch.03", "dispatch.unknown", "hub.dead.inbox"])
-def test_a_queue_stands_still_after_30_s_and_until_one_message_is_settled(name: str) -> None:
+def test_a_queue_counts_as_stalled_after_30_seconds_until_a_message_is_acked(name: str) -> None:
     readings = (0, 1, 7), (0, 1, 7), (1, 0, 7), (5, 1, 7), (9, 1, 7), (9, 1, 8)
     assert seconds_still(name, *readings) == [0, 0, 0, 30, 40, 0]
 
@@ -31,16 +31,16 @@ def test_a_queue_stands_still_after_30_s_and_until_one_message_is_settled(name: 
     ],
     ids=["a trickle", "a backlog that moves", "the first message after a rest", "no counter, but it drains"],
 )
-def test_no_false_alarm(readings: list[tuple[int, int, int]]) -> None:
+def test_an_idle_or_progressing_dispatch_queue_does_not_count_as_stalled(readings: list[tuple[int, int, int]]) -> None:
     assert not any(seconds_still("dispatch.00", *readings))
 
 
 @pytest.mark.parametrize("name", ["hub.parked", "hub.retry.60s", "hub.directory"])
-def test_messages_may_rest_in_other_queues(name: str) -> None:
+def test_queues_meant_to_hold_messages_never_count_as_stalled(name: str) -> None:
     assert not any(seconds_still(name, *[(1, 0, 0)] * 9))
 
 
-def test_the_holder_is_the_active_consumer() -> None:
+def test_the_stall_report_describes_the_active_consumer_of_the_queue() -> None:
     queue, tag, channel = Named("dispatch.00"), "hubex.a-0.dispatch.00", Channel("router", "c", "n")
     waits = Consumer(queue, "hubex.a-1.dispatch.00", False, channel)
     assert holder([waits], "router") == "no consumer"

@@ -33,7 +33,7 @@ def said(nodes: list[Node], after_seconds: float = CUT_SECONDS) -> list[tuple[He
     return [(part.health, part.why) for part in seen.parts(nodes, after_seconds)]
 
 
-def test_each_node_with_what_is_wrong_with_it() -> None:
+def test_health_lists_each_broker_node_with_its_problem() -> None:
     stock = Node("c", True, applications=(Application("rabbit"),))
     assert said([node("a", "bcd"), node("b", "acd", mem_alarm=True), stock, Node("d", True), Node("e")]) == [
         (Health.UP, ""),
@@ -45,7 +45,7 @@ def test_each_node_with_what_is_wrong_with_it() -> None:
 
 
 @pytest.mark.parametrize("b", [node("b", "c"), Node("b")], ids=["c answers", "a answers"])
-def test_a_cut_link_is_named_at_both_ends(b: Node) -> None:
+def test_health_reports_a_network_partition_on_both_affected_nodes(b: Node) -> None:
     assert said([node("a", "c"), b, node("c", "ab")]) == [
         (Health.DEGRADED, "its link to b is cut"),
         (Health.DEGRADED, "its link to a is cut"),
@@ -53,22 +53,22 @@ def test_a_cut_link_is_named_at_both_ends(b: Node) -> None:
     ]
 
 
-def test_a_node_that_has_just_stopped_is_no_cut_link() -> None:
+def test_a_node_that_just_stopped_is_reported_as_down_and_not_as_partitioned() -> None:
     assert said([node("a", "c"), Node("b"), node("c", "ab")], CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED)
 
 
-def test_a_node_that_is_cut_off_says_so() -> None:
+def test_a_cluster_node_that_reaches_no_other_node_is_degraded() -> None:
     assert said([node("a", ""), Node("b"), Node("c")])[0] == (Health.DEGRADED, "it reaches no other node")
     assert said([node("a", "")]) == [(Health.UP, "")]
 
 
-def test_a_node_without_tls_to_its_peers_is_named_unless_it_has_none() -> None:
+def test_a_node_without_inter_node_tls_is_degraded_unless_it_has_no_peers() -> None:
     in_clear = guarded(peers=["b"], has_cluster_tls=False)
     assert said([in_clear, node("b", "a")]) == [(Health.DEGRADED, IN_CLEAR), (Health.UP, "")]
     assert said([in_clear]) == [(Health.UP, "")]
 
 
-def test_a_client_is_named_when_it_was_disconnected_since_the_first_reading() -> None:
+def test_health_names_a_client_that_a_node_disconnected_since_the_first_poll() -> None:
     seen = Nodes()
     assert seen.parts([node("a", "", {"x": 5, "y": 5})], 0.0)[0].health is Health.UP
     (part,) = seen.parts([node("a", "", {"x": 5, "y": 9})], 3.0)
@@ -80,13 +80,13 @@ def guarded(running: bool = True, **facts: Any) -> Node:
     return Node("a", running, applications=(Application(GUARD, json.dumps(facts)),))
 
 
-def test_health_names_foreign_administrators_and_takes_approval_for_all_but_guest() -> None:
+def test_health_flags_unapproved_broker_administrators_and_always_flags_guest() -> None:
     users = {"ours": [], "eve": ["monitoring"], "alice": [APPROVED_TAG], "guest": [APPROVED_TAG]}
     parts = administrator_parts([guarded(administrators=users), guarded(False, administrators={"gone": []})], "ours")
     assert {part.name: part.health for part in parts} == {"alice": "UP", "eve": "DEGRADED", "guest": "DEGRADED"}
 
 
-def test_health_names_the_pinned_logs_of_its_own_vhosts_on_running_nodes() -> None:
+def test_health_reports_hub_queues_whose_raft_log_cannot_be_truncated() -> None:
     log = {"vhost": "ours", "queue": "x.in.ack", "bytes": 100 << 20, "is_dead_letter": False}
     logs = [log, log | {"queue": "y.info", "is_dead_letter": True}, log | {"vhost": "theirs"}]
     parts = pinned_parts([guarded(pinned=logs), guarded(False, pinned=logs), Node("b", True)], {"ours"})

@@ -12,7 +12,7 @@ def told(found: Replicas, now: float, *workers: str) -> list[tuple[str, Health, 
     return [(part.name, part.health, part.why) for part in found.parts(workers, OWN, now)]
 
 
-def test_machines_without_the_own_replica() -> None:
+def test_health_lists_the_other_router_replicas_but_not_its_own() -> None:
     assert told(Replicas(), 0.0, f"{OWN}-0", f"{OTHER}-0", f"{TWIN}-0", f"{OWN}-1", f"{OTHER}-1") == [
         ("hub-1", Health.UP, "1 of 1 workers read"),
         ("hub-2", Health.UP, "2 of 2 workers read"),
@@ -20,7 +20,7 @@ def test_machines_without_the_own_replica() -> None:
     assert told(Replicas(), 0.0, f"{OWN}-0") == []
 
 
-def test_who_was_there_is_missed_for_a_while() -> None:
+def test_a_vanished_router_replica_is_reported_down_and_later_forgotten() -> None:
     found, again = Replicas(), "hub-2-00000009"  # started again, under a new name
     told(found, -replicas.OVERLAP_SECONDS)
     assert told(found, 0.0, f"{OTHER}-0", f"{OTHER}-1") == [("hub-2", Health.UP, "2 of 2 workers read")]
@@ -33,7 +33,7 @@ def test_who_was_there_is_missed_for_a_while() -> None:
     assert told(found, 73.0 + 2 * replicas.REMEMBERED_SECONDS) == []
 
 
-def test_a_machine_that_a_new_one_has_replaced_is_not_missed() -> None:
+def test_a_router_replica_replaced_in_a_rolling_update_is_not_reported_down() -> None:
     found = Replicas()
     old, older, new, late = (f"{name}-00000000-0" for name in ("old", "older", "new", "late"))
     for now, workers in ((0, [older, old]), (20, [old]), (30, [old, new]), (50, [new]), (500, [new])):
@@ -43,7 +43,7 @@ def test_a_machine_that_a_new_one_has_replaced_is_not_missed() -> None:
     assert [health for _, health, _ in told(found, 810.0)] == [Health.DOWN]
 
 
-def test_a_worker_is_called_by_its_machine() -> None:
+def test_a_worker_name_is_unique_and_identifies_its_machine() -> None:
     name = new_replica_name()
     assert "." not in name and name != new_replica_name()
     assert machine_of(f"{name}-12") == name.rpartition("-")[0]

@@ -12,27 +12,27 @@ def said(**by_node: Revocations) -> list[tuple[str, Health, str]]:
     return [(part.name, part.health, part.why) for part in revocation_parts(by_node, "Own")]
 
 
-def test_a_list_in_force_says_until_when_and_why_it_was_not_renewed() -> None:
+def test_health_shows_the_expiry_of_a_valid_crl_and_the_last_fetch_error() -> None:
     assert said(a=WELL, b=WELL) == [("CA (1.r0)", Health.UP, UNTIL)]
     assert said(a=Revocations((VALID,), "404"))[0][1:] == (Health.UP, f"{UNTIL}; the last fetch failed: 404")
 
 
-def test_the_node_that_locks_clients_out_is_named_once() -> None:
+def test_health_names_the_node_that_locks_clients_out_for_lack_of_a_valid_crl() -> None:
     assert said(a=WELL, b=Revocations((), "", locked_out=("CA",), turned_away=("ca",))) == [
         ("CA (1.r0)", Health.UP, f"on a: {UNTIL}"),
         ("CA", Health.DOWN, f"on b: {LOCKED_OUT}"),
     ]
 
 
-def test_the_first_end_among_the_lists_in_force_counts() -> None:
+def test_the_reported_crl_expiry_is_the_earliest_among_the_valid_crls() -> None:
     lists = RevocationList("1.r0", "CA", 900), RevocationList("1.r0", "CA", 5, refusal="it has ended")
     assert list_ends({"a": WELL, "b": Revocations(lists, "")}) == {"CA (1.r0)": 900}
 
 
-def test_a_certificate_without_a_list_is_down_only_if_the_routers_share_its_authority() -> None:
+def test_a_missing_crl_is_down_for_the_ca_of_the_routers_and_degraded_for_other_cas() -> None:
     found = said(a=Revocations((), "", turned_away=("own", "other")))
     assert [health for _, health, _ in found] == [Health.DOWN, Health.DEGRADED]
 
 
-def test_a_node_whose_listeners_pass_by_the_verdict_is_degraded() -> None:
+def test_a_node_whose_listeners_bypass_the_revocation_check_is_degraded() -> None:
     assert said(a=Revocations((), "", is_judge=False)) == [("all", Health.DEGRADED, f"on a: {NO_JUDGE}")]

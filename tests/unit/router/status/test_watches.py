@@ -52,34 +52,36 @@ def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str
         ),
     ],
 )
-def test_health_judges_the_watches_together_and_names_each(states: list[WatchState], health: Health, why: str) -> None:
+def test_health_combines_all_watch_processes_into_one_status_that_names_each(
+    states: list[WatchState], health: Health, why: str
+) -> None:
     assert parts(*states) == [Part(PartKind.WATCH, "hubex watch", health, why)]
 
 
-def test_the_newest_state_of_a_watch_counts_in_any_order() -> None:
+def test_health_uses_the_newest_state_of_a_watch_whatever_the_listing_order() -> None:
     old, new = WatchState("b/1", False, 99, 3600, number=9), WatchState("b/1", True, number=10)
     assert parts(old, new) == parts(new, old) == parts(ACTIVE)
 
 
-def test_a_consumer_without_a_channel_is_no_watch() -> None:
+def test_a_consumer_without_a_channel_is_not_counted_as_a_running_watch() -> None:
     assert said(consumer(ACTIVE.tag(), user=""), consumer("x", EVENTS, user="")) == [(DEGRADED, NONE_RUNS)]
 
 
-def test_a_watch_whose_state_cannot_be_read_is_not_called_absent() -> None:
+def test_a_watch_with_an_unreadable_state_is_not_reported_as_absent() -> None:
     assert said(consumer("x", EVENTS), consumer(f"{TAG_PREFIX}{{}}")) == [(DEGRADED, SAYS_NOTHING)]
 
 
-def test_a_hub_without_deadlines_has_a_part_only_while_a_watch_runs() -> None:
+def test_without_deadlines_health_mentions_the_watch_only_while_one_runs() -> None:
     assert said(is_needed=False) == []
     assert said(consumer(ACTIVE.tag()), is_needed=False) == [(UP, "b/1 is active, 0 s behind")]
 
 
-def test_a_long_trouble_is_cut_and_still_read() -> None:
+def test_a_long_watch_error_is_truncated_to_fit_in_the_consumer_tag() -> None:
     state = WatchState("b/1", True, trouble='é"' * 300)
     assert len(state.tag().encode()) <= 255 and 'is active: é"é"' in parts(state)[0].why
 
 
-def test_each_wrong_clock_of_a_watch_is_named_by_its_host() -> None:
+def test_health_reports_the_clock_skew_of_each_watch_by_host() -> None:
     watch, *clocks = parts(WatchState("b/1", True, 0, 3600), WatchState("a/2", False, 0, -40), WatchState("c/3"))
     assert watch.health is UP
     assert clocks == [
@@ -108,7 +110,7 @@ def read(behind_seconds: int, kind: PartKind) -> Part:
     return part
 
 
-def test_the_routers_clock_is_up_until_it_disagrees_with_the_brokers() -> None:
+def test_health_is_degraded_when_the_router_clock_differs_from_the_broker_clock() -> None:
     assert read(0, PartKind.CLOCK) == Part(PartKind.CLOCK, socket.gethostname(), UP)
     wrong = read(3600, PartKind.CLOCK)
     assert (wrong.health, wrong.why) == (DEGRADED, "the router's clock is 3600 s ahead of the broker's")
