@@ -3,14 +3,15 @@
 import re
 from collections.abc import Iterable, Iterator
 from importlib.metadata import version
+from pathlib import Path
 from typing import Any, Final
 
 import orjson
 
 from clientlib.send import publish_key
+from ihm.specs.error_codes import ERROR_CODES
 from ihm.specs.examples import whole
 from ihm.specs.fields import Models
-from ihm.specs.protocol import ERROR_CODES, STEPS, facts
 from ihm.specs.schema import Bundle
 from router import names
 from router.core.clients import Client, Format, Naming
@@ -27,6 +28,8 @@ ACK_MODEL: Final = "RC-REF"
 ERROR_MODEL: Final = "RS-ERROR"
 ANYBODY: Final = Client("{client}")
 """A placeholder client, for a document whose names have a parameter."""
+_PROTOCOL: Final = Path(__file__).parents[2] / "docs/protocol.md"
+"""The wheel has this page at the same place."""
 _SCHEMAS: Final = "#/components/schemas/"
 _ANY: Final = "any"
 _MESSAGE_OF: Final = {names.MESSAGE: _ANY, names.ACK: ACK_MODEL, names.INFO: ERROR_MODEL}
@@ -38,6 +41,12 @@ _HEADERS: Final = {
     names.HEADER_CONVERSION: ("string", "json or xml, the format that the hub converted it to."),
     names.HEADER_FIRST_SEEN: ("integer", "When the hub first had it, milliseconds since 1970."),
 }
+
+
+def read_protocol() -> str:
+    """Return the protocol as Markdown from its first section on, without the links, which only work in the site."""
+    page = _PROTOCOL.read_text("utf-8")
+    return re.sub(r"\[([^]]+)]\([^)]+\)", r"\1", page[page.index("## ") :])
 
 
 def kind_of(case: UseCase) -> str:
@@ -59,10 +68,9 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
     messages = {case.model: _message(models, case, bundle, who) for case in cases}
     messages[_ANY] = _any_message(models, [case for case in cases if kind_of(case) == names.MESSAGE], bundle)
     vhosts = [vhost.name for vhost in all_vhosts if vhost.pack == models.manifest.pack and who.is_on(vhost.name)]
-    told = facts(config, address)
-    notes = [f"**{each.title[1]}.** {_told(each.parts, 1, told)}" for each in STEPS]
+    notes = [read_protocol()]
     if client and client.wire_format is Format.XML:
-        notes.append("**XML.** The hub writes this client's messages in XML; schemas and examples are of JSON.")
+        notes.insert(0, "**XML.** The hub writes this client's messages in XML; schemas and examples are of JSON.")
     return {
         "asyncapi": "3.0.0",
         "info": {
@@ -80,14 +88,7 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
             "securitySchemes": {"certificate": {"type": "X509", "description": "SASL EXTERNAL; the user is the CN."}},
         },
         "x-max-message-bytes": config.delivery.max_message_bytes,
-        "x-steps": [
-            {
-                "name": each.name,
-                "title": dict(zip(_LANGUAGES, each.title, strict=True)),
-                "text": {lang: _told(each.parts, at, told) for at, lang in enumerate(_LANGUAGES)},
-            }
-            for each in STEPS
-        ],
+        "x-inbox-ttl-seconds": config.delivery.inbox_ttl_seconds,
         "x-error-codes": [
             {
                 "code": each.code,
@@ -98,10 +99,6 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
             for each in ERROR_CODES
         ],
     }
-
-
-def _told(parts: tuple[tuple[str, str], ...], lang: int, told: dict[str, str]) -> str:
-    return "\n\n".join(part[lang].format(**told) for part in parts)
 
 
 def _key(name: str) -> str:

@@ -14,9 +14,10 @@ from pathlib import Path
 from typing import Any, Final
 
 import orjson
+from markdown_it import MarkdownIt
 
 from ihm.specs import clients, schema, words, xsd
-from ihm.specs.asyncapi import document
+from ihm.specs.asyncapi import document, read_protocol
 from ihm.specs.compare import compare
 from ihm.specs.examples import example, text_for
 from ihm.specs.fields import Field, Models, parents
@@ -72,6 +73,7 @@ class Site:
             yield name, (PAGES.parents[1] / name).read_bytes
         for name in clients.NAMES:
             yield f"clients/{name}", partial(_text, partial(clients.template, name))
+        yield "data/protocol.json", partial(_json, _render_protocol)
         yield "data/packs.json", partial(_json, self._packs)
         for name, models in self._models.items():
             yield from self._of_pack(f"data/{name}", name, models)
@@ -135,6 +137,12 @@ class Site:
 
     def _changes(self, old: str, new: str) -> list[dict[str, Any]]:
         return as_json(compare(self._models[old], self._models[new]))
+
+
+def _render_protocol() -> list[list[str]]:
+    """Return the title and the HTML of each section of the protocol."""
+    page = MarkdownIt("js-default").render(read_protocol())
+    return [section.split("</h2>") for section in page.split("<h2>")[1:]]
 
 
 def _group(entry: ModelEntry | UseCase) -> str:

@@ -1,4 +1,4 @@
-// How a client talks with the hub: drawn from the AsyncAPI document, with the names of the client that one types.
+// How a client talks with the hub: docs/protocol.md, with this hub's limits and the names of the client that one types.
 
 import { html, render } from "./vendor/lit-html.js";
 import { load } from "./data.js";
@@ -9,6 +9,7 @@ const typed = { client: "fr.health.hub.samu050", naming: "in-out", program: PROG
 
 export async function show(main, here) {
   const api = await load(`data/${here.pack.name}/asyncapi.json`);
+  const [english, french, ...rules] = await load("data/protocol.json"); // it begins with its summary in both languages
   const server = Object.values(api.servers)[0], vhost = server?.pathname.slice(1);
   const sources = Object.fromEntries(await Promise.all(PROGRAMS.map(async (name) => [name, await load(`clients/${name}`, "text")])));
   const named = (channel) => (typed.naming === "flat" ? channel["x-flat-address"] : channel.address).replace("{client}", typed.client);
@@ -21,7 +22,13 @@ export async function show(main, here) {
     for (const kind of KINDS) [facts[`KEY_${kind.toUpperCase()}`], facts[`QUEUE_${kind.toUpperCase()}`]] = names(kind);
     return sources[typed.program].replace(/@([A-Z_]+)@/g, (_, name) => facts[name]);
   }
-  const section = (step) => html`<section class="stack"><h2>${label(step.title)}</h2>${label(step.text).split("\n\n").map((part) => html`<p>${part}</p>`)}</section>`;
+  const bytes = api["x-max-message-bytes"], hours = api["x-inbox-ttl-seconds"] / 3600;
+  const limits = {
+    fr: `Sur ce hub, un message a ${bytes.toLocaleString("fr")} octets au plus, et attend ${hours.toLocaleString("fr")} h au plus.`,
+    en: `On this hub a message has at most ${bytes.toLocaleString("en")} bytes, and waits for at most ${hours.toLocaleString("en")} h.`,
+  };
+  const section = ([title, text]) => html`<section class="stack"><h2>${title}</h2><div class="rules" .innerHTML=${text}></div></section>`;
+  const folded = ([title, text]) => html`<details lang="en"><summary>${title}</summary><div class="rules" .innerHTML=${text}></div></details>`;
 
   function draw() {
     main.className = "page stack protocol";
@@ -35,8 +42,10 @@ export async function show(main, here) {
         <div class="scroll"><table><thead><tr><th>${say("names")}</th><th>${say("publishKey")}</th><th>${say("queue")}</th></tr></thead>
           <tbody>${KINDS.map((kind) => html`<tr><td>${say(kind)}</td>${names(kind).map((name) => html`<td><code>${broken(name)}</code></td>`)}</tr>`)}</tbody></table></div>
         <p>${server ? Object.values(api.servers).map((each) => html`${say("vhost")} <code>${each.pathname.slice(1)}</code> `) : say("unused")}</p>
+        <p>${server ? html`<code>${server.host}</code> · ` : ""}${label(limits)}</p>
       </div>
-      ${api["x-steps"].map(section)}
+      ${section(label({ fr: french, en: english }))}
+      <div>${rules.map(folded)}</div>
       <section class="stack"><h2>${say("errorCodes")}</h2>
         <div class="scroll"><table><thead><tr><th>${say("code")}</th><th>${say("cause")}</th><th>${say("remedy")}</th></tr></thead>
           <tbody>${api["x-error-codes"].map((each) => html`<tr><td>${each.code}<br><code>${each.name}</code></td><td>${label(each.cause)}</td><td>${label(each.remedy)}</td></tr>`)}</tbody></table></div></section>

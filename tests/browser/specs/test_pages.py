@@ -188,6 +188,13 @@ def test_the_protocol_has_the_names_of_the_client_that_one_types(tab: Tab) -> No
     expect(page.locator(".box table")).to_contain_text("fr.fire.b.ack")
 
 
+def test_the_protocol_page_shows_the_french_summary_and_the_rules_of_the_document(tab: Tab) -> None:
+    page = tab.open("#/protocole")
+    expect(page.get_by_role("heading", name="En bref")).to_be_visible()
+    page.locator("summary", has_text="Publishing").click()
+    expect(page.locator("details[open] code", has_text="hubsante")).to_be_visible()
+
+
 @pytest.mark.covers("ihm/specs", "schemas")
 def test_pages_are_light(tab: Tab, files: Path) -> None:
     def weight() -> int:

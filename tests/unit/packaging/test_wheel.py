@@ -74,7 +74,7 @@ def test_every_file_of_every_package_is_in_the_wheel(wheel: Path) -> None:
 
 def test_nothing_else_is_in_the_wheel_but_its_own_papers(wheel: Path) -> None:
     names = zipfile.ZipFile(wheel).namelist()
-    others = {name for name in names if name.split("/")[0] not in PACKAGES}
+    others = {name for name in names if name.split("/")[0] not in PACKAGES} - {"docs/protocol.md"}
     assert {name.split("/")[0].rpartition(".")[2] for name in others} == {"dist-info"}
     assert any(name.endswith("licenses/LICENSE") for name in others)
 
@@ -97,3 +97,9 @@ def test_the_installed_wheel_says_in_one_line_that_it_has_no_tests(installed: Pa
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.startswith("hubex: there are no tests here")
     assert done.stderr.count("\n") == 1
+
+
+def test_the_installed_wheel_gives_editors_the_protocol(installed: Path) -> None:
+    show = "from ihm.specs import asyncapi; print(asyncapi.__file__, asyncapi.read_protocol())"
+    shown = subprocess.check_output([sys.executable, "-c", show], cwd=installed, text=True)
+    assert shown.startswith(str(installed)) and "## Publishing" in shown

@@ -11,8 +11,8 @@ import pytest
 from lxml import etree
 
 from ihm.specs.asyncapi import document
+from ihm.specs.error_codes import ERROR_CODES
 from ihm.specs.fields import Models
-from ihm.specs.protocol import ERROR_CODES
 from ihm.specs.site import Site
 from ihm.specs.xsd import files
 from router.core.clients import Client, Format, Naming
@@ -104,7 +104,8 @@ def test_the_document_has_the_names_of_the_client_and_what_it_may_send(config: C
     fire = document(models("v3"), config, VHOSTS, Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML))
     assert fire["channels"]["message-out"]["address"] == "fr.fire.b"
     assert fire["channels"]["ack-in"]["address"] == "fr.fire.b.ack"
-    assert "in XML" in fire["info"]["description"] and "in XML" not in hub["info"]["description"]
+    assert "messages in XML" in fire["info"]["description"]
+    assert "messages in XML" not in hub["info"]["description"]
     assert fire["defaultContentType"] == "application/json"  # of the schemas and examples
     assert "RS-EDA" not in fire["components"]["messages"]
 

@@ -1,0 +1,109 @@
+"""What each code of an error report means, in French and English. The pages and the site show these sentences."""
+
+from typing import Final
+
+from msgspec import Struct
+
+
+class ErrorCode(Struct, frozen=True):
+    """What an RS-ERROR with this code means, and what to do."""
+
+    code: int
+    name: str
+    cause: tuple[str, str]
+    remedy: tuple[str, str]
+
+
+_MODELS: Final = ("Vérifiez le message avec ces modèles.", "Check the message with these models.")
+_BETWEEN_CLIENTS: Final = (
+    "Dit par le logiciel du destinataire, pas par le hub.",
+    "Told by the recipient's software, not by the hub.",
+)
+_ASK: Final = ("Voyez errorCause, et demandez au destinataire.", "See errorCause, and ask the recipient.")
+ERROR_CODES: Final = (
+    ErrorCode(
+        100,
+        "DELIVERY_MODE_INCONSISTENCY",
+        ("Le message n'est pas persistant.", "The message is not persistent."),
+        ("Publiez avec delivery_mode 2.", "Publish with delivery_mode 2."),
+    ),
+    ErrorCode(
+        101,
+        "NOT_ALLOWED_CONTENT_TYPE",
+        ("content_type manque, ou n'est ni JSON ni XML.", "content_type is missing, or neither JSON nor XML."),
+        ("Mettez application/json ou application/xml.", "Set application/json or application/xml."),
+    ),
+    ErrorCode(
+        102,
+        "UNRECOGNIZED_MESSAGE_FORMAT",
+        ("Le JSON, ou l'enveloppe, ne peut être lu.", "The JSON, or the envelope, cannot be read."),
+        _MODELS,
+    ),
+    ErrorCode(
+        200,
+        "SENDER_INCONSISTENCY",
+        (
+            "senderID n'est pas le client dont la clé a servi, ou il y a un en-tête CC.",
+            "senderID is not the client whose key was used, or there is a CC header.",
+        ),
+        ("Mettez votre identifiant dans senderID.", "Put your id in senderID."),
+    ),
+    ErrorCode(
+        300,
+        "INVALID_MESSAGE",
+        ("Le message n'est pas conforme ; errorCause dit où.", "The message is not valid; errorCause says where."),
+        _MODELS,
+    ),
+    ErrorCode(
+        301,
+        "SCHEMA_NOT_FOUND",
+        ("Ce vhost n'a pas ce modèle.", "This vhost does not have this model."),
+        ("Choisissez le vhost de la bonne version.", "Choose the vhost of the right version."),
+    ),
+    ErrorCode(
+        400,
+        "EXPIRED_MESSAGE_BEFORE_ROUTING",
+        ("dateTimeExpires était passé à l'arrivée.", "dateTimeExpires was past on arrival."),
+        ("Vérifiez l'horloge et son décalage horaire.", "Check the clock and its offset."),
+    ),
+    ErrorCode(
+        500,
+        "DEAD_LETTER_QUEUED",
+        (
+            "Le message est expiré, rejeté par le destinataire, mis de côté, sans acquittement à temps, ou sans "
+            "acquittement alors que le broker a perdu des données. La cause le dit.",
+            "The message has expired, was rejected by its recipient, is parked, has no acknowledgement in time, or had "
+            "none when the broker lost data. The cause says which.",
+        ),
+        (
+            "Montrez-le à vos utilisateurs ; renvoyez-le s'il vaut encore.",
+            "Show it to your users; send it again if it still matters.",
+        ),
+    ),
+    ErrorCode(
+        501,
+        "UNROUTABLE_MESSAGE",
+        (
+            "Le destinataire n'est pas sur ce hub, ou ce message ne peut lui être envoyé.",
+            "The recipient is not on this hub, or this message may not be sent to it.",
+        ),
+        (
+            "Vérifiez explicitAddressValue ; à une autre force, envoyez un modèle RC ou EMSI.",
+            "Check explicitAddressValue; send an RC model or EMSI to another force.",
+        ),
+    ),
+    ErrorCode(
+        600,
+        "MESSAGE_CONVERSION_ERROR",
+        ("Le format du destinataire ne peut porter ce message.", "The recipient's format cannot carry this message."),
+        (
+            "Voyez errorCause : un caractère, un contenu libre… Pour des véhicules, il dit si le reste a été remis.",
+            "See errorCause: a character, free content… For vehicles, it says whether the rest was delivered.",
+        ),
+    ),
+    ErrorCode(700, "INTERNAL_CLIENT_ERROR", _BETWEEN_CLIENTS, _ASK),
+    ErrorCode(701, "CASE_ALREADY_EXISTS", _BETWEEN_CLIENTS, _ASK),
+    ErrorCode(702, "WRONG_MESSAGE_SEQUENCE", _BETWEEN_CLIENTS, _ASK),
+    ErrorCode(703, "UNKNOWN_SENDER", _BETWEEN_CLIENTS, _ASK),
+    ErrorCode(704, "INSUFFICIENT_DATA", _BETWEEN_CLIENTS, _ASK),
+)
