@@ -1,4 +1,4 @@
-"""Shares the one interpreter of `hubex ihm` among its guests (docs/recette.md#limits).
+"""Shares the one interpreter of `hubex ihm` among its guests (docs/reference/acceptance-book.md#limits).
 
 Law: a guest has one costly thing done at a time, and then rests for as long as it took. A thread alone would not do:
 it holds the interpreter's lock, so twenty threads of one guest leave the loop a twentieth of the time.

@@ -1,4 +1,4 @@
-"""The robot's API, for its page and for scripts (docs/test-interface.md#the-robot)."""
+"""The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md)."""
 
 from typing import Any, Final
 

@@ -1,6 +1,6 @@
 """Validates messages against a pack of schemas, and explains their faults in plain words.
 
-Three engines check a message, each for what it does best: docs/validation.md#engines.
+Three engines check a message, each for what it does best: docs/reference/validation.md#engines.
 """
 
 from validators.accept import KnownWhole

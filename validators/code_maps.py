@@ -1,7 +1,7 @@
 """A vhost's code maps: how the codes of a case's qualification change when they leave it and when they enter it.
 
 A site writes them as CSV, or takes the national file; a pack keeps them in `code_maps.json`
-(docs/conversions.md#a-sites-nomenclature).
+(docs/how-to/map-a-sites-codes.md).
 """
 
 import csv

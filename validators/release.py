@@ -2,7 +2,7 @@
 
 The law: each fact comes from a file of the release or from an option, never from a name or a likeness. What neither
 tells is a fault that names the option; an option that contradicts the files is a fault too
-(docs/validation.md#importing-a-release).
+(docs/reference/model-packs.md#importing-a-release).
 """
 
 from collections.abc import Mapping, Sequence

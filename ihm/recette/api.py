@@ -1,4 +1,4 @@
-"""The API of the acceptance book, for its page and for `hubex recette` (docs/recette.md#the-api).
+"""The API of the acceptance book, for its page and for `hubex recette` (docs/reference/acceptance-book.md#the-api).
 
 Every path begins with a client, and reaches only that client's runs. Books and runs may be large, so they are read
 only in the guest's turn, and put into words in a thread (`ihm.fairness`).

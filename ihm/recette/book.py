@@ -1,4 +1,4 @@
-"""Reads an acceptance book in the public format, and names all that is wrong with it (docs/recette.md#books)."""
+"""Reads an acceptance book in the public format, and names all its faults (docs/reference/acceptance-book.md#books)."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
@@ -68,7 +68,7 @@ class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overrid
 
     @property
     def right_kinds(self) -> tuple[str, ...]:
-        """The distributionKinds that the editor may send it with (docs/recette.md#what-is-compared)."""
+        """The distributionKinds that the editor may use (docs/reference/acceptance-book.md#what-is-compared)."""
         if self.distribution_kind not in ("Report", "Update"):
             return (self.distribution_kind,)
         cancels = any(value in _CANCELLED for _, value in leaves(self.content))

@@ -1,4 +1,4 @@
-"""Compares what an editor sent with a book's file (docs/recette.md#what-is-compared). Pure.
+"""Compares what an editor sent with a book's file (docs/reference/acceptance-book.md#what-is-compared). Pure.
 
 Law: an id of a patient, request, resource or note is free at its first mention and binding afterwards, one to one,
 whether or not the book ignores it. The work is bounded, because it is done on the loop that serves all guests.

@@ -1,4 +1,4 @@
-"""Texts as a person sees them, and their difference by character (docs/recette.md#what-is-compared). Pure."""
+"""Compares texts as a person sees them, by character (docs/reference/acceptance-book.md#what-is-compared). Pure."""
 
 import unicodedata
 from difflib import SequenceMatcher

@@ -1,6 +1,7 @@
 """The values of a use case: their places, and making a book's ids and dates new.
 
-Pure. An id of the book stands for whatever its first mention in a run made of it (docs/recette.md#what-is-compared).
+Pure. An id of the book stands for whatever its first mention in a run made of it
+(docs/reference/acceptance-book.md#what-is-compared).
 """
 
 import re

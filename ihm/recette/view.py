@@ -53,7 +53,7 @@ def describe_book(edition: Edition, lang: Lang) -> View:
 
 
 def describe(run: Run, models: Models, lang: Lang) -> View:
-    """Return a run as docs/recette.md#the-api describes it."""
+    """Return a run as docs/reference/acceptance-book.md#the-api describes it."""
     steps = [_step(run, at, models, lang) for at in range(len(run.attempts))]
     names = "id client partner vhost pack number at is_attended is_closed software connected_as people".split()
     return {

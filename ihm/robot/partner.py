@@ -1,4 +1,4 @@
-"""Plays the clients of `ihm.robots` on the broker (docs/test-interface.md#the-robot).
+"""Plays the clients of `ihm.robots` on the broker (docs/how-to/editors/test-with-the-robot.md).
 
 A robot is an ordinary test client. It serves all guests at once, and tells them apart by the publisher that the broker
 vouches for: how it treats one guest changes nothing for another.

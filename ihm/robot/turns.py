@@ -1,4 +1,4 @@
-"""Whose message a robot treats next (docs/test-interface.md#the-robot). No I/O.
+"""Whose message a robot treats next (docs/how-to/editors/test-with-the-robot.md). No I/O.
 
 Law: guests take turns, and each one's messages keep their order. A robot's inbox is one queue for all guests, so a
 flood must leave it for the others to be seen: the guest who takes the most room loses its newest messages.

@@ -1,4 +1,4 @@
-"""Convert a message for a client of another model version or force (docs/conversions.md).
+"""Convert a message for a client of another model version or force (docs/concepts/conversions.md).
 
 Law: the same input gives the same bytes. A value that a conversion makes up depends only on the message's id and time.
 Versions change one step at a time; the force changes at v3.

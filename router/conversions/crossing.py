@@ -1,4 +1,4 @@
-"""The table of what may cross from the health force to another force, with its fields (docs/shared-fields.md).
+"""What may cross from the health force to another force, with its fields (docs/reference/shared-fields.md).
 
 Law: a model that `CROSSING` does not list stays among health actors, and a conversion lets no field out that it does
 not name. The directory, the sharing policy and a model pack can forbid more; they cannot allow more.

@@ -1,4 +1,4 @@
-"""Fit a use case to the schema of its target (docs/conversions.md#fitting).
+"""Fit a use case to the schema of its target (docs/concepts/conversions.md#fitting).
 
 Law: the schema decides. A value that it refuses becomes more general or text, and is named as lost. A field is filled
 only where the schema requires it. What cannot be fitted stays as it is, and the check at the target refuses it.

@@ -1,4 +1,4 @@
-"""Fold an id that the target's pattern refuses, and unfold it on its way back (docs/conversions.md#ids).
+"""Fold an id that the target's pattern refuses, and unfold it on its way back (docs/concepts/conversions.md#ids).
 
 Law: folding needs no state, and `unfold(fold(id)) == id`. So an answer about a folded id finds its case.
 """

@@ -1,4 +1,4 @@
-"""Render a value as labelled French text, for a model that has no field for it (docs/conversions.md#text)."""
+"""Render a value as labelled French text, for a model that has no field for it (docs/concepts/conversions.md#text)."""
 
 from collections.abc import Mapping
 from typing import Any, Final

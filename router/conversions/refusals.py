@@ -1,4 +1,4 @@
-"""Why a message cannot be converted, in French and English (docs/conversions.md#refusals)."""
+"""Why a message cannot be converted, in French and English (docs/reference/conversion-rules.md#refusals)."""
 
 from typing import Final
 

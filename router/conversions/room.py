@@ -1,4 +1,4 @@
-"""The bound on all the messages that one message becomes (docs/conversions.md#size).
+"""The bound on all the messages that one message becomes (docs/concepts/conversions.md#size).
 
 Law: whatever repeats a sender's value takes its bytes from the room as it goes, so a conversion stops at the bound.
 """

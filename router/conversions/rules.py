@@ -1,4 +1,4 @@
-"""Read the rules of `schemas/conversions/` and compile them into functions (docs/conversions.md#rules)."""
+"""Compile the rules of `schemas/conversions/` into functions (docs/reference/conversion-rules.md#rules)."""
 
 import re
 import tomllib

@@ -1,4 +1,4 @@
-"""Apply a vhost's code maps to the cases that leave and enter it (docs/conversions.md#a-sites-nomenclature).
+"""Apply a vhost's code maps to the cases that leave and enter it (docs/how-to/map-a-sites-codes.md).
 
 Law: a code that changes is named as lost, and its label says what the sender wrote. A code that comes back with that
 label gets its first form again. A code that a map drops becomes text.

@@ -1,6 +1,7 @@
 """Convert messages about vehicles between the fire service (RC-RI) and the health force (RS-RI, RS-SR).
 
-Law (docs/conversions.md#vehicles): the fire service reads a status only for the engagement that the sender gave it for.
+Law (docs/concepts/conversions.md#vehicles): the fire service reads a status only for the engagement that the sender
+gave it for.
 The sender is told of each vehicle that an RC-RI lacks, and of each status that it gave and the RC-RI does not have.
 An RC-RI needs no earlier message. An RS-SR does: it names neither the vehicle's type nor the case's other vehicles.
 """

@@ -1,4 +1,4 @@
-"""The verbs of the conversion rules (docs/conversions.md#rules). Each builds a function that changes one element.
+"""The verbs of the rules (docs/reference/conversion-rules.md#rules). Each builds a function that changes one element.
 
 Law: a rule that removes a value or makes it coarser names the field in `Context.lost`. A rule that makes up a value
 names the field in `Context.filled`.

@@ -1,4 +1,4 @@
-"""Convert a message for a client of another vhost, and check it as it will arrive (docs/conversions.md).
+"""Convert a message for a client of another vhost, and check it as it will arrive (docs/concepts/conversions.md).
 
 Law: a recipient gets nothing that its models refuse, and no more of a patient than its perimeter may know. The sharing
 policy judges the message as sent (`decide`) and as delivered.

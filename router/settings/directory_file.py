@@ -1,4 +1,4 @@
-"""The directory's file: vhosts, links, clients and the sharing policy in TOML (docs/configuration.md#clientstoml).
+"""The directory's file: vhosts, links, clients and the sharing policy (docs/reference/configuration.md#clientstoml).
 
 Operators edit the file and `hubex topology apply` reads it. The directory in force is on the broker. Errors list every
 fault, not only the first.

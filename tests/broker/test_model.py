@@ -1,4 +1,4 @@
-"""All features together: random stories on a real hub, judged by a model (docs/contributing.md#the-model-test)."""
+"""Random stories on a real hub, judged by a model (docs/how-to/contributors/run-the-tests.md#the-model-test)."""
 
 import faulthandler
 import secrets

@@ -198,7 +198,7 @@ def test_a_patients_name_does_not_reach_nexsis(connect: Connect, address: str) -
     nexsis, samu, direct = connect(NEXSIS), connect(NEW), connect(DIRECT)
     health, fire = (json.loads((shipped_packs() / f"v3/{m}.schema.json").read_bytes()) for m in ("RS-EDA", "RC-EDA"))
     case = with_name(SAMPLES["RS-EDA"]["createCaseHealth"], health, fire, (health, fire))
-    # Rescuers need the motorway, so it leaves as text, like the rest of the address (docs/shared-fields.md).
+    # Rescuers need the motorway, so it leaves as text, like the rest of the address (docs/reference/shared-fields.md).
     del case["location"]["detailedAddress"]["highway"]
     assert json.dumps(case).count(NAME) > 20
     extra = {"additionalInformation": {"customMap": [{"key": "who", "value": NAME}]}}

@@ -1,4 +1,4 @@
-"""docs/premiers-pas.md, step by step: an editor alone, with the page open and each of the kit's clients."""
+"""docs/start/premiers-pas.md, step by step: an editor alone, with the page open and each of the kit's clients."""
 
 import json
 import zipfile

@@ -1,4 +1,4 @@
-"""Which tests a run takes (docs/contributing.md#tests)."""
+"""Which tests a run takes (docs/how-to/contributors/run-the-tests.md)."""
 
 import subprocess
 from pathlib import Path

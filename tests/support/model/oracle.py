@@ -1,4 +1,4 @@
-"""Where a message must go, by docs/protocol.md, docs/conversions.md and docs/configuration.md.
+"""Where a message must go, by docs/protocol.md, docs/concepts/conversions.md and docs/reference/configuration.md.
 
 Law: this file imports nothing of the hub. When the two disagree, the documents decide which one is wrong.
 """

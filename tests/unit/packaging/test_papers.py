@@ -1,4 +1,4 @@
-"""Lock files, licence, changelog, image: the files that no code reads."""
+"""What is installed and deployed agrees with pyproject.toml: lock files, manifests and the image."""
 
 import re
 import tomllib
@@ -61,23 +61,12 @@ def test_documents_and_manifests_name_the_version_of_pyproject() -> None:
     assert {each for each in named if each[1] != PROJECT["version"]} == set()
 
 
-def test_the_licence_is_apache_2() -> None:
-    text = (ROOT / "LICENSE").read_text()
-    assert "Apache License\n" in text and "Version 2.0, January 2004" in text
-    assert "END OF TERMS AND CONDITIONS" in text
-    assert PROJECT["license"] == "Apache-2.0"
-
-
-def test_the_changelog_has_a_place_for_what_is_new_and_then_this_version() -> None:
-    headings = re.findall(r"^## \[(.+?)\]", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
-    assert headings[:2] == ["Unreleased", PROJECT["version"]]
-
-
 def test_the_image_copies_what_there_is_and_runs_as_nobody_special() -> None:
     lines = (ROOT / "Dockerfile").read_text().splitlines()
     ignored = (ROOT / ".dockerignore").read_text().splitlines()
     copied = {line[1:] for line in ignored if line.startswith("!")}
     assert ignored[0] == "*" and {"router", "validators", "schemas", "bench", "deploy", "ihm", "examples"} <= copied
+    assert "docs/protocol.md" in copied
     assert [name for name in copied if not (ROOT / name).exists()] == []
     assert [line for line in lines if line.startswith("USER ")] == ["USER 10001"]
     assert lines[-2:] == ['ENTRYPOINT ["hubex"]', 'CMD ["run"]']

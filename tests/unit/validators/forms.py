@@ -1,4 +1,4 @@
-"""The forms in which a message may be written (docs/validation.md).
+"""The forms in which a message may be written (docs/reference/validation.md).
 
 Both `test_semantics.py` check the hub with these tables, and the clients are tested with all of them that it takes
 (`accepted`). So put a new form here: then the hub cannot take what its clients do not.
@@ -164,7 +164,7 @@ XML_SPELLINGS: dict[str, Callable[[str], str]] = {
     "references": lambda text: text.replace(">fr.", ">&#102;&#x72;."),
     "blanks in tags": lambda text: re.sub(r"(</?\w+)>", "\\1\n >", text),
 }
-"""Other ways to write the same message. A name begins with its entry of docs/validation.md, if it has one."""
+"""Other ways to write the same message. A name begins with its entry of docs/reference/validation.md, if it has one."""
 
 # ---- all that the hub takes ----------------------------------------------------------------------
 

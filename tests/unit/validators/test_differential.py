@@ -1,8 +1,8 @@
 """Three verdicts on the same values: the reference library, the accept path, the slow path with its faults.
 
 In the short form 2 000 cases of each model family (a model in all packs) and some hundred whole messages of each pack;
-200 000 a family in the nightly one. No disagreement is allowed: what `docs/validation.md` lists is JSON texts that
-these generators do not write.
+200 000 a family in the nightly one. No disagreement is allowed: what `docs/reference/validation.md` lists is JSON texts
+that these generators do not write.
 """
 
 import copy

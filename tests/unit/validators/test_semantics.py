@@ -1,4 +1,4 @@
-"""Each entry of docs/validation.md: the reference's verdict, and ours."""
+"""Each entry of docs/reference/validation.md: the reference's verdict, and ours."""
 
 import json
 import re
@@ -37,7 +37,7 @@ def test_entry_7_is_stricter_than_the_published_form() -> None:
 
 
 def test_every_entry_of_the_table_has_its_case() -> None:
-    text = (PACK_FOLDER.parents[1] / "docs" / "validation.md").read_text("utf-8")
+    text = (PACK_FOLDER.parents[1] / "docs/reference/validation.md").read_text("utf-8")
     text = text.partition("## Meaning")[2].partition("## XML")[
         0
     ]  # its entries: tests/unit/validators/xml/test_semantics.py
@@ -56,6 +56,6 @@ def test_the_accept_path_is_stricter_where_the_table_says() -> None:
 
 
 def test_every_entry_that_the_hub_takes_has_a_form_for_the_clients() -> None:
-    text = (PACK_FOLDER.parents[1] / "docs" / "validation.md").read_text("utf-8")
+    text = (PACK_FOLDER.parents[1] / "docs/reference/validation.md").read_text("utf-8")
     taken = set(re.findall(r"^\| (\d+) \|[^|]*\|[^|]*\|[^|]*taken", text, re.MULTILINE))
     assert "30" in taken and taken <= {name.split()[0] for name, _ in accepted()}

@@ -1,6 +1,6 @@
 # Defaults. Change them in the `vars` of your inventory.
 
-# Keys of hubex.toml (docs/configuration.md), such as {hub: {id: fr.fire.hub}}. With `ihm.url`, the first machine serves
+# Keys of hubex.toml (docs/reference/configuration.md), such as {hub: {id: fr.fire.hub}}. With `ihm.url`, the first machine serves
 # the pages.
 hubex_settings: {}
 # Files and folders that these keys name, such as `packs`. They are copied to /etc/hubex, for the services to read.

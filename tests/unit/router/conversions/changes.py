@@ -323,3 +323,8 @@ def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
         case "shape" if line["as"] in SHAPES:
             return *SHAPES[line["as"]], "lost"
     return None
+
+
+@cache
+def step(name: str) -> Step:
+    return Step(name)

@@ -20,7 +20,7 @@ from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.patterns import matcher
 
 FIRE = Side("v3", FIRE_PERIMETER)
-PAGE = Path(__file__).parents[4] / "docs" / "conversions.md"
+PAGE = Path(__file__).parents[4] / "docs/reference/conversion-rules.md"
 RENAMED = {
     "mobilizedResource": "resource", "vehiculeType": "vehicleType", "teamCare": "medicalLevel", "idPat": "patientId",
     "idObs": "medicalNoteId", "obsDatime": "datetime", "operationId": "missionId",

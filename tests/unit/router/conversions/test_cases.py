@@ -1,4 +1,4 @@
-"""The cases of the national converter: the same outputs, but for the differences that docs/conversions.md lists."""
+"""The cases of the national converter: the same outputs, but for docs/reference/conversion-rules.md#differences."""
 
 import json
 import re
@@ -31,7 +31,7 @@ HERE = Path(__file__).parent
 CASES: list[dict[str, Any]] = json.loads((HERE / "cases.json").read_text())
 OURS = HERE / "differences.json"
 """The hub's own answers where it differs. Run this module to write them, then review the change."""
-PAGE = (HERE.parents[3] / "docs" / "conversions.md").read_text()
+PAGE = (HERE.parents[3] / "docs/reference/conversion-rules.md").read_text()
 DIFFERENT = {
     int(number)
     for line in PAGE.partition("## Differences")[2].splitlines()

@@ -1,8 +1,6 @@
-"""The table of docs/conversions.md#values is made from the rules. Run this module to write it."""
+"""Each value that a conversion fills or changes has a row for docs/reference/converted-values.md."""
 
 from collections import defaultdict
-from collections.abc import Iterator
-from functools import cache
 from itertools import permutations
 
 import pytest
@@ -11,63 +9,11 @@ from router.conversions.convert import FIRE_PERIMETER, TO_FIRE, TO_HEALTH, Side
 from router.conversions.crossing import BY_ROOT
 from router.conversions.refusals import NotConvertible
 from tests.support.scale import Scale
-from tests.unit.router.conversions.altering import RELEASES, like_release
-from tests.unit.router.conversions.changes import A_NOTE, REPEATED, Row, Step, models
-from tests.unit.router.conversions.generating import FIRE, PAGE, Leaves, as_path, generate
+from tests.unit.router.conversions.changes import REPEATED, Step, step
+from tests.unit.router.conversions.generating import FIRE, Leaves, as_path, generate
 from tests.unit.router.conversions.making import conversion, pack
 from tests.unit.router.conversions.probing import Probe, flatten, list_fields, locate, probe
 from validators.model import Text
-
-BEGIN = "<!-- Made from the rules: .venv/bin/python -m tests.unit.router.conversions.test_changes -->\n"
-END = "<!-- End of what is made from the rules. -->\n"
-STEPS = (TO_FIRE, TO_HEALTH, "v3_v2", "v2_v1", "v1_v2", "v2_v3")
-IDS = "| each | Identifiants | an id that the target would refuse | the [folded](#ids) id | lost |"
-
-
-@cache
-def step(name: str) -> Step:
-    return Step(name)
-
-
-def name_fields(own: Step, rows: list[Row]) -> str:
-    """Name the fields of equal rows in French, behind the models that have them."""
-    holders: dict[str, dict[str, None]] = defaultdict(dict)
-    for row in rows:
-        field = own.list_fields(row.root)[row.path]
-        way = field.path[:-1] if field.path[-1] == "code" and len(field.path) > 1 else field.path
-        french = own.list_fields(row.root)[locate(row.root, as_path(".".join(way)))].french
-        short = way if way[:2] == ("initialAlert", "location") else way[-2:]
-        holders[f"{french} (`{'.'.join(short)}`)"][models(own.source.generation).entries[row.root].model] = None
-    fields = defaultdict(list)
-    for name, found in holders.items():
-        fields[", ".join(found)].append(name)
-    return "<br>".join(f"{found}: {', '.join(names)}" for found, names in fields.items())
-
-
-def write_rows(way: str, own: Step, rows: list[Row]) -> Iterator[str]:
-    equal = defaultdict(list)
-    for row in rows:
-        if row.sent != A_NOTE:
-            equal[row.sent, row.read, row.told].append(row)
-    for (sent, read, told), same in equal.items():
-        yield f"| {way} | {name_fields(own, same)} | {sent} | {read} | {told or '–'} |"
-
-
-def build_table() -> str:
-    lines = ["| way | model and field | the sender wrote | the recipient reads | told as |", "|---|---|---|---|---|"]
-    for name in STEPS:
-        way = name.replace("_", " → ").replace("15-15", "SAMU").replace("15-18", "fire")
-        lines += write_rows(way, step(name), step(name).rows)
-        said = {(row.root, *pair) for row in step(name).rows for pair in (row.becomes or {}).items()}
-        for release in RELEASES if name in (TO_FIRE, TO_HEALTH) else ():
-            own = Step(name, like_release(release))
-            rows = [row for row in own.rows if {(row.root, *pair) for pair in (row.becomes or {}).items()} - said]
-            lines += write_rows(way.replace("fire", f"fire {release}"), own, rows)
-    notes = {(row.path, row.read): None for name in STEPS for row in step(name).rows if row.sent == A_NOTE}
-    for path, read in notes:
-        field = name_fields(step(TO_FIRE), [Row("createCaseHealth", path, "", "", "")])
-        lines.append(f"| each | {field.replace('RS-EDA', 'RS-EDA, RS-EDA-MAJ')} | {A_NOTE} | {read} | filled |")
-    return "\n".join(("", *lines, IDS, "", ""))
 
 
 def list_steps(source: Side, target: Side) -> list[Step]:
@@ -150,13 +96,3 @@ def test_each_field_that_a_conversion_fills_and_each_code_it_changes_is_document
                 delivered += 1
                 check_message(reader, coded, flatten(body, root), made)
     assert delivered > 100
-
-
-def test_the_table_of_converted_values_in_the_docs_matches_the_conversion_rules() -> None:
-    assert PAGE.read_text("utf-8").partition(BEGIN)[2].partition(END)[0] == build_table()
-
-
-if __name__ == "__main__":
-    before, _, rest = PAGE.read_text("utf-8").partition(BEGIN)
-    table = build_table()
-    PAGE.write_text(before + BEGIN + table + END + rest.partition(END)[2], "utf-8")

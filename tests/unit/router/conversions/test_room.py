@@ -1,4 +1,4 @@
-"""No valid message makes a worker build much more than the largest message (docs/conversions.md#size)."""
+"""No valid message makes a worker build much more than the largest message (docs/concepts/conversions.md#size)."""
 
 import tracemalloc
 

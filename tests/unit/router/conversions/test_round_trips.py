@@ -1,5 +1,5 @@
 """Generated valid messages on each route and its way back: a value may be lost and told, but it never comes back as
-another definite value, and the hub's reading of a message is kept (docs/conversions.md).
+another definite value, and the hub's reading of a message is kept (docs/concepts/conversions.md).
 
 The checks do not read the rules. What they take for "the same" and for "more general" stands in the tables below.
 """

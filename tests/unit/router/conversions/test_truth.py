@@ -5,7 +5,7 @@ from typing import Any
 import orjson
 import pytest
 
-from ihm.specs.protocol import ERROR_CODES
+from ihm.specs.error_codes import ERROR_CODES
 from router.conversions.convert import FIRE_PERIMETER, Converted, Side
 from router.conversions.crossing import NO_CAUSE, STATUS_NAMES
 from router.conversions.refusals import NotConvertible

@@ -145,7 +145,7 @@ def _reformed(tree: Any, rnd: Random) -> None:
 
 
 def _known(fault: Fault) -> bool:
-    """The places where the published schemas take more (docs/validation.md)."""
+    """The places where the published schemas take more (docs/reference/validation.md)."""
     place = fault.path.partition(".message")[0]
     if fault.path.startswith(("$.descriptor", "$.content")) and "message" not in fault.path:
         return fault.rule in ("required", "type", "unknown", "attribute", "min_items")

@@ -1,4 +1,4 @@
-"""The XML entries of docs/validation.md, each a case; and what must never be read."""
+"""The XML entries of docs/reference/validation.md, each a case; and what must never be read."""
 
 import re
 import time
@@ -40,7 +40,11 @@ def refused_at_once(body: bytes) -> str:
 
 
 def test_every_entry_of_the_table_has_its_case() -> None:
-    table = (Path(validators.__file__).parents[1] / "docs" / "validation.md").read_text("utf-8").partition("## XML")[2]
+    table = (
+        (Path(validators.__file__).parents[1] / "docs/reference/validation.md")
+        .read_text("utf-8")
+        .partition("## XML")[2]
+    )
     cases = re.findall(r"^# (\d+)$", Path(__file__).read_text("utf-8"), re.MULTILINE)
     assert cases == re.findall(r"^\| (\d+) \|", table, re.MULTILINE)
 

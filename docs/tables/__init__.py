@@ -1,0 +1,102 @@
+"""A Sphinx extension that fills in what the site takes from the code. None of it is committed.
+
+A page asks for an entry of `TABLES` by a line of the form of `PLACE`. Readers on a forge see that line.
+"""
+
+import re
+import subprocess
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import typer
+from sphinx.application import Sphinx
+
+from cli.app import COMMANDS, assemble
+from docs.tables import shared_fields, values
+from ihm.specs.error_codes import ERROR_CODES
+from router.observe.catalogue import METRICS
+from router.settings.config import config_reference
+
+ROOT = Path(__file__).parents[2]
+PLACE = re.compile(r"^\*The site's build fills this in: `(\w+)`\.\*$", re.MULTILINE)
+
+
+def escape(text: str) -> str:
+    """Keep Markdown from reading `<name>` or `*` outside of code as markup."""
+    return re.sub(r"(`[^`]*`)|[<*]", lambda found: found[1] or "\\" + found[0], text)
+
+
+def list_settings() -> str:
+    sections = defaultdict(list)
+    for key, default, meaning in config_reference():
+        sections[key.partition(".")[0]].append(f"- `{key}` = `{default}`<br>{escape(meaning)}\n")
+    return "\n".join(f"### `[{name}]`\n\n{''.join(keys)}" for name, keys in sections.items())
+
+
+def list_metrics() -> str:
+    return "".join(
+        f"- `{metric.name}` ({', by '.join((metric.kind, *metric.labels))})<br>{escape(metric.meaning)}\n"
+        for metric in METRICS
+    )
+
+
+def list_error_codes() -> str:
+    return "\n\n".join(f"## {each.code} {each.name}\n\n{each.cause[1]} {each.remedy[1]}" for each in ERROR_CODES)
+
+
+def describe_command(name: str, command: Any) -> Iterator[str]:
+    """Yield the help of a command, or of each command of a group."""
+    if hasattr(command, "commands"):
+        if command.invoke_without_command:
+            yield from write_help(name, command)
+        for word, inner in command.commands.items():
+            yield from describe_command(f"{name} {word}", inner)
+    elif not command.hidden:
+        yield from write_help(name, command)
+
+
+def write_help(name: str, command: Any) -> Iterator[str]:
+    yield f"\n### {name}\n\n{escape(command.help or '')}\n"
+    context = typer.Context(command)
+    for usage, meaning in filter(None, (each.get_help_record(context) for each in command.params)):
+        yield f"- `{usage}` {escape(meaning)}"
+
+
+def list_commands() -> str:
+    commands, lines = vars(typer.main.get_command(assemble([])))["commands"], []
+    for heading, names in COMMANDS.items():
+        lines.append(f"\n## {heading}")
+        for name in names:
+            lines += describe_command(f"hubex {name}", commands[name])
+    return "\n".join(lines)
+
+
+def list_citations() -> str:
+    """Link to each page and section that a file of the repository cites, so that Sphinx checks the citation."""
+    search = ["git", "grep", "--no-index", "--exclude-standard", "-IoE", r"docs/[a-z0-9/-]+\.md(#[a-z0-9_-]+)?"]
+    citing = defaultdict(set)
+    for line in subprocess.check_output(search, cwd=ROOT, text=True).splitlines():
+        file, _, place = line.partition(":docs/")
+        citing[place].add(f"`{file}`")
+    return "".join(f"- [{place}](../{place}): {', '.join(sorted(citing[place]))}\n" for place in sorted(citing))
+
+
+TABLES = {
+    "settings": list_settings,
+    "metrics": list_metrics,
+    "error_codes": list_error_codes,
+    "commands": list_commands,
+    "citations": list_citations,
+    "shared_fields": shared_fields.build_lists,
+    "converted_values": values.build_table,
+}
+
+
+def fill_in(app: Sphinx, page: str, source: list[str]) -> None:
+    source[0] = PLACE.sub(lambda found: TABLES[found[1]](), source[0])
+
+
+def setup(app: Sphinx) -> None:
+    app.connect("source-read", fill_in)

@@ -1,0 +1,99 @@
+"""Builds the lists of docs/reference/shared-fields.md from the rules that the hub applies."""
+
+from collections.abc import Iterator, Mapping
+
+from ihm.specs.fields import Field, Models
+from router.conversions.convert import TO_FIRE
+from router.conversions.crossing import BY_ROOT, CROSSING, HEADER
+from router.conversions.ids import KINDS
+from router.conversions.rules import walk
+from router.conversions.whitelist import Shape
+from tests.unit.router.conversions.making import SCHEMAS, rules
+
+MODELS = Models(SCHEMAS / "v3")
+SHAPES: Mapping[str, Shape | None] = {
+    **{root: crossing.fields for root, crossing in BY_ROOT.items()},
+    "createCaseHealth": CROSSING["RC-EDA"].fields,
+    "resourcesInfo": CROSSING["RC-RI"].fields,
+    "resourcesStatus": None,
+}
+"""For each use case that a health actor may address to another force, the fields that pass."""
+
+
+def passes(shape: Shape | None, path: tuple[str, ...]) -> bool:
+    for name in path:
+        if shape is None:
+            return True
+        if name not in shape:
+            return False
+        shape = shape[name]
+    return True
+
+
+def describe(field: Field) -> str:
+    if field.kind != "text":
+        return field.kind
+    if field.is_date:
+        return "time"
+    if field.codes:
+        return "code"
+    return "id" if field.path[-1] in KINDS else "fixed form" if field.pattern else "**free text**"
+
+
+def find_changes(root: str) -> dict[str, str]:
+    """Return the fields that leave in another form, each with that form."""
+    case, found = rules().steps[TO_FIRE].get(root), {}
+    for before, line in walk(case.rules if case else ()):
+        verb, path = next(iter(line.items()))
+        if verb == "note":
+            found[before + path] = f"as text in `{line['into']}`"
+        elif verb == "flag":
+            found[before + path] = f"only through `{line['to']}`, or that flag as text"
+    return found
+
+
+def list_fields(model: str, shape: Shape | None, changes: Mapping[str, str]) -> Iterator[str]:
+    fields, stays = MODELS.by_name[model], []
+    yield from ("| field | meaning | what leaves |", "|---|---|---|")
+    for name, field in fields.items():
+        if name in changes:
+            yield f"| `{name}` | {field.french} | {changes[name]} |"
+        if not name or name in changes or name.startswith(("newAlert.", "initialAlert.location.", "initialAlert.qual")):
+            continue
+        if not passes(shape, field.path):
+            stays += [f"`{name}`"] if passes(shape, field.path[:-1]) else []
+        elif name in ("newAlert", "initialAlert.location"):
+            like = "initialAlert" if name == "newAlert" else "location"
+            yield f"| `{name}` | {field.french} | the same fields as `{like}` |"
+            if name != "newAlert":
+                yield "| `initialAlert.qualification` | Qualification | the same fields as `qualification` |"
+        elif field.kind != "group":
+            yield f"| `{name}` | {field.french} | {describe(field)} |"
+    if stays:
+        yield from ("", f"These stay in the health force: {', '.join(stays)}.")
+
+
+def list_older_texts() -> Iterator[str]:
+    """Yield the fields of v1 and v2 that become a text which leaves. A medical note never does."""
+    yield from ("| version | use case | field | as text in |", "|---|---|---|---|")
+    for step in ("v1_v2", "v2_v3"):
+        for root, case in rules().steps[step].items():
+            for before, line in walk(case.rules if root in SHAPES else ()):
+                if "into" in line:
+                    field = before + next(iter(line.values()))
+                    yield f"| {step[:2]} | {MODELS.entries[root].model} | `{field}` | `{line['into'].strip('/[]')}` |"
+
+
+def build_lists() -> str:
+    lines = ["", "## The header of each message", "", *list_fields("RC-DE", HEADER, {})]
+    order = ("createCaseHealth", "resourcesInfo", "resourcesStatus", *BY_ROOT)
+    for root in (root for root in order if root in MODELS.entries and root != "distributionElement"):
+        model = MODELS.entries[root].model
+        lines += ["", f"## {model}", ""]
+        if root == "customContent" or model.startswith("TECHNICAL"):
+            lines.append("All of it leaves, and it may hold **free text**. It is meant for tests, not for cases.")
+        else:
+            lines += list_fields(model, SHAPES[root], find_changes(root))
+    lines += ["", "## From older versions", "", *list_older_texts()]
+    lines += ["", "RS-INFO, which only v1 and v2 have, is one **free text**."]
+    return "\n".join(lines) + "\n"

@@ -1,0 +1,54 @@
+"""Builds the table of docs/reference/converted-values.md. `test_changes.py` checks that its rows are complete."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from router.conversions.convert import TO_FIRE, TO_HEALTH
+from tests.unit.router.conversions.altering import RELEASES, like_release
+from tests.unit.router.conversions.changes import A_NOTE, Row, Step, models, step
+from tests.unit.router.conversions.generating import as_path
+from tests.unit.router.conversions.probing import locate
+
+STEPS = (TO_FIRE, TO_HEALTH, "v3_v2", "v2_v1", "v1_v2", "v2_v3")
+IDS = "| each | Identifiants | an id that the target would refuse | the folded id | lost |"
+
+
+def name_fields(own: Step, rows: list[Row]) -> str:
+    """Name the fields of equal rows in French, behind the models that have them."""
+    holders: dict[str, dict[str, None]] = defaultdict(dict)
+    for row in rows:
+        field = own.list_fields(row.root)[row.path]
+        way = field.path[:-1] if field.path[-1] == "code" and len(field.path) > 1 else field.path
+        french = own.list_fields(row.root)[locate(row.root, as_path(".".join(way)))].french
+        short = way if way[:2] == ("initialAlert", "location") else way[-2:]
+        holders[f"{french} (`{'.'.join(short)}`)"][models(own.source.generation).entries[row.root].model] = None
+    fields = defaultdict(list)
+    for name, found in holders.items():
+        fields[", ".join(found)].append(name)
+    return "<br>".join(f"{found}: {', '.join(names)}" for found, names in fields.items())
+
+
+def write_rows(way: str, own: Step, rows: list[Row]) -> Iterator[str]:
+    equal = defaultdict(list)
+    for row in rows:
+        if row.sent != A_NOTE:
+            equal[row.sent, row.read, row.told].append(row)
+    for (sent, read, told), same in equal.items():
+        yield f"| {way} | {name_fields(own, same)} | {sent} | {read} | {told or '–'} |"
+
+
+def build_table() -> str:
+    lines = ["| way | model and field | the sender wrote | the recipient reads | told as |", "|---|---|---|---|---|"]
+    for name in STEPS:
+        way = name.replace("_", " → ").replace("15-15", "SAMU").replace("15-18", "fire")
+        lines += write_rows(way, step(name), step(name).rows)
+        said = {(row.root, *pair) for row in step(name).rows for pair in (row.becomes or {}).items()}
+        for release in RELEASES if name in (TO_FIRE, TO_HEALTH) else ():
+            own = Step(name, like_release(release))
+            rows = [row for row in own.rows if {(row.root, *pair) for pair in (row.becomes or {}).items()} - said]
+            lines += write_rows(way.replace("fire", f"fire {release}"), own, rows)
+    notes = {(row.path, row.read): None for name in STEPS for row in step(name).rows if row.sent == A_NOTE}
+    for path, read in notes:
+        field = name_fields(step(TO_FIRE), [Row("createCaseHealth", path, "", "", "")])
+        lines.append(f"| each | {field.replace('RS-EDA', 'RS-EDA, RS-EDA-MAJ')} | {A_NOTE} | {read} | filled |")
+    return "\n".join(("", *lines, IDS, "", ""))
