@@ -19,7 +19,7 @@ from tests.support.party import MARK, is_marked
 pytest_plugins = ("tests.support.acceptance",)
 
 
-def test_29_a_message_with_cc_is_refused_with_one_report(hub: Hub) -> None:
+def test_a_message_with_a_cc_header_is_refused_with_one_report_scenario_29(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     a.send(body, headers={"CC": [a.key("ack")]})
@@ -27,7 +27,7 @@ def test_29_a_message_with_cc_is_refused_with_one_report(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_29_a_message_with_bcc_arrives_once(hub: Hub) -> None:
+def test_a_message_with_a_bcc_header_arrives_once_scenario_29(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     assert "BCC" not in b.receives(a.send(a.message(b), headers={"BCC": [a.key("ack")]})).headers
     hub.quiet(a, b)
@@ -35,7 +35,7 @@ def test_29_a_message_with_bcc_arrives_once(hub: Hub) -> None:
 
 @pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize("header", ["CC", "BCC"])
-def test_29_the_broker_refuses_a_copy_with_the_key_of_another_client(hub: Hub, header: str) -> None:
+def test_the_broker_refuses_cc_or_bcc_with_the_routing_key_of_another_client_scenario_29(hub: Hub, header: str) -> None:
     a, b = hub.party(A), hub.party(A2)
     with pytest.raises(Closed) as refused:
         a.send(a.message(b), headers={header: [b.key("message")]})
@@ -84,7 +84,7 @@ def forged_left(headers: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in left.items() if name != "x-delivery-count" or value}
 
 
-def test_29_forged_headers_never_reach_the_recipient(hub: Hub) -> None:
+def test_forged_hub_headers_never_reach_the_recipient_scenario_29(hub: Hub) -> None:
     a, b, s = hub.party(A), hub.party(A2), hub.party(S)
     before = time.time()
     sent = a.send(a.message(b), headers=FORGED | {"tracestate": "kept"}, user_id=A)
@@ -99,7 +99,7 @@ def test_29_forged_headers_never_reach_the_recipient(hub: Hub) -> None:
     hub.quiet(a, b, s)
 
 
-def test_29_forged_headers_mislead_no_refusal(hub: Hub) -> None:
+def test_forged_hub_headers_do_not_alter_or_redirect_an_error_report_scenario_29(hub: Hub) -> None:
     """Neither to whom it goes nor what it says is taken from them."""
     a, s = hub.party(A), hub.party(S)
     body = a.message("fr.health.nobody")
@@ -108,7 +108,7 @@ def test_29_forged_headers_mislead_no_refusal(hub: Hub) -> None:
     hub.quiet(a, s)
 
 
-def test_29_forged_headers_mislead_no_dead_letter(hub: Hub) -> None:
+def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report_scenario_29(hub: Hub) -> None:
     """The 500 goes to the true sender and names the true death."""
     a, b, s = hub.party(A), hub.party(A2), hub.party(S)
     body = a.message(b)
@@ -119,7 +119,7 @@ def test_29_forged_headers_mislead_no_dead_letter(hub: Hub) -> None:
     hub.quiet(a, b, s)
 
 
-def test_a_recipient_that_crashes_on_a_message_makes_no_poison(hub: Hub) -> None:
+def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked_as_poison(hub: Hub) -> None:
     """The dead letter comes with the count of its inbox, above the hub's own limit."""
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
@@ -133,7 +133,7 @@ def test_a_recipient_that_crashes_on_a_message_makes_no_poison(hub: Hub) -> None
     hub.quiet(a, b)
 
 
-def test_29_the_same_id_again_is_forwarded_with_the_mark(hub: Hub) -> None:
+def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate_scenario_29(hub: Hub) -> None:
     """The hub marks, it does not drop: it cannot know whether the first copy was read."""
     a, b = hub.party(A), hub.party(A2)
     sent = a.send(a.message(b))
@@ -143,7 +143,7 @@ def test_29_the_same_id_again_is_forwarded_with_the_mark(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_29b_an_expired_message_behind_an_older_unread_one(hub: Hub) -> None:
+def test_an_expired_message_stays_queued_behind_an_older_unread_one_scenario_29b(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     older = a.send(a.message(b))
     late = a.message(b, expires_in_seconds=5.0)
@@ -165,7 +165,7 @@ KEYS_OF_NOBODY = ("fr.health.gone.out.message", "", "fr.health.hub.samu050.out",
 
 
 @pytest.mark.parametrize("key", KEYS_OF_NOBODY, ids=["gone", "empty", "cut", "long"])
-def test_30_a_key_of_nobody_is_parked_as_unknown(hub: Hub, key: str) -> None:
+def test_a_message_with_an_unknown_routing_key_is_parked_scenario_30(hub: Hub, key: str) -> None:
     a = hub.party(A)
     before = hub.metric("hubex_messages_parked_total", reason="unknown_key")
     body = message("fr.health.gone", A, identifier=f"fr.health.gone_{KEYS_OF_NOBODY.index(key) * 'x'}")
@@ -193,7 +193,7 @@ def test_30_a_key_of_nobody_is_parked_as_unknown(hub: Hub, key: str) -> None:
     hub.quiet(a)
 
 
-def test_30_even_what_is_no_message_at_all(hub: Hub) -> None:
+def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged_scenario_30(hub: Hub) -> None:
     for payload in (b"", b"\xff", b"null", b"x" * 500_000):
         hub.admin.publish("hubsante", "nobody", payload, Properties())
         assert hub.admin.confirm()
@@ -204,7 +204,7 @@ def test_30_even_what_is_no_message_at_all(hub: Hub) -> None:
     hub.nothing_waits()
 
 
-def test_30_a_thousand_years_of_life_are_a_day(hub: Hub) -> None:
+def test_a_message_expiring_in_a_thousand_years_is_parked_for_a_day_at_most_scenario_30(hub: Hub) -> None:
     """An expiration that the broker would not take costs neither the message nor the channel."""
     body = message("fr.health.gone", A, expires_in_seconds=7000 * 365 * 86_400.0)
     hub.admin.publish("hubsante", "nobody", encoded(body), Properties(content_type="application/json", delivery_mode=2))

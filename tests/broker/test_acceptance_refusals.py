@@ -25,7 +25,7 @@ XML = (
 )
 
 
-def test_08_an_expiry_in_the_past(hub: Hub) -> None:
+def test_an_expired_message_is_refused_with_400_scenario_08(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     for seconds in (-0.5, -3600.0, -40 * 86_400.0):
         late = a.message(b, expires_in_seconds=seconds)
@@ -38,7 +38,7 @@ def test_08_an_expiry_in_the_past(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("content_type", [None, "", "application/octet-stream", "text/plain", "application/jsonx"])
-def test_11_no_content_type_of_the_protocol(hub: Hub, content_type: str | None) -> None:
+def test_an_unsupported_content_type_is_refused_with_101_scenario_11(hub: Hub, content_type: str | None) -> None:
     a, b = hub.party(A), hub.party(A2)
     sent = a.message(b)
     a.send(sent, content_type=content_type)
@@ -46,7 +46,7 @@ def test_11_no_content_type_of_the_protocol(hub: Hub, content_type: str | None) 
     hub.quiet(a, b)
 
 
-def test_11_a_partner_hubs_message_with_none_is_xml(hub: Hub) -> None:
+def test_json_from_a_partner_hub_without_a_content_type_is_refused_as_bad_xml_scenario_11(hub: Hub) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     sent = partner.message(a)
     partner.send(sent, content_type=None)
@@ -54,7 +54,7 @@ def test_11_a_partner_hubs_message_with_none_is_xml(hub: Hub) -> None:
     hub.quiet(partner, a)
 
 
-def test_12_a_json_body_under_the_xml_type(hub: Hub) -> None:
+def test_a_json_body_with_the_xml_content_type_is_refused_with_300_scenario_12(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     sent = a.message(b)
     a.send(sent, content_type="application/xml")
@@ -62,7 +62,7 @@ def test_12_a_json_body_under_the_xml_type(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_12_an_xml_body_under_the_json_type(hub: Hub) -> None:
+def test_an_xml_body_with_the_json_content_type_is_refused_with_102_scenario_12(hub: Hub) -> None:
     a = hub.party(A)
     identifier = f"{A}_xml-1"
     a.send(XML.format(identifier=identifier, sender=A).encode())
@@ -83,7 +83,9 @@ def _surrogate(body: Body) -> bytes:
 
 
 @pytest.mark.parametrize("spoil", [_latin_1, _truncated, _surrogate])
-def test_13_bytes_that_are_no_json_the_id_found_in_them(hub: Hub, spoil: Callable[[Body], bytes]) -> None:
+def test_invalid_json_is_refused_with_102_and_the_id_found_in_it_scenario_13(
+    hub: Hub, spoil: Callable[[Body], bytes]
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     a.send(spoil(body))
@@ -99,7 +101,7 @@ def test_13_bytes_that_are_no_json_the_id_found_in_them(hub: Hub, spoil: Callabl
     ],
     ids=["list", "null", "object", "string", "deep-list", "empty", "utf-16-mark", "nul", "blanks", "deep-object"],
 )
-def test_13_bytes_without_an_id(hub: Hub, payload: bytes, code: int) -> None:
+def test_a_body_without_an_id_is_refused_with_a_placeholder_id_scenario_13(hub: Hub, payload: bytes, code: int) -> None:
     a = hub.party(A)
     a.send(payload)
     a.reported(code, UNAVAILABLE)
@@ -121,7 +123,7 @@ ENVELOPE = (
 
 
 @pytest.mark.parametrize("name", ENVELOPE)
-def test_14_a_field_of_the_envelope_is_missing(hub: Hub, name: str) -> None:
+def test_a_missing_envelope_field_is_refused_with_300_and_its_path_scenario_14(hub: Hub, name: str) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     reference = body["distributionID"] if name != "distributionID" else UNAVAILABLE
@@ -131,7 +133,7 @@ def test_14_a_field_of_the_envelope_is_missing(hub: Hub, name: str) -> None:
     hub.quiet(a, b)
 
 
-def test_14_every_missing_field_is_named(hub: Hub) -> None:
+def test_a_refusal_names_every_missing_envelope_field_scenario_14(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     for name in ENVELOPE[1:6]:
@@ -180,7 +182,9 @@ SPOILT = (_unknown_field, _wrong_type, _bad_code, _bad_pattern, _missing, _bad_d
 
 
 @pytest.mark.parametrize("spoil", SPOILT)
-def test_15_a_fault_of_the_content_is_named_with_its_path(hub: Hub, spoil: Callable[[Body], str]) -> None:
+def test_a_refusal_gives_the_path_of_an_invalid_field_but_not_its_value_scenario_15(
+    hub: Hub, spoil: Callable[[Body], str]
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     path = spoil(inner(body))
@@ -190,7 +194,7 @@ def test_15_a_fault_of_the_content_is_named_with_its_path(hub: Hub, spoil: Calla
     hub.quiet(a, b)
 
 
-def test_15_all_faults_at_once_are_each_named(hub: Hub) -> None:
+def test_a_refusal_lists_all_schema_errors_of_the_content_scenario_15(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     paths = [CONTENT + spoil(inner(body)) for spoil in (_unknown_field, _wrong_type, _bad_code, _bad_pattern)]
@@ -216,7 +220,9 @@ def _a_second_element_without(body: Body) -> None:
 
 
 @pytest.mark.parametrize("spoil", [_no_use_case, _an_unknown_use_case, _two_use_cases, _a_second_element_without])
-def test_16_not_exactly_one_known_use_case(hub: Hub, spoil: Callable[[Body], None]) -> None:
+def test_content_without_exactly_one_known_use_case_is_refused_with_300_scenario_16(
+    hub: Hub, spoil: Callable[[Body], None]
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     spoil(body)
@@ -229,7 +235,7 @@ def test_16_not_exactly_one_known_use_case(hub: Hub, spoil: Callable[[Body], Non
 
 
 @pytest.mark.parametrize("sender", [A2, S, "fr.health.hub.samu0500", "fr.health.hub"])
-def test_17_another_sender_under_ones_own_key(hub: Hub, sender: str) -> None:
+def test_a_sender_id_that_does_not_match_the_routing_key_is_refused_with_200_scenario_17(hub: Hub, sender: str) -> None:
     a, b, others = hub.party(A), hub.party("fr.health.samu001"), (hub.party(A2), hub.party(S))
     body = message(sender, b.id)
     a.send(body)
@@ -238,7 +244,7 @@ def test_17_another_sender_under_ones_own_key(hub: Hub, sender: str) -> None:
 
 
 @pytest.mark.parametrize("mode", [1, None])
-def test_20_not_persistent_from_a_health_client(hub: Hub, mode: int | None) -> None:
+def test_a_transient_message_from_a_health_client_is_refused_with_100_scenario_20(hub: Hub, mode: int | None) -> None:
     a, b = hub.party(A), hub.party(S)
     body = a.message(b)
     a.send(body, delivery_mode=mode)
@@ -246,7 +252,7 @@ def test_20_not_persistent_from_a_health_client(hub: Hub, mode: int | None) -> N
     hub.quiet(a, b)
 
 
-def test_20_not_persistent_from_a_partner_hub_is_forwarded_and_logged(hub: Hub) -> None:
+def test_a_transient_message_from_a_partner_hub_is_forwarded_and_logged_scenario_20(hub: Hub) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     body = partner.message(a)
     sent = partner.send(body, delivery_mode=1)
@@ -258,7 +264,7 @@ def test_20_not_persistent_from_a_partner_hub_is_forwarded_and_logged(hub: Hub) 
 @pytest.mark.parametrize(
     "identifier", ["{other}_1", "{id}-1", "{id}", "1", "", "{upper}_1", " {id}_1", "x{id}_1"], ids=str
 )
-def test_21_a_distribution_id_without_its_senders_prefix(hub: Hub, identifier: str) -> None:
+def test_a_distribution_id_without_the_sender_prefix_is_refused_with_300_scenario_21(hub: Hub, identifier: str) -> None:
     a, b = hub.party(A), hub.party(S)
     identifier = identifier.format(id=A, other=A2, upper=A.upper())
     a.send(a.message(b, identifier=identifier))
@@ -267,7 +273,7 @@ def test_21_a_distribution_id_without_its_senders_prefix(hub: Hub, identifier: s
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack"])
-def test_22_a_recipient_without_inbox(hub: Hub, kind: str) -> None:
+def test_a_message_to_an_unknown_recipient_is_refused_with_501_scenario_22(hub: Hub, kind: str) -> None:
     a = hub.party(A)
     for recipient in ("fr.health.nobody", "fr.health.hub", "fr.fire.nexsis.sdis-51"):
         body = a.message(recipient, kind)
@@ -279,7 +285,7 @@ def test_22_a_recipient_without_inbox(hub: Hub, kind: str) -> None:
 @pytest.mark.parametrize(
     "recipient", ["", " ", "a" * 300, "é" * 200, "fr.health.\0", "#", "*", "dispatch.00", "hub.parked"]
 )
-def test_22_a_recipient_that_is_no_name(hub: Hub, recipient: str) -> None:
+def test_a_message_with_a_malformed_recipient_id_is_refused_with_501_scenario_22(hub: Hub, recipient: str) -> None:
     a = hub.party(A)
     body = a.message(recipient)
     a.send(body)
@@ -288,7 +294,9 @@ def test_22_a_recipient_that_is_no_name(hub: Hub, recipient: str) -> None:
 
 
 @pytest.mark.parametrize("recipient", [S, "fr.fire.nobody", "fr.health", "fr.healthy.x", "xfr.health.y"])
-def test_23_no_health_actor(hub: Hub, recipient: str) -> None:
+def test_a_message_without_a_health_sender_or_recipient_is_refused_with_501_scenario_23(
+    hub: Hub, recipient: str
+) -> None:
     police, fire = hub.party(POLICE), hub.party(S)
     body = police.message(recipient)
     police.send(body)
@@ -296,7 +304,7 @@ def test_23_no_health_actor(hub: Hub, recipient: str) -> None:
     hub.quiet(police, fire)
 
 
-def test_22_a_partners_message_without_an_id(hub: Hub) -> None:
+def test_an_unroutable_partner_message_without_an_id_is_reported_with_a_placeholder_scenario_22(hub: Hub) -> None:
     partner = hub.party(PARTNER)
     partner.send(partner.message("fr.health.nobody", identifier=""))
     partner.reported(501, UNAVAILABLE, "fr.health.nobody is unknown")
@@ -304,7 +312,7 @@ def test_22_a_partners_message_without_an_id(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("sender", [PARTNER, *BEHIND_PARTNER])
-def test_24_the_senders_that_a_partner_hub_speaks_for(hub: Hub, sender: str) -> None:
+def test_a_partner_hub_may_send_on_behalf_of_its_listed_senders_scenario_24(hub: Hub, sender: str) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     a.receives(partner.send(message(sender, A)))
     # Its own ids are its own matter.
@@ -315,7 +323,7 @@ def test_24_the_senders_that_a_partner_hub_speaks_for(hub: Hub, sender: str) -> 
 @pytest.mark.parametrize(
     "sender", ["fr.police.pn76", A, "fr.firefly.x", "fr.fire", "fr.fire.sdis34", "fr.health.hub", ""]
 )
-def test_24_a_partner_hub_with_a_sender_that_it_does_not_speak_for(hub: Hub, sender: str) -> None:
+def test_a_partner_hub_sending_for_an_unlisted_sender_is_refused_with_200_scenario_24(hub: Hub, sender: str) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     body = message(sender, A)
     partner.send(body)
@@ -323,7 +331,7 @@ def test_24_a_partner_hub_with_a_sender_that_it_does_not_speak_for(hub: Hub, sen
     hub.quiet(partner, a)
 
 
-def test_24_a_partner_hub_in_the_name_of_another_client(hub: Hub) -> None:
+def test_a_partner_hub_sending_as_another_client_is_refused_with_200_scenario_24(hub: Hub) -> None:
     partner, a, police = hub.party(PARTNER), hub.party(A), hub.party(POLICE)
     body = message(POLICE, A)
     partner.send(body)
@@ -335,7 +343,9 @@ def test_24_a_partner_hub_in_the_name_of_another_client(hub: Hub) -> None:
     ("kind", "used", "right"),
     [("Report", "ack", "message"), ("Ack", "info", "ack"), ("Cancel", "info", "message")],
 )
-def test_28_a_kind_under_the_key_of_another(hub: Hub, kind: str, used: str, right: str) -> None:
+def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300_scenario_28(
+    hub: Hub, kind: str, used: str, right: str
+) -> None:
     a, b = hub.party(A), hub.party(S)
     body = a.message(b, kind)
     a.send(body, key=a.key(used))
@@ -409,7 +419,7 @@ ORDER: list[tuple[Spoil, int]] = [
 
 
 @pytest.mark.parametrize("first", range(len(ORDER) - 1), ids=[spoil.__name__ for spoil, _ in ORDER[:-1]])
-def test_the_checks_are_made_in_the_order_of_the_protocol(hub: Hub, first: int) -> None:
+def test_a_message_with_several_errors_is_refused_for_the_first_check_in_protocol_order(hub: Hub, first: int) -> None:
     """A message with a fault and all that are checked after it is refused for the first."""
     a, b = hub.party(A), hub.party(S)
     body = a.message(b)
@@ -425,7 +435,7 @@ def test_the_checks_are_made_in_the_order_of_the_protocol(hub: Hub, first: int) 
     hub.quiet(a, b)
 
 
-def test_a_refused_message_goes_to_the_client_of_the_key_whatever_it_says(hub: Hub) -> None:
+def test_an_error_report_goes_to_the_routing_key_owner_and_not_to_the_claimed_sender(hub: Hub) -> None:
     a, other = hub.party(A), hub.party(A2)
     body = other.message(a, expires_in_seconds=-1)
     a.send(body)
@@ -433,7 +443,7 @@ def test_a_refused_message_goes_to_the_client_of_the_key_whatever_it_says(hub: H
     hub.quiet(a, other)
 
 
-def test_the_largest_body_that_the_broker_takes(hub: Hub) -> None:
+def test_a_message_just_under_the_one_mib_limit_is_delivered(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(S)
     body = a.message(b)
     room = 1024 * 1024 - len(encoded(body))
@@ -442,7 +452,7 @@ def test_the_largest_body_that_the_broker_takes(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_a_health_file_does_not_reach_another_force(hub: Hub) -> None:
+def test_a_health_case_sent_to_the_fire_service_is_refused_with_501(hub: Hub) -> None:
     a, sdis = hub.party(A), hub.party(S)
     body = a.message(sdis)
     header = {name: value for name, value in inner(body).items() if name != "createCase"}
@@ -456,7 +466,7 @@ def test_a_health_file_does_not_reach_another_force(hub: Hub) -> None:
     hub.quiet(a, sdis)
 
 
-def test_a_case_reaches_another_force_without_its_custom_map(hub: Hub) -> None:
+def test_a_case_is_delivered_to_the_fire_service_without_its_custom_map(hub: Hub) -> None:
     a, sdis = hub.party(A), hub.party(S)
     body = a.message(sdis)
     expected = encoded(body)

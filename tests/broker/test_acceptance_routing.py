@@ -25,14 +25,14 @@ def odd_bytes(body: Body) -> bytes:
     return text.replace('": ', '" :\t').replace("/", "\\/").encode() + b"\r\n"
 
 
-def test_the_samples_are_valid(hub: Hub) -> None:
+def test_the_sample_messages_of_the_routing_tests_are_schema_valid(hub: Hub) -> None:
     for kind in ("Report", "Update", "Cancel", "Ack", "Error"):
         assert hub.pack.check_message(odd_bytes(message(A, A2, kind))) == ()
 
 
 # 3, in both namings
 @pytest.mark.parametrize(("sender", "recipient"), [(A, A2), (A2, A)])
-def test_03_the_body_is_byte_for_byte_what_was_sent(hub: Hub, sender: str, recipient: str) -> None:
+def test_a_json_body_is_delivered_byte_for_byte_scenario_03(hub: Hub, sender: str, recipient: str) -> None:
     a, b = hub.party(sender), hub.party(recipient)
     body = odd_bytes(a.message(b))
     a.send(
@@ -53,7 +53,7 @@ def test_03_the_body_is_byte_for_byte_what_was_sent(hub: Hub, sender: str, recip
     hub.quiet(a, b)
 
 
-def test_04_the_ten_steps(hub: Hub) -> None:
+def test_a_fire_service_and_a_samu_exchange_a_case_and_its_acknowledgement_scenario_04(hub: Hub) -> None:
     sdis, samu = hub.party(S), hub.party(A)
     case = sdis.message(samu)
     sent = sdis.send(case, key="fr.fire.nexsis.sdis-50.out.message")
@@ -72,14 +72,16 @@ def test_04_the_ten_steps(hub: Hub) -> None:
     ("kind", "inbox"),
     [("Ack", "ack"), ("Error", "info"), ("Report", "message"), ("Update", "message"), ("Cancel", "message")],
 )
-def test_05_each_kind_has_its_inbox(hub: Hub, kind: str, inbox: str, recipient: str) -> None:
+def test_each_message_kind_is_delivered_to_the_matching_inbox_scenario_05(
+    hub: Hub, kind: str, inbox: str, recipient: str
+) -> None:
     a, b = hub.party(A), hub.party(recipient)
     b.receives(a.send(a.message(b, kind)), inbox)
     a.receives(b.send(b.message(a, kind)), inbox)
     hub.quiet(a, b)
 
 
-def test_06_an_early_expiry_is_the_expiration_and_then_a_500(hub: Hub) -> None:
+def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_with_500_scenario_06(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     read, unread = a.message(b, expires_in_seconds=100.0), a.message(b, expires_in_seconds=5.0)
     a.send(read)
@@ -95,7 +97,7 @@ def test_06_an_early_expiry_is_the_expiration_and_then_a_500(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("days", [1.01, 3])
-def test_07_an_expiry_beyond_the_inbox_ttl_leaves_it_to_the_inbox(hub: Hub, days: float) -> None:
+def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration_scenario_07(hub: Hub, days: float) -> None:
     a, b = hub.party(A), hub.party(A2)
     arrived = b.receives(a.send(a.message(b, expires_in_seconds=days * DAY_SECONDS)))
     assert arrived.properties.expiration is None
@@ -106,7 +108,7 @@ def test_07_an_expiry_beyond_the_inbox_ttl_leaves_it_to_the_inbox(hub: Hub, days
     hub.quiet(a, b)
 
 
-def test_07_an_expiration_of_the_clients_own_is_not_believed(hub: Hub) -> None:
+def test_an_amqp_expiration_set_by_the_client_is_not_forwarded_scenario_07(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     arrived = b.receives(a.send(a.message(b, expires_in_seconds=3 * DAY_SECONDS), expiration="86400000"))
     assert arrived.properties.expiration is None
@@ -114,7 +116,7 @@ def test_07_an_expiration_of_the_clients_own_is_not_believed(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack"])
-def test_09_a_message_that_its_recipient_rejects_is_a_500(hub: Hub, kind: str) -> None:
+def test_a_message_rejected_by_its_recipient_is_reported_with_500_scenario_09(hub: Hub, kind: str) -> None:
     a, b = hub.party(A), hub.party(S)
     inbox = "ack" if kind == "Ack" else "message"
     sent = a.message(b, kind)
@@ -124,7 +126,7 @@ def test_09_a_message_that_its_recipient_rejects_is_a_500(hub: Hub, kind: str) -
     hub.quiet(a, b)
 
 
-def test_09_a_requeue_is_no_reject(hub: Hub) -> None:
+def test_a_requeued_message_is_redelivered_without_an_error_report_scenario_09(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(S)
     sent = a.send(a.message(b))
     b.take("message", settle="requeue")
@@ -141,14 +143,14 @@ def _dead_report(hub: Hub, party: Party) -> None:
     hub.quiet(party)
 
 
-def test_10_a_dead_error_report_is_the_end_of_it(hub: Hub) -> None:
+def test_a_dead_lettered_hub_error_report_is_discarded_scenario_10(hub: Hub) -> None:
     before = hub.metric("hubex_messages_discarded_total", reason="dead_report")
     for client in (A, S, A2):
         _dead_report(hub, hub.party(client))
     hub.wait_metric("hubex_messages_discarded_total", before + 3, reason="dead_report")
 
 
-def test_10_nor_is_a_clients_own_error_report_reported_about(hub: Hub) -> None:
+def test_a_rejected_client_error_report_is_discarded_without_a_further_report_scenario_10(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(S)
     error = a.message(b, "Error")
     a.send(error)
@@ -157,7 +159,7 @@ def test_10_nor_is_a_clients_own_error_report_reported_about(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_10_a_report_about_a_dead_letter_that_dies_too(hub: Hub) -> None:
+def test_a_rejected_dead_letter_report_is_discarded_without_a_further_report_scenario_10(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(S)
     sent = a.message(b)
     a.send(sent)
@@ -177,7 +179,7 @@ def unbound(hub: Hub) -> Iterator[Party]:
     hub.admin.call(Queue.Bind(**binding))
 
 
-def test_27_two_in_flight_with_the_same_message_id(hub: Hub, unbound: Party) -> None:
+def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused_scenario_27(hub: Hub, unbound: Party) -> None:
     a, b = hub.party(A), hub.party(A2)
     # Many pairs at once: the unroutable one comes first in every other pair.
     pairs = [(a.message(b), a.message(unbound)) for _ in range(100)]
@@ -276,7 +278,7 @@ def _reports(party: Party, amount: int) -> Counter[tuple[int, str]]:
     return found
 
 
-def test_26_a_thousand_messages_ten_percent_invalid(hub: Hub) -> None:
+def test_a_thousand_messages_with_ten_percent_invalid_are_each_delivered_or_reported_scenario_26(hub: Hub) -> None:
     senders = [hub.party(f"fr.health.samu{number:03d}") for number in range(1, 5)]
     recipients = [hub.party(A), hub.party(A2), hub.party(S)]
     assert len({hub.shard(sender.id) % 2 for sender in senders}) == 2, "one worker would have it all"

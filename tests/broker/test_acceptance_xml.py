@@ -58,7 +58,7 @@ def in_xml(hub: Hub, body: Body) -> bytes:
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack", "Error"])
-def test_01_json_for_a_client_in_xml(hub: Hub, kind: str) -> None:
+def test_a_json_message_is_converted_for_an_xml_recipient_scenario_01(hub: Hub, kind: str) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b, kind)
     a.send(body, headers={"tracestate": "kept"}, message_id="m-1", content_encoding="utf-8", priority=3)
@@ -72,7 +72,7 @@ def test_01_json_for_a_client_in_xml(hub: Hub, kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack", "Error"])
-def test_02_xml_for_a_client_in_json(hub: Hub, kind: str) -> None:
+def test_an_xml_message_is_converted_for_a_json_recipient_scenario_02(hub: Hub, kind: str) -> None:
     a, b = hub.party(A), hub.party(B)
     body = b.message(a, kind)
     b.send(in_xml(hub, body), content_type=XML_TYPE, key=b.key(KIND_OF[kind]))
@@ -82,7 +82,7 @@ def test_02_xml_for_a_client_in_json(hub: Hub, kind: str) -> None:
     hub.quiet(a, b)
 
 
-def test_03_xml_for_a_client_in_xml_is_byte_for_byte_what_was_sent(hub: Hub) -> None:
+def test_an_xml_message_reaches_an_xml_recipient_byte_for_byte_scenario_03(hub: Hub) -> None:
     b = hub.party(B)
     odd = in_xml(hub, b.message(b)).replace(b"><", b">\r\n\t<").replace(b"\r\n\t</senderID", b"</senderID")
     b.send(odd, content_type="application/xml; charset=UTF-8")
@@ -92,7 +92,7 @@ def test_03_xml_for_a_client_in_xml_is_byte_for_byte_what_was_sent(hub: Hub) -> 
     hub.quiet(b)
 
 
-def test_11_a_partner_hubs_message_with_no_type_is_xml(hub: Hub) -> None:
+def test_a_partner_hub_message_without_a_content_type_is_read_as_xml_scenario_11(hub: Hub) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     body = partner.message(a)
     partner.send(in_xml(hub, body), content_type=None)
@@ -103,7 +103,7 @@ def test_11_a_partner_hubs_message_with_no_type_is_xml(hub: Hub) -> None:
 # ---- refusals ------------------------------------------------------------------------------------
 
 
-def test_12_each_body_under_the_other_type(hub: Hub) -> None:
+def test_a_body_that_does_not_match_its_content_type_is_refused_scenario_12(hub: Hub) -> None:
     b = hub.party(B)
     body = b.message(A)
     b.send(body, content_type=XML_TYPE)
@@ -113,7 +113,7 @@ def test_12_each_body_under_the_other_type(hub: Hub) -> None:
     hub.quiet(b, hub.party(A))
 
 
-def test_15_every_fault_of_an_xml_message_is_named_with_its_path(hub: Hub) -> None:
+def test_a_refusal_lists_every_error_of_an_xml_message_with_its_path_scenario_15(hub: Hub) -> None:
     b = hub.party(B)
     body = b.message(A)
     root = etree.fromstring(in_xml(hub, body))
@@ -139,7 +139,7 @@ BOMB = "".join(f'<!ENTITY e{n} "{f"&e{n - 1};" * 10 if n else "x"}">' for n in r
         f"<!DOCTYPE edxlDistribution [{BOMB}]>",
     ],
 )
-def test_25_a_doctype_is_refused_and_nothing_is_read_or_expanded(hub: Hub, doctype: str) -> None:
+def test_an_xml_message_with_a_doctype_or_entities_is_refused_scenario_25(hub: Hub, doctype: str) -> None:
     b = hub.party(B)
     body = b.message(A)
     text = in_xml(hub, body).decode()
@@ -151,7 +151,7 @@ def test_25_a_doctype_is_refused_and_nothing_is_read_or_expanded(hub: Hub, docty
     hub.quiet(b, hub.party(A))
 
 
-def test_a_control_character_is_replaced_and_a_field_without_a_place_in_xml_is_refused(hub: Hub) -> None:
+def test_conversion_to_xml_replaces_control_characters_and_refuses_fields_that_xml_lacks(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b)
     inner(body)["createCase"]["location"]["name"] = "porte\vcour"
@@ -165,7 +165,7 @@ def test_a_control_character_is_replaced_and_a_field_without_a_place_in_xml_is_r
     hub.quiet(a, b)
 
 
-def test_reports_reach_a_client_in_xml_in_xml(hub: Hub) -> None:
+def test_an_xml_client_receives_its_error_reports_in_xml(hub: Hub) -> None:
     b = hub.party(B)
     b.send(b"<no/>", content_type=XML_TYPE)
     b.reported(300, UNAVAILABLE)
@@ -181,7 +181,7 @@ def test_reports_reach_a_client_in_xml_in_xml(hub: Hub) -> None:
 # ---- dead letters --------------------------------------------------------------------------------
 
 
-def test_09_a_rejected_message_in_xml_comes_back_as_500(hub: Hub) -> None:
+def test_a_message_rejected_by_an_xml_recipient_is_reported_with_500_scenario_09(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b)
     a.send(body)
@@ -190,7 +190,7 @@ def test_09_a_rejected_message_in_xml_comes_back_as_500(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_10_a_dead_report_in_xml_is_never_reported_about(hub: Hub) -> None:
+def test_a_rejected_xml_error_report_causes_no_further_report_scenario_10(hub: Hub) -> None:
     b, a = hub.party(B), hub.party(A)
     b.send(b"<no/>", content_type=XML_TYPE)
     b.take("info", settle="reject")
@@ -200,7 +200,7 @@ def test_10_a_dead_report_in_xml_is_never_reported_about(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_04_the_ten_steps_with_a_partner_in_xml(hub: Hub) -> None:
+def test_a_json_client_and_an_xml_client_exchange_a_case_and_its_acknowledgement_scenario_04(hub: Hub) -> None:
     """S is in JSON in this hub's directory; here it is B that answers in its own format."""
     sdis, b = hub.party(S), hub.party(B)
     case = message(sdis.id, b.id)
@@ -216,7 +216,7 @@ def _body_of(party: Party, kind: str) -> bytes:
     return party.take(kind).body
 
 
-def test_the_hub_reads_both_formats_from_a_client(hub: Hub) -> None:
+def test_a_client_may_send_json_or_xml_whatever_format_it_receives(hub: Hub) -> None:
     """The directory says what a client gets; what it sends says its content type."""
     a2, b = hub.party(A2), hub.party(B)
     body = a2.message(b)

@@ -17,7 +17,9 @@ pytestmark = pytest.mark.covers("bench")
 MESSAGES = 1500
 
 
-def test_router_and_shovel_drain_the_same_backlog(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     options = Options(
         messages=MESSAGES, run_up=160, rounds=1, clients=6, workers=2, shards=8, prefetch=100, seed=1, mix="first",
         forwarders=(ROUTER, SHOVEL),
@@ -42,7 +44,9 @@ def test_router_and_shovel_drain_the_same_backlog(cluster: LocalCluster, tmp_pat
     assert {vhost.pack for vhost in vhosts} == set(pack_folders(tmp_path))
 
 
-def test_a_load_at_a_rate_has_latencies_by_format_and_of_reports(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     options = Options(
         messages=0, run_up=0, rounds=1, clients=6, workers=1, shards=4, prefetch=100, seed=1, mix="first",
         forwarders=(ROUTER,), live=True, seconds=1.0, rate=300.0, invalid_share=0.2, xml_share=0.5,
@@ -65,7 +69,9 @@ def test_a_load_at_a_rate_has_latencies_by_format_and_of_reports(cluster: LocalC
     assert told[0][1] == 0 and told[-1] == ("round 1 router: reading the inboxes", 1.0)
 
 
-def test_rivals_move_the_same_messages(cluster: LocalCluster, tmp_path: Path, scale: Scale) -> None:
+def test_each_forwarder_in_the_comparison_benchmark_delivers_the_same_messages(
+    cluster: LocalCluster, tmp_path: Path, scale: Scale
+) -> None:
     chosen = RIVALS[: scale(1, len(RIVALS))]
     options = Options(
         messages=300, run_up=16, rounds=1, clients=4, workers=2, shards=4, prefetch=50, seed=1, mix="first",

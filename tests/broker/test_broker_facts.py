@@ -55,7 +55,7 @@ def bodies(messages: list[Arrived]) -> bytes:
     return b"".join(message.body for message in messages)
 
 
-def test_an_unroutable_message_is_returned_and_then_confirmed(connect: Connect) -> None:
+def test_rabbitmq_returns_and_then_confirms_an_unroutable_mandatory_message(connect: Connect) -> None:
     """docs/delivery.md#settlement"""
     amqp = connect()
     amqp.publish("", "nowhere", b"a", Properties(), mandatory=True)
@@ -63,7 +63,7 @@ def test_an_unroutable_message_is_returned_and_then_confirmed(connect: Connect) 
     assert bodies(amqp.returned) == b"a"
 
 
-def test_a_message_expires_only_at_the_head_and_is_not_delivered_late(connect: Connect) -> None:
+def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it_late(connect: Connect) -> None:
     """docs/delivery.md#retries"""
     amqp = connect()
     declare(amqp, "expired")
@@ -80,7 +80,7 @@ def test_a_message_expires_only_at_the_head_and_is_not_delivered_late(connect: C
 
 
 @pytest.mark.needs(RABBITMQ_4)
-def test_deaths_are_not_counted_on_from_a_published_x_death(connect: Connect) -> None:
+def test_rabbitmq_restarts_the_x_death_count_when_a_dead_letter_is_republished(connect: Connect) -> None:
     """docs/delivery.md#retries"""
     amqp = connect()
     declare(amqp, "dead")
@@ -93,7 +93,7 @@ def test_deaths_are_not_counted_on_from_a_published_x_death(connect: Connect) ->
         assert [death["count"] for death in headers["x-death"]] == [1]
 
 
-def test_a_dead_letter_without_a_route_is_kept_only_with_reject_publish(
+def test_rabbitmq_keeps_an_unroutable_dead_letter_only_with_overflow_reject_publish(
     cluster: LocalCluster, connect: Connect
 ) -> None:
     """docs/delivery.md#queue-limits"""
@@ -109,7 +109,7 @@ def test_a_dead_letter_without_a_route_is_kept_only_with_reject_publish(
     assert depths["reject-publish"] == 1
 
 
-def test_with_a_delivery_limit_a_requeued_message_returns_to_its_place(connect: Connect) -> None:
+def test_rabbitmq_requeues_a_message_at_its_old_position_when_a_delivery_limit_is_set(connect: Connect) -> None:
     """docs/delivery.md#queue-limits"""
     amqp = connect()
     declare(amqp, "requeued", delivery_limit=20)
@@ -120,7 +120,9 @@ def test_with_a_delivery_limit_a_requeued_message_returns_to_its_place(connect: 
 
 
 @pytest.mark.parametrize(("cancel", "order"), [(False, b"abcd"), (True, b"cdab")])
-def test_a_hand_over_keeps_the_order_only_without_basic_cancel(connect: Connect, cancel: bool, order: bytes) -> None:
+def test_a_single_active_consumer_handover_keeps_order_only_without_basic_cancel(
+    connect: Connect, cancel: bool, order: bytes
+) -> None:
     """docs/delivery.md#order"""
     active, stand_by, queue = connect(), connect(), f"handed-over-{cancel}"
     declare(active, queue, single_active_consumer=True, delivery_limit=20)
@@ -136,7 +138,7 @@ def test_a_hand_over_keeps_the_order_only_without_basic_cancel(connect: Connect,
 
 @pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize(("key", "applies"), [("delivery-limit", False), ("consumer-timeout", True)])
-def test_only_some_keys_keep_a_policy_from_a_stream(
+def test_only_some_policy_keys_stop_rabbitmq_from_applying_a_policy_to_a_stream(
     cluster: LocalCluster, api: Management, connect: Connect, key: str, applies: bool
 ) -> None:
     """router/broker/foreign_policies.py lists them."""

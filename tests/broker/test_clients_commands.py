@@ -54,7 +54,7 @@ def into_inbox(site: Site, vhost: str, inbox: str) -> None:
     site.api.post("exchanges", vhost, "hub.inbox", "publish", body=message)
 
 
-def test_plan_then_apply_then_nothing(site: Site) -> None:
+def test_topology_apply_does_what_plan_listed_and_a_second_plan_is_empty(site: Site) -> None:
     *planned, total = site.done("topology", "plan", "--all")
     assert not site.api.get("permissions") or "commands" not in {vhost["name"] for vhost in site.api.get("vhosts")}
     done = site.done("topology", "apply")
@@ -74,13 +74,13 @@ def test_plan_then_apply_then_nothing(site: Site) -> None:
     assert site.done("topology", "plan") == ["nothing to change", "  left alone: [commands] queue tap: not the hub's"]
 
 
-def test_no_secret_is_ever_said(site: Site, cluster: LocalCluster) -> None:
+def test_topology_and_client_commands_never_print_or_audit_a_password(site: Site, cluster: LocalCluster) -> None:
     said = "\n".join((*site.done("topology", "apply"), *site.done(*ADD), (site.folder / "audit.log").read_text()))
     secrets = [site.config.broker.secret(), site.config.monitor.secret(), site.config.watch.secret()]
     assert not any(secret in said for secret in (*secrets, cluster.admin_password, cluster.clients_password))
 
 
-def test_one_command_puts_a_client_on_the_hub_and_a_second_time_changes_nothing(site: Site) -> None:
+def test_clients_add_creates_the_client_and_is_idempotent(site: Site) -> None:
     site.done("topology", "apply")
     out = site.done(*ADD)
     added = Client(NEW, editor="X", format=Format.JSON, vhosts=("commands",))
@@ -98,7 +98,7 @@ def test_one_command_puts_a_client_on_the_hub_and_a_second_time_changes_nothing(
     assert (site.directory.read_bytes(), site.directory.stat().st_ino) == (before, inode)
 
 
-def test_one_command_raises_a_budget_in_the_directory_the_file_and_the_list(site: Site) -> None:
+def test_clients_add_updates_the_budget_in_the_directory_the_file_and_the_listing(site: Site) -> None:
     site.done("topology", "apply")
     before = site.version().content.clients[0]
     site.done("clients", "add", A, "--budget-mib", "16384")
@@ -109,7 +109,7 @@ def test_one_command_raises_a_budget_in_the_directory_the_file_and_the_list(site
 
 
 @pytest.mark.parametrize("vhosts", [VHOSTS])
-def test_an_addition_takes_nobody_off_a_vhost_and_tells_of_each(site: Site) -> None:
+def test_adding_a_client_to_a_vhost_keeps_its_other_vhosts_and_prints_them_all(site: Site) -> None:
     site.done("topology", "apply")
     out = site.done("clients", "add", A, "--vhost", "commands/2")
     wanted = Client(A, vhosts=VHOSTS, receives=VHOSTS[:1])
@@ -122,7 +122,7 @@ def test_an_addition_takes_nobody_off_a_vhost_and_tells_of_each(site: Site) -> N
 
 
 @pytest.mark.parametrize("text", [None, "[[client", "client = 1\n"], ids=["no file", "no TOML", "no directory"])
-def test_no_file_and_no_broken_one_keeps_a_command_from_working(site: Site, text: str | None) -> None:
+def test_client_commands_work_with_a_missing_or_broken_directory_file(site: Site, text: str | None) -> None:
     site.done("topology", "apply")
     site.directory.unlink()
     if text is not None:
@@ -141,7 +141,7 @@ def test_no_file_and_no_broken_one_keeps_a_command_from_working(site: Site, text
         assert [client.id for client in read_directory(site.directory)] == [A, NEW]
 
 
-def test_the_first_client_of_all(site: Site) -> None:
+def test_clients_add_works_on_an_empty_hub_once_the_directory_names_a_vhost(site: Site) -> None:
     site.directory.unlink()
     assert site.refused(*ADD) == "unknown vhost 'commands'; the directory has: none"
     site.write()
@@ -149,7 +149,7 @@ def test_the_first_client_of_all(site: Site) -> None:
     assert [client.id for client in read_directory(site.directory)] == [NEW] and site.clients() == ["new"]
 
 
-def test_what_cannot_be_added_changes_nothing(site: Site) -> None:
+def test_clients_add_with_invalid_arguments_changes_nothing(site: Site) -> None:
     site.done("topology", "apply")
     before, lines, version = site.directory.read_bytes(), audited(site), site.version()
     for words, told in (
@@ -162,7 +162,7 @@ def test_what_cannot_be_added_changes_nothing(site: Site) -> None:
     assert (site.directory.read_bytes(), audited(site), site.version()) == (before, lines, version)
 
 
-def test_clients_are_removed_all_or_none_and_those_with_messages_stay(site: Site) -> None:
+def test_clients_remove_is_all_or_nothing_and_needs_force_for_non_empty_inboxes(site: Site) -> None:
     site.done("topology", "apply")
     site.done(*ADD)
     assert "not in the directory: x, y" in site.refused("clients", "remove", A, "x", "y")
@@ -180,7 +180,7 @@ def test_clients_are_removed_all_or_none_and_those_with_messages_stay(site: Site
 
 
 @pytest.mark.parametrize("vhosts", [VHOSTS])
-def test_by_the_file_a_client_with_messages_stays_with_all_else_that_changed(site: Site) -> None:
+def test_topology_apply_keeps_a_removed_client_with_messages_and_applies_the_other_changes(site: Site) -> None:
     """And the file says what its operator wrote: the next apply tries again."""
     site.done("topology", "apply")
     for client in (A, B):
@@ -201,7 +201,7 @@ def test_by_the_file_a_client_with_messages_stays_with_all_else_that_changed(sit
     assert site.version().content.clients == (Client(A, vhosts=("commands",), blocked=True),)
 
 
-def test_a_blocked_client_is_out_and_no_command_lets_it_in_but_unblock(site: Site) -> None:
+def test_a_blocked_client_regains_its_rights_only_through_clients_unblock(site: Site) -> None:
     site.done("topology", "apply")
     rights = site.rights("a")
     assert site.done("clients", "block", A)[0] == f"{A}: no rights on the broker, 0 connections closed"
@@ -218,7 +218,7 @@ def test_a_blocked_client_is_out_and_no_command_lets_it_in_but_unblock(site: Sit
     assert actions == ["clients block", "clients unblock"]
 
 
-def test_a_block_that_could_not_be_noted_says_so(site: Site) -> None:
+def test_clients_block_warns_when_it_cannot_record_the_block_in_the_directory(site: Site) -> None:
     site.done("topology", "apply")
     right = ("permissions", site.own_vhost, site.config.management.user)
     site.api.delete(*right)
@@ -230,7 +230,7 @@ def test_a_block_that_could_not_be_noted_says_so(site: Site) -> None:
     assert site.version().content.clients[0].blocked
 
 
-def test_who_is_no_client_is_not_blocked(site: Site) -> None:
+def test_clients_block_refuses_the_broker_users_of_the_hub_itself(site: Site) -> None:
     """The hub's own users are not: a slip would stop the hub."""
     site.done("topology", "apply")
     before = site.api.get("permissions")
@@ -243,7 +243,7 @@ def test_who_is_no_client_is_not_blocked(site: Site) -> None:
     assert site.api.get("permissions") == before
 
 
-def test_whose_certificate_is_revoked_is_blocked_whoever_issued_it_and_whatever_the_file_says(site: Site) -> None:
+def test_pki_revoke_blocks_the_client_even_without_a_local_ca_or_directory_file(site: Site) -> None:
     """In production it is the national PKI's, and there is no authority here."""
     site.done("topology", "apply")
     site.directory.unlink()
@@ -258,7 +258,7 @@ def test_whose_certificate_is_revoked_is_blocked_whoever_issued_it_and_whatever_
     assert [client.blocked for client in site.version().content.clients] == [True, True]
 
 
-def test_a_client_that_the_policy_names_is_not_removed(site: Site) -> None:
+def test_clients_remove_refuses_a_client_named_in_the_sharing_policy(site: Site) -> None:
     site.directory.write_text(site.directory.read_text() + f'\n[sharing]\nexercise = ["{A}"]\n')
     site.done("topology", "apply")
     before = site.directory.read_bytes(), site.version()
@@ -266,7 +266,7 @@ def test_a_client_that_the_policy_names_is_not_removed(site: Site) -> None:
     assert (site.directory.read_bytes(), site.version()) == before
 
 
-def test_what_cannot_be_audited_is_not_done_but_for_a_block(site: Site) -> None:
+def test_an_unwritable_audit_log_stops_add_and_remove_but_not_block(site: Site) -> None:
     site.done("topology", "apply")
     (site.folder / "audit.log").unlink()
     (site.folder / "audit.log").mkdir()
@@ -278,7 +278,9 @@ def test_what_cannot_be_audited_is_not_done_but_for_a_block(site: Site) -> None:
     assert site.version().content.clients[0].blocked
 
 
-def test_every_change_is_in_the_audit_log_before_the_first_is_made(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_topology_apply_audits_its_changes_before_making_the_first_one(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def put(_self: Management, *path: str, body: object) -> None:
         raise Unreachable("gone")
 
@@ -287,7 +289,9 @@ def test_every_change_is_in_the_audit_log_before_the_first_is_made(site: Site, m
     assert "+ [commands] vhost" in audited(site)[0]["changes"]
 
 
-def test_what_the_broker_skips_quietly_is_an_error(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_topology_apply_fails_when_the_broker_silently_ignores_a_change(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     put = Management.put
 
     def skipping(self: Management, *path: str, body: object) -> None:
@@ -301,7 +305,7 @@ def test_what_the_broker_skips_quietly_is_an_error(site: Site, monkeypatch: pyte
     assert len(site.done("topology", "apply")) == 1
 
 
-def test_a_node_that_does_not_know_its_disk_is_waited_for_and_then_refused(
+def test_topology_plan_waits_for_node_disk_figures_and_fails_if_they_never_come(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     get = Management.get
@@ -321,7 +325,7 @@ def test_a_node_that_does_not_know_its_disk_is_waited_for_and_then_refused(
     assert "disk_budget_bytes" in site.refused("topology", "plan")
 
 
-def test_a_fault_is_one_line_and_nothing_is_touched(site: Site) -> None:
+def test_a_queue_of_the_wrong_type_stops_topology_plan_and_apply_before_any_change(site: Site) -> None:
     site.done("topology", "apply")
     site.api.delete("queues", "commands", "hub.parked")
     site.api.put("queues", "commands", "hub.parked", body={"durable": True, "arguments": {"x-queue-type": "classic"}})
@@ -332,7 +336,7 @@ def test_a_fault_is_one_line_and_nothing_is_touched(site: Site) -> None:
     assert site.version() == version and "new.in.ack" not in site.queues()
 
 
-def test_what_somebody_wrote_into_the_file_is_told_and_audited_by_name(site: Site) -> None:
+def test_topology_apply_prints_and_audits_each_manual_edit_of_the_directory_file(site: Site) -> None:
     site.done("topology", "apply")
     rule = '[[sharing.rule]]\nname = "{}"\nallow = false\nto = ["fr.fire.*"]\n'
     text = site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\ngroups = ["g"]\ntest = true')

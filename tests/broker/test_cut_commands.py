@@ -218,7 +218,9 @@ COMMANDS: dict[str, Callable[[str], Sequence[str]]] = {
 
 @pytest.mark.parametrize("name", COMMANDS)
 @pytest.mark.covers("admin/topology", "admin/clients")
-def test_a_command_for_one_client(stage: Stage, cuts: Cuts, name: str) -> None:
+def test_an_interrupted_client_command_harms_no_other_client_and_can_be_completed(
+    stage: Stage, cuts: Cuts, name: str
+) -> None:
     command = COMMANDS[name]
 
     def subject() -> Client:
@@ -238,7 +240,7 @@ def test_a_command_for_one_client(stage: Stage, cuts: Cuts, name: str) -> None:
     stage.hub.nothing_waits()
 
 
-def test_an_apply_with_changes_of_every_kind(stage: Stage, cuts: Cuts) -> None:
+def test_an_interrupted_topology_apply_harms_no_other_client_and_can_be_completed(stage: Stage, cuts: Cuts) -> None:
     """A client added, one removed, one renamed, one blocked, one taken off a vhost."""
 
     def changed() -> list[Client]:
@@ -289,7 +291,9 @@ class Fresh:
 
 
 @pytest.mark.covers("admin/topology", "admin/clients")
-def test_the_first_apply(cluster: LocalCluster, tmp_path: Path, cuts: Cuts) -> None:
+def test_an_interrupted_first_topology_apply_is_completed_by_the_next(
+    cluster: LocalCluster, tmp_path: Path, cuts: Cuts
+) -> None:
     with Cutter() as cutter:
         fresh = Fresh(cluster, tmp_path, cutter)
         with fresh.hub, removed_afterwards(fresh.hub):
@@ -311,7 +315,7 @@ def test_the_first_apply(cluster: LocalCluster, tmp_path: Path, cuts: Cuts) -> N
 
 
 @pytest.mark.covers("admin/topology", "admin/clients")
-def test_resharding(stage: Stage, cuts: Cuts) -> None:
+def test_an_interrupted_resharding_is_completed_by_the_next_attempt(stage: Stage, cuts: Cuts) -> None:
     """It wants the hub at rest. The router runs between the cut and the next attempt."""
     hub = stage.hub
 

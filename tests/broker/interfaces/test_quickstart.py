@@ -32,7 +32,7 @@ def lines(tls_cluster: LocalCluster) -> Iterator[str]:
             pass
 
 
-def test_a_newcomer_sends_a_message_sees_it_arrive_and_finds_its_trace(lines: str, tls_cluster: LocalCluster) -> None:
+def test_the_documented_quickstart_sends_receives_and_traces_a_message(lines: str, tls_cluster: LocalCluster) -> None:
     # However it ends, the router in the background must not keep its port.
     command = ["timeout", "280", "bash", "-e", "-m", "-c", f"trap 'kill %1 2>/dev/null || true' EXIT\n{lines}"]
     done = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True)

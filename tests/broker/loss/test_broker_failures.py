@@ -66,7 +66,9 @@ def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
     assert wait_until(lambda: broken(router, failure) >= count, PATIENCE_SECONDS), failure
 
 
-def test_a_consumer_that_the_broker_cancels_is_made_again(make_hub: Callable[[int], Hub]) -> None:
+def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consumer(
+    make_hub: Callable[[int], Hub],
+) -> None:
     hub = make_hub(CLIENTS)
     api, vhost = hub.bench.api, hub.vhost
 
@@ -123,7 +125,7 @@ def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(make_hub: 
     assert verdict.marked_duplicates > 0, "what was held came again"
 
 
-def test_a_heartbeat_missed_begins_the_session_anew(make_hub: Callable[[int], Hub]) -> None:
+def test_a_worker_reconnects_without_loss_after_a_missed_heartbeat(make_hub: Callable[[int], Hub]) -> None:
     hub = make_hub(CLIENTS)
     with RouterUnderTest(hub.bench, hub.folder, heartbeat_seconds=5) as under_test, hub.load(rate=RATE) as load:
         under_test.start()
@@ -156,7 +158,9 @@ def starve(cluster: LocalCluster, vhost: str, queue: str) -> None:
     assert said.count("ok") == WORKERS, said
 
 
-def test_a_queue_that_the_broker_no_longer_delivers_is_subscribed_to_again(make_hub: Callable[[int], Hub]) -> None:
+def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering_from(
+    make_hub: Callable[[int], Hub],
+) -> None:
     """Seen on 3.10.8 after a node was frozen for 15 s: 300 messages acknowledged, none of it known to the queue."""
     hub = make_hub(CLIENTS)
     with hub.run() as router, hub.load(rate=RATE, count=100) as before, hub.load(rate=RATE) as load:

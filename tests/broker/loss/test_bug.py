@@ -32,7 +32,9 @@ def of_victim(load: LoadRun, kind: RecordKind, copies: int) -> list[Record]:
     return found()
 
 
-def test_what_a_bug_parked_is_delivered_once_after_the_fix(make_hub: Callable[[int], Hub]) -> None:
+def test_messages_parked_by_a_bug_are_delivered_once_when_replayed_after_the_fix(
+    make_hub: Callable[[int], Hub],
+) -> None:
     hub = make_hub(CLIENTS)
     assert hub.clients[0].id == VICTIM
     with hub.load(count=CLIENTS * EACH) as load:

@@ -11,7 +11,9 @@ CLIENTS = 8
 RATE = 300.0
 
 
-def test_killed_broker(make_hub: Callable[[int], Hub], scale: Scale) -> None:
+def test_killing_the_only_broker_node_under_load_loses_no_confirmed_message(
+    make_hub: Callable[[int], Hub], scale: Scale
+) -> None:
     """The only node. One node of three is killed in tests/cluster/loss/test_vehicles.py."""
     hub = make_hub(CLIENTS)
     kills = scale(1, 10)

@@ -15,7 +15,9 @@ from tests.support.messages import Body
 from tests.support.waiting import wait_until
 
 
-def test_late_publishes_are_marked_by_the_same_worker_and_by_one_that_takes_over(make_hub: Callable[..., Hub]) -> None:
+def test_delayed_publishes_are_marked_as_possible_duplicates_even_after_a_worker_takeover(
+    make_hub: Callable[..., Hub],
+) -> None:
     hub = make_hub([Client(A), Client(A2)], shards=2, workers={"count": 1})
     sender, recipient = hub.party(A), hub.party(A2)
     with hub.run() as first, hub.replica("second") as second, sender.another_connection() as given_up:

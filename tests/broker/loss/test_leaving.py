@@ -14,7 +14,9 @@ from tests.support.scale import Scale
 RATE = 300.0
 
 
-def test_what_clients_had_sent_when_they_were_removed_arrives(make_hub: Callable[[int], Hub], scale: Scale) -> None:
+def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
+    make_hub: Callable[[int], Hub], scale: Scale
+) -> None:
     hub = make_hub(2 * scale(6, 50))
     # In the ring of the load, so that each kind sends to both.
     stay = [client for index, client in enumerate(hub.clients) if index % 4 < 2]

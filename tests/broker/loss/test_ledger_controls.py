@@ -39,7 +39,9 @@ def run(hub: Hub, sabotage: str, kills: int = KILLS) -> Verdict:
         return load.finish(hub.idle, settle_seconds=8.0 if sabotage == "early_ack" else 90.0)
 
 
-def test_the_honest_router_passes(make_hub: Callable[[int], Hub], scale: Scale) -> None:
+def test_killing_workers_under_load_loses_no_message_and_marks_every_duplicate(
+    make_hub: Callable[[int], Hub], scale: Scale
+) -> None:
     kills = scale(KILLS, 10)
     verdict = run(make_hub(CLIENTS), "", kills)
     assert verdict.ok, verdict.faults
@@ -47,15 +49,17 @@ def test_the_honest_router_passes(make_hub: Callable[[int], Hub], scale: Scale) 
     assert verdict.marked_duplicates > 0, "no kill struck between a confirm and its ack: the controls prove nothing"
 
 
-def test_a_router_that_acknowledges_before_the_confirm_loses(make_hub: Callable[[int], Hub]) -> None:
+def test_the_loss_check_catches_a_router_that_acks_before_the_confirm(make_hub: Callable[[int], Hub]) -> None:
     assert run(make_hub(CLIENTS), "early_ack").lost > 0
 
 
 @pytest.mark.covers("bench/ledger.py", "bench/load.py", "tests/support/sabotage")
-def test_a_router_that_omits_the_mark_is_caught(make_hub: Callable[[int], Hub]) -> None:
+def test_the_loss_check_catches_a_router_that_omits_the_possible_duplicate_header(
+    make_hub: Callable[[int], Hub],
+) -> None:
     assert run(make_hub(CLIENTS), "unmarked").unmarked_duplicates > 0
 
 
 @pytest.mark.covers("bench/ledger.py", "bench/load.py", "tests/support/sabotage")
-def test_a_router_that_swaps_two_messages_is_caught(make_hub: Callable[[int], Hub]) -> None:
+def test_the_loss_check_catches_a_router_that_reorders_two_messages(make_hub: Callable[[int], Hub]) -> None:
     assert run(make_hub(CLIENTS), "swapped").disorder > 0

@@ -42,7 +42,9 @@ def poisoned(body: Body) -> Body:
 
 
 @pytest.mark.parametrize("before, count", ((0, 3), (MESSAGES // 3, 1)))
-def test_exactly_the_poison_is_parked(make_hub: Callable[[int], Hub], before: int, count: int) -> None:
+def test_only_the_poison_messages_among_heavy_traffic_are_parked(
+    make_hub: Callable[[int], Hub], before: int, count: int
+) -> None:
     """At the head of its queue the poison kills a worker before the messages of its other queues are confirmed."""
     hub = make_hub(CLIENTS + 1)
     *neighbours, killer = hub.clients

@@ -8,7 +8,7 @@ from tests.support.hub import A, Hub, wait_until
 from tests.support.policies import Policies
 
 
-def test_a_worker_that_is_killed_right_after_the_acknowledgement_has_left_the_line_and_the_count(
+def test_the_log_line_and_count_of_an_undelivered_report_survive_a_kill_right_after_the_ack(
     make_hub: Callable[..., Hub],
 ) -> None:
     hub = make_hub([Client(A)], workers={"count": 1})

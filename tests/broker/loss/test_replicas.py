@@ -36,7 +36,7 @@ def hand_overs(router: HubexProcess) -> float:
     )
 
 
-def test_order_through_two_replicas_of_which_one_is_killed_and_one_added(
+def test_message_order_survives_killing_one_router_replica_and_adding_another(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
     hub = make_hub(scale(32, 200))
@@ -67,7 +67,7 @@ def test_order_through_two_replicas_of_which_one_is_killed_and_one_added(
 
 
 @pytest.mark.covers("router/session", "router/core/assignment.py")
-def test_a_new_replica_takes_its_share_from_a_router_under_load_without_a_marked_disorder(
+def test_a_new_router_replica_takes_over_queues_under_load_without_reordering(
     make_hub: Callable[[int], Hub],
 ) -> None:
     """Nothing crashes here, so nothing may be out of order, marked or not."""

@@ -23,7 +23,9 @@ def versions(hub: Hub, name: str) -> int:
     return sum(line["event"] == "notice" and line["name"] == "directory_used" for line in lines)
 
 
-def test_replicas_replaced_one_by_one_and_a_client_added(make_hub: Callable[[int], Hub]) -> None:
+def test_a_rolling_replacement_of_routers_under_load_causes_no_loss_duplicate_or_nack(
+    make_hub: Callable[[int], Hub],
+) -> None:
     hub = make_hub(CLIENTS)
     with ExitStack() as stack, hub.load(rate=RATE) as load:
         old = [stack.enter_context(hub.replica(name)) for name in ("first", "second")]

@@ -14,7 +14,7 @@ CLIENTS = 8
 RATE = 200.0
 
 
-def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
+def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(make_hub: Callable[[int], Hub]) -> None:
     """Confirms do not come: the hub cuts, says that it is not ready, and goes on by itself when they may come again."""
     hub = impatient(make_hub(CLIENTS))
     with hub.run() as router, hub.load(rate=RATE) as load:
@@ -39,7 +39,9 @@ def test_a_broker_that_stands_still(make_hub: Callable[[int], Hub]) -> None:
     assert any("confirm did not come" in text or "not confirmed" in text or "heartbeat" in text for text in why), why
 
 
-def test_a_broker_that_blocks_its_publishers(make_hub: Callable[[int], Hub]) -> None:
+def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates(
+    make_hub: Callable[[int], Hub],
+) -> None:
     """While blocked: not ready and says why, no reconnect, timers stand still; work resumes when the alarm ends."""
     hub = impatient(make_hub(CLIENTS))
     with hub.run() as router, hub.load(rate=RATE) as load:

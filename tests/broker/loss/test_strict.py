@@ -52,7 +52,7 @@ def owner_index(hub: Hub, sender: Client) -> int:
     return int(wait_until("the broker tells who consumes", lambda: hub.consumers().get(queue)).rpartition("-")[2])
 
 
-def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(make_hub: Callable[..., Hub], scale: Scale) -> None:
+def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(make_hub: Callable[..., Hub], scale: Scale) -> None:
     """The others' messages flow all the while."""
     hub = make_hub([replace(client, ordering=Ordering.STRICT) for client in make_clients(OTHERS + 2)])
     sender, recipient, *others = hub.clients
@@ -87,7 +87,9 @@ def test_strict_order_holds_before_a_full_inbox_and_through_a_kill(make_hub: Cal
     assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
 
 
-def test_neighbours_pass_a_held_message_after_its_worker_has_restarted(make_hub: Callable[..., Hub]) -> None:
+def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker_restart(
+    make_hub: Callable[..., Hub],
+) -> None:
     """With a consumer priority the broker would stop the dispatch queue until the held messages are parked."""
     hub = make_hub([Client(A, ordering=Ordering.STRICT), Client(TWIN), Client(A2), Client(FENCE)])
     sender, neighbour, full, free = (hub.party(client.id) for client in hub.clients)
@@ -114,7 +116,9 @@ def test_neighbours_pass_a_held_message_after_its_worker_has_restarted(make_hub:
 
 
 @pytest.mark.needs(RABBITMQ_4)
-def test_a_high_priority_overtakes_with_a_mark_and_is_refused_in_strict_order(make_hub: Callable[..., Hub]) -> None:
+def test_a_high_priority_message_is_marked_when_it_overtakes_and_is_refused_in_strict_order(
+    make_hub: Callable[..., Hub],
+) -> None:
     hub = make_hub([Client(A, ordering=Ordering.STRICT), Client(S, format=Format.JSON), Client(A2), Client(FENCE)])
     strict, relaxed, first, second = (hub.party(client.id) for client in hub.clients)
     reports = strict.send(strict.message(first)), relaxed.send(relaxed.message(second))

@@ -45,7 +45,7 @@ def report(hub: Hub) -> dict[str, Any]:
     return found
 
 
-def test_up_with_every_part_by_http_and_by_command(hub: Hub) -> None:
+def test_the_health_endpoint_and_command_report_up_and_list_every_component(hub: Hub) -> None:
     """The router cannot read the administrator's password."""
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
     assert hub.get("/health")[0] == 200
@@ -84,7 +84,7 @@ def test_the_monitoring_user_reads_no_message_and_changes_no_queue_or_policy(hub
             api.delete(*path)
 
 
-def test_a_clients_consumers_with_the_tags_of_workers_are_no_replicas(hub: Hub) -> None:
+def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_replicas(hub: Hub) -> None:
     config, inbox = load_config(hub.config, {}), f"{A}.in.info"
     monitor = monitor_of(config)
     assert monitor is not None
@@ -97,7 +97,7 @@ def test_a_clients_consumers_with_the_tags_of_workers_are_no_replicas(hub: Hub) 
         assert "ghost" not in replica.name
 
 
-def test_health_repeats_what_a_watch_says_of_itself_until_its_connection_ends(hub: Hub) -> None:
+def test_health_shows_the_state_that_a_watch_reports_until_its_connection_closes(hub: Hub) -> None:
     def said() -> dict[str, tuple[str, str]]:
         parts = (part for part in report(hub)["parts"] if part["name"] in ("hubex watch", "far"))
         return {part["kind"]: (part["health"], part["why"]) for part in parts}
@@ -137,7 +137,7 @@ def test_the_monitor_reads_the_brokers_clock_and_every_message_inbox(hub: Hub, m
     hub.disconnect()
 
 
-def test_a_consumer_that_never_settles_is_named_until_its_connection_is_closed(hub: Hub) -> None:
+def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(hub: Hub) -> None:
     """As in docs/alerts.md#queues. The alert's own story is in the tests of the rules."""
     queue, a, s = shard_queue(hub.shard(S)), hub.party(A), hub.party(S)
     hub.stop()
@@ -160,14 +160,14 @@ def test_a_consumer_that_never_settles_is_named_until_its_connection_is_closed(h
     hub.disconnect()
 
 
-def test_degraded_while_unreadable_messages_are_kept(hub: Hub) -> None:
+def test_health_is_degraded_while_the_unreadable_queue_holds_messages(hub: Hub) -> None:
     hub.admin.publish(UNREADABLE, "", b"", Properties(delivery_mode=2))
     wait_until("it is said", lambda: any(f"{UNREADABLE} holds messages" in why for why in report(hub)["why"]))
     hub.admin.call(commands.Queue.Purge(queue=UNREADABLE))
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
 
 
-def test_up_with_tls_too(tls_cluster: LocalCluster, tmp_path: Path) -> None:
+def test_health_reports_up_on_a_broker_with_tls(tls_cluster: LocalCluster, tmp_path: Path) -> None:
     with Hub(tls_cluster, tmp_path, CLIENTS, vhost="health-tls") as hub:
         hub.apply()
         hub.start()
@@ -179,7 +179,7 @@ def test_up_with_tls_too(tls_cluster: LocalCluster, tmp_path: Path) -> None:
     hub.remove()
 
 
-def test_an_operator_policy_that_loses_messages_is_named_by_all(hub: Hub) -> None:
+def test_health_and_commands_name_an_operator_policy_that_would_lose_messages(hub: Hub) -> None:
     """A hosting team's, for every queue of its broker. The harm is a day away here."""
     policy = {"pattern": ".*", "apply-to": "queues", "definition": {"expires": 86_400_000}}
     hub.management.put("operator-policies", hub.vhost, "housekeeping", body=policy)
@@ -197,7 +197,7 @@ def test_an_operator_policy_that_loses_messages_is_named_by_all(hub: Hub) -> Non
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
 
 
-def test_a_policy_that_has_deleted_an_inbox_is_named_still(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(cluster: LocalCluster, tmp_path: Path) -> None:
     with Hub(cluster, tmp_path, CLIENTS, vhost="health-gone") as hub:
         hub.apply()
         inbox, api = f"{A}.in.message", hub.management
@@ -213,7 +213,7 @@ def test_a_policy_that_has_deleted_an_inbox_is_named_still(cluster: LocalCluster
         hub.bench.remove()  # not `hub.remove`: its clients are users of the other tests
 
 
-def test_a_replica_elsewhere_is_seen_and_missed(hub: Hub, tmp_path: Path) -> None:
+def test_health_lists_a_second_router_replica_and_is_degraded_when_it_stops(hub: Hub, tmp_path: Path) -> None:
     """Elsewhere is another supervisor here: what it is called by is its machine."""
     machine = socket.gethostname().partition(".")[0]
     port = free_port()
@@ -236,7 +236,7 @@ def test_a_replica_elsewhere_is_seen_and_missed(hub: Hub, tmp_path: Path) -> Non
     hub.start()  # which remembers nobody
 
 
-def test_a_broker_user_that_is_refused_is_degraded_in_words(hub: Hub, tmp_path: Path) -> None:
+def test_health_is_degraded_with_a_reason_when_the_monitoring_login_is_refused(hub: Hub, tmp_path: Path) -> None:
     """The management API is only asked; messages pass without it."""
     other = Hub(hub.cluster, tmp_path, CLIENTS, vhost="health", monitor={"password": "wrong", "password_file": ""})
     hub.stop()
@@ -255,7 +255,7 @@ def test_a_broker_user_that_is_refused_is_degraded_in_words(hub: Hub, tmp_path: 
         hub.start()
 
 
-def test_a_configuration_spoilt_while_the_hub_runs_is_said_and_keeps_no_worker_from_starting_again(hub: Hub) -> None:
+def test_workers_still_restart_after_the_configuration_file_is_broken_at_runtime(hub: Hub) -> None:
     """Workers that die take the configuration that the hub runs with, and messages still pass."""
     right = hub.config.read_text(encoding="utf-8")
     a, s = hub.party(A), hub.party(S)

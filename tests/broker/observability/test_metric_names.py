@@ -44,7 +44,7 @@ def exported(cluster: LocalCluster) -> set[str]:
     return of_the_broker | recorded | set(of_the_hub()) | OF_PROMETHEUS
 
 
-def test_names_are_told_from_functions_labels_and_words() -> None:
+def test_the_promql_helper_extracts_only_metric_names_from_an_expression() -> None:
     expression = (
         'sum by (vhost) (rate(a_total{x="b_total"}[5m])) / on (queue) c:d:max offset 5m > bool 0 and hour() > 8'
     )
@@ -52,20 +52,20 @@ def test_names_are_told_from_functions_labels_and_words() -> None:
     assert found == {"a_total", "c:d:max"}
 
 
-def test_every_rule_asks_for_what_is_exported(exported: set[str]) -> None:
+def test_every_prometheus_rule_uses_only_exported_metrics(exported: set[str]) -> None:
     for rule in rules():
         asked = names_in(rule["expr"])
         assert asked <= exported, (rule, asked - exported)
 
 
-def test_every_panel_asks_for_what_is_exported(exported: set[str]) -> None:
+def test_every_dashboard_panel_uses_only_exported_metrics(exported: set[str]) -> None:
     for file in DASHBOARDS:
         for query in queries(file):
             assert names_in(query), query
             assert names_in(query) <= exported, (file.stem, names_in(query) - exported)
 
 
-def test_every_recorded_series_is_asked_for_somewhere() -> None:
+def test_every_recording_rule_is_used_by_a_rule_or_a_dashboard() -> None:
     expressions = [rule["expr"] for rule in rules()] + [query for file in DASHBOARDS for query in queries(file)]
     asked = set().union(*map(names_in, expressions))
     assert {rule["record"] for rule in rules() if "record" in rule} <= asked

@@ -90,7 +90,7 @@ class Run:
         return self.ledger.verdict()
 
 
-def test_metrics_log_and_ledger_agree(hub: Hub, scale: Scale) -> None:
+def test_metrics_and_logs_match_the_message_counts_of_a_load_run(hub: Hub, scale: Scale) -> None:
     run = Run(hub, scale(1000, 20_000))
     verdict = run.verdict()
     assert verdict.ok and verdict.in_order, verdict

@@ -41,7 +41,7 @@ def client(name: str, is_test: bool) -> Client:
     return Client(f"fr.health.{'test' if is_test else 'samu'}-{name}", test=is_test, phone=PHONES.get(name, ""))
 
 
-def test_three_faults_of_control_rooms_page_within_five_minutes_and_those_of_test_clients_do_not(
+def test_failing_real_clients_trigger_alerts_within_five_minutes_and_test_clients_do_not(
     cluster: LocalCluster, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     clients = [client(name, is_test) for name in ("sender", *FAULTS) for is_test in (True, False)]

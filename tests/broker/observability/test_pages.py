@@ -55,7 +55,7 @@ def check(alert: Alert, name: str, severity: str, **labels: str) -> None:
     assert all(value in alert["annotations"]["summary"] for value in labels.values())
 
 
-def test_a_stopped_recipient(hub: Hub, receivers: Receivers) -> None:
+def test_a_stopped_recipient_fires_an_alert_that_resolves_once_it_reads_again(hub: Hub, receivers: Receivers) -> None:
     name, a, s = "HubClientWaiting", hub.party(A), hub.party(S)
     s.amqp.consume(s.inbox("message"))
     s.close()  # it was there, and is gone
@@ -67,7 +67,7 @@ def test_a_stopped_recipient(hub: Hub, receivers: Receivers) -> None:
     receivers.wait("pager", name, "resolved", client=S)
 
 
-def test_a_parked_message(hub: Hub, receivers: Receivers) -> None:
+def test_a_parked_message_fires_an_alert_with_a_runbook_link(hub: Hub, receivers: Receivers) -> None:
     a = hub.party(A)
     persistent = Properties(content_type="application/json", delivery_mode=2)
     hub.admin.publish("hubsante", "fr.fire.nobody.out.message", encoded(a.message(A)), persistent)
@@ -83,7 +83,7 @@ def test_a_parked_message(hub: Hub, receivers: Receivers) -> None:
     receivers.wait("hub", "HubMessageParked", "resolved", vhost=hub.vhost)
 
 
-def test_workers_killed_for_good(hub: Hub, receivers: Receivers) -> None:
+def test_repeatedly_killed_workers_fire_the_hub_down_alert(hub: Hub, receivers: Receivers) -> None:
     assert hub.process is not None
     paged: list[Alert] = []
     end = time.monotonic() + PAGE_SECONDS

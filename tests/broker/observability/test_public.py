@@ -92,12 +92,12 @@ def wait_health(site: Site, is_right: Callable[[dict[str, str]], bool]) -> dict[
     return found
 
 
-def test_a_file_that_was_never_applied_is_not_published(site: Site) -> None:
+def test_the_public_client_directory_returns_503_until_a_directory_is_applied(site: Site) -> None:
     assert [ask(site, path)[0] for path in ("/annuaire/api/clients", "/annuaire/health")] == [503, 503]
     assert read(site, "/health")["status"] == "DOWN"
 
 
-def test_the_annuaire_follows_the_directory_in_force(running: Site) -> None:
+def test_the_public_client_directory_follows_the_applied_directory(running: Site) -> None:
     def listed(perimeter: str = "") -> list[str]:
         return [each["client_id"] for each in read(running, f"/annuaire/api/clients{perimeter}")]
 
@@ -114,7 +114,7 @@ def test_the_annuaire_follows_the_directory_in_force(running: Site) -> None:
     assert (status, json.loads(text)) == (400, {"error": "Invalid perimeter", "valid_perimeters": valid})
 
 
-def test_the_public_paths_open_nothing_else(running: Site) -> None:
+def test_anonymous_access_covers_the_public_api_but_no_operator_or_internal_path(running: Site) -> None:
     page = ask(running, "/annuaire/api/specs")[2]["Location"]
     assert 'href="/annuaire/api/specs/openapi.json"' in ask(running, page)[1]
     assert "/annuaire/api/clients" in read(running, "/annuaire/api/specs/openapi.json")["paths"]
@@ -125,7 +125,7 @@ def test_the_public_paths_open_nothing_else(running: Site) -> None:
     assert [ask(running, path, {})[0] for path in ("/api/overview", "/internal/clients")] == [401, 404]
 
 
-def test_the_fire_connections_follow_the_partner_and_leave_the_status_up(running: Site) -> None:
+def test_public_health_follows_the_fire_service_consumers_while_the_overall_status_stays_up(running: Site) -> None:
     def wait_ways(*expected: str) -> None:
         ways = [f"/perimeters/15-18/fire_connections/{way}" for way in ("fire_to_health", "health_to_fire")]
         wait_health(running, lambda found: (found["/"], *map(found.get, ways)) == ("UP", *expected))
@@ -140,7 +140,7 @@ def test_the_fire_connections_follow_the_partner_and_leave_the_status_up(running
     wait_ways("DOWN", "DOWN")
 
 
-def test_health_is_down_without_routers_and_without_the_broker_and_the_annuaire_stays(running: Site) -> None:
+def test_public_health_goes_down_without_router_or_broker_while_the_client_list_is_still_served(running: Site) -> None:
     before = read(running, "/annuaire/api/clients")
     running.hub.kill()
     found = wait_health(running, lambda found: found["/"] == found["/technical/dispatcher"] == "DOWN")

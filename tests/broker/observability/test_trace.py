@@ -52,7 +52,7 @@ def traced(hub: Hub, identifier: str, *options: str) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("number", [1, MESSAGES // 2, MESSAGES])
-def test_any_message_is_found_with_its_acknowledgement(hub: Hub, sent: None, number: int) -> None:
+def test_trace_finds_any_message_together_with_its_acknowledgement(hub: Hub, sent: None, number: int) -> None:
     identifier = f"{S}_{number}"
     message, answer = traced(hub, identifier)
     assert message["distribution_id"] == identifier
@@ -64,7 +64,7 @@ def test_any_message_is_found_with_its_acknowledgement(hub: Hub, sent: None, num
     assert message in by_case and answer in by_case
 
 
-def test_a_refused_message_and_an_id_that_nobody_knows(hub: Hub, sent: None) -> None:
+def test_trace_shows_the_cause_of_a_refusal_and_explains_an_unknown_id(hub: Hub, sent: None) -> None:
     (message,) = traced(hub, f"{S}_{MESSAGES + 1}")
     assert message["state"] == "refused 300 INVALID_MESSAGE"
     assert message["stages"][-1]["queue"] == hub.party(S).inbox("info")
@@ -75,7 +75,7 @@ def test_a_refused_message_and_an_id_that_nobody_knows(hub: Hub, sent: None) -> 
     assert alone.startswith("hubex: this machine only: `hubex watch` does not answer at ")
 
 
-def test_expired_in_its_inbox(hub: Hub, sent: None) -> None:
+def test_trace_shows_that_a_message_expired_in_its_inbox(hub: Hub, sent: None) -> None:
     a, s = hub.party(A), hub.party(S)
     late = s.message(a, expires_in_seconds=5.0)
     s.send(late)
@@ -91,19 +91,19 @@ def test_expired_in_its_inbox(hub: Hub, sent: None) -> None:
     ]
 
 
-def test_following_needs_the_watch(hub: Hub, sent: None) -> None:
+def test_trace_follow_fails_when_the_watch_is_not_running(hub: Hub, sent: None) -> None:
     done = hub.hubex("trace", f"{S}_1", "--follow", "--config", str(hub.config))
     assert done.returncode == 2 and done.stdout == "" and "`hubex watch` does not answer" in done.stderr
 
 
-def test_no_value_of_a_payload_is_in_a_line(hub: Hub, sent: None) -> None:
+def test_the_hub_log_contains_no_payload_values(hub: Hub, sent: None) -> None:
     text = hub.log.read_bytes()
     assert len(read(text)) > 2 * MESSAGES
     for value in ("Marché couvert", "Saint-Lô", "Chute de faible hauteur", "Accès difficile", "Cas d’essai"):
         assert value.encode() not in text and json.dumps(value)[1:-1].encode() not in text
 
 
-def test_an_empty_inbox_does_not_make_a_message_delivered(hub: Hub, sent: None) -> None:
+def test_trace_does_not_infer_delivery_from_an_empty_inbox(hub: Hub, sent: None) -> None:
     """An acknowledgement, say: S has taken them all."""
     assert hub.admin.depth(hub.party(S).inbox("ack")) == 0
     assert traced(hub, f"{A}_1")[-1]["state"] == "put into its inbox"

@@ -65,7 +65,7 @@ def acknowledge(hub: Hub, identifier: str) -> None:
     a.receives(s.send(s.message(a, kind="Ack", about=identifier)), "ack")
 
 
-def test_it_knows_what_waits_whatever_happens_to_it(hub: Hub, watch: Watch) -> None:
+def test_the_watch_keeps_track_of_unacknowledged_cases_across_kills_and_restarts(hub: Hub, watch: Watch) -> None:
     first = deliver(hub)
     a, third = hub.party(A), hub.party(FENCE)
     a.receives(third.send(third.message(a, kind="Ack", about=first)), "ack")  # whose message it was not
@@ -88,7 +88,7 @@ def test_it_knows_what_waits_whatever_happens_to_it(hub: Hub, watch: Watch) -> N
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_its_open_metrics_name_only_clients_that_are_not_served(hub: Hub, watch: Watch) -> None:
+def test_the_public_metrics_of_the_watch_name_only_clients_with_a_problem(hub: Hub, watch: Watch) -> None:
     hub.party(FENCE).close()
     watch.wait_verdict(FENCE, Reason.NOT_CONNECTED)
     text = page(watch.port, "/metrics")[1]
@@ -97,7 +97,7 @@ def test_its_open_metrics_name_only_clients_that_are_not_served(hub: Hub, watch:
     assert A not in text and S not in text and watch.is_active
 
 
-def test_a_message_that_was_rejected_and_is_sent_again_waits(hub: Hub, watch: Watch) -> None:
+def test_the_watch_tracks_a_message_that_was_rejected_and_then_sent_again(hub: Hub, watch: Watch) -> None:
     a, fence = hub.party(A), hub.party(FENCE)
     body = fence.message(a)
     fence.send(body)
@@ -113,7 +113,7 @@ def test_a_message_that_was_rejected_and_is_sent_again_waits(hub: Hub, watch: Wa
     watch.wait_verdict(A, cases=1)
 
 
-def test_trace_follows_through_the_watch_even_with_elasticsearch_set(hub: Hub, watch: Watch) -> None:
+def test_trace_follow_uses_the_watch_even_when_elasticsearch_is_configured(hub: Hub, watch: Watch) -> None:
     identifier = deliver(hub)
     watch.wait_stored(identifier)
     arguments = ("trace", identifier, "--follow", "--json", "--config", str(hub.config))
@@ -133,7 +133,9 @@ def test_trace_follows_through_the_watch_even_with_elasticsearch_set(hub: Hub, w
             assert command.stdout.read() == "" and "Traceback" not in command.stderr.read()
 
 
-def test_a_trace_context_is_passed_on_and_its_message_is_a_span(hub: Hub, watch: Watch, collector: Collector) -> None:
+def test_a_traceparent_header_is_forwarded_and_the_message_is_exported_as_a_span(
+    hub: Hub, watch: Watch, collector: Collector
+) -> None:
     a, s = hub.party(A), hub.party(S)
     trace_id, parent_id = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
     context = {"traceparent": f"00-{trace_id}-{parent_id}-01", "tracestate": "editor=00f067aa0ba902b7"}
@@ -153,13 +155,13 @@ def write_entries(hub: Hub, keys: Iterable[str], body: bytes = b"") -> None:
             assert amqp.confirm()
 
 
-def test_a_new_segment_of_the_stream_is_no_gap(hub: Hub, watch: Watch) -> None:
+def test_the_watch_reports_no_lost_events_when_the_stream_starts_a_new_segment(hub: Hub, watch: Watch) -> None:
     write_entries(hub, [f"{MARK}ballast"] * 20, bytes(SEGMENT_BYTES // 8))
     watch.wait_stored(deliver(hub))
     assert "events were lost" not in hub.output.read_text()
 
 
-def test_after_a_gap_nothing_that_has_left_its_inbox_is_waited_for(hub: Hub, watch: Watch) -> None:
+def test_after_lost_events_the_watch_stops_waiting_for_messages_that_left_their_inbox(hub: Hub, watch: Watch) -> None:
     """It may have been acknowledged in the gap."""
     watch.wait_stored(deliver(hub))
     wait_until("a case waits", lambda: watch.wait_verdict(S).cases)
@@ -171,7 +173,7 @@ def test_after_a_gap_nothing_that_has_left_its_inbox_is_waited_for(hub: Hub, wat
 # A new stream means lost data to the watch, so this test comes last.
 
 
-def test_events_wait_in_the_workers_while_their_stream_is_missing(hub: Hub, watch: Watch) -> None:
+def test_workers_buffer_events_until_their_deleted_stream_is_recreated(hub: Hub, watch: Watch) -> None:
     hub.management.delete("queues", load_config(hub.config, {}).hub.vhost, EVENTS)
     identifier = deliver(hub)
     hub.wait_event("forwarded", distribution_id=identifier)
@@ -180,7 +182,7 @@ def test_events_wait_in_the_workers_while_their_stream_is_missing(hub: Hub, watc
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_it_ends_when_told(watch: Watch) -> None:
+def test_the_watch_exits_cleanly_on_sigterm(watch: Watch) -> None:
     assert watch.process is not None
     watch.process.send_signal(signal.SIGTERM)
     assert watch.process.wait(PATIENCE_SECONDS) == 0

@@ -145,7 +145,9 @@ def traced(hub: Hub, config: Any, identifier: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
-def test_each_event_of_both_replicas_is_there_once(hub: Hub, second: Replica, sent: list[str]) -> None:
+def test_the_watch_stores_each_event_of_two_router_replicas_exactly_once(
+    hub: Hub, second: Replica, sent: list[str]
+) -> None:
     found = same_as_the_logs(hub, second)
     stages = Counter(stage for stage, _ in found.elements())
     assert stages["refused"] == REFUSED and stages["retried"] >= 1 and stages["parked"] == 1
@@ -154,7 +156,7 @@ def test_each_event_of_both_replicas_is_there_once(hub: Hub, second: Replica, se
         assert any(line["event"] == "forwarded" for line in read(log.read_bytes())), "both had a share"
 
 
-def test_a_trace_is_the_same_on_both_machines(hub: Hub, second: Replica, sent: list[str]) -> None:
+def test_trace_gives_the_same_result_on_both_router_machines(hub: Hub, second: Replica, sent: list[str]) -> None:
     states = []
     for identifier in (sent[0], sent[REFUSED], f"{A}_parked"):
         first = traced(hub, hub.config, identifier)
@@ -165,7 +167,7 @@ def test_a_trace_is_the_same_on_both_machines(hub: Hub, second: Replica, sent: l
     assert states[1].startswith("delivered and acknowledged")
 
 
-def test_who_has_no_id_finds_it_by_its_parties(hub: Hub, sent: list[str]) -> None:
+def test_trace_finds_messages_by_sender_and_recipient_without_an_id(hub: Hub, sent: list[str]) -> None:
     search = ("trace", "--from", SENDERS[0], "--to", S, "--since", "2h", "--config", str(hub.config))
     done = hub.hubex(*search)
     assert done.returncode == 0, done.stderr
@@ -176,7 +178,7 @@ def test_who_has_no_id_finds_it_by_its_parties(hub: Hub, sent: list[str]) -> Non
     assert (nobody.returncode, nobody.stdout) == (1, "")
 
 
-def test_the_operators_page_tells_of_each_message_what_a_trace_tells(
+def test_the_operator_page_shows_the_same_message_states_as_trace(
     hub: Hub, second: Replica, operator: Guest, sent: list[str]
 ) -> None:
     same_as_the_logs(hub, second)
@@ -190,13 +192,17 @@ def test_the_operators_page_tells_of_each_message_what_a_trace_tells(
     assert outcomes == {"refused": REFUSED, "acknowledged": 1, "delivered": MESSAGES - REFUSED - 1}
 
 
-def test_the_command_for_what_is_parked_shows_it(hub: Hub, operator: Guest, sent: list[str]) -> None:
+def test_the_command_suggested_on_the_operator_page_shows_the_parked_message(
+    hub: Hub, operator: Guest, sent: list[str]
+) -> None:
     (message,) = json.loads(operator.ask(f"/api/operations?id={A}_parked"))["messages"]
     shown = hub.hubex(*message["command"].split()[1:], "--config", str(hub.config))
     assert shown.returncode == 0 and f"{A}_parked" in shown.stdout and "unknown_key" in shown.stdout, shown
 
 
-def test_the_overview_counts_both_machines(hub: Hub, second: Replica, operator: Guest, sent: list[str]) -> None:
+def test_the_overview_page_counts_the_messages_of_both_router_replicas(
+    hub: Hub, second: Replica, operator: Guest, sent: list[str]
+) -> None:
     same_as_the_logs(hub, second)
     figures = json.loads(operator.ask("/api/overview"))
     _, forwarded, refused = map(sum, zip(*figures["minutes"], strict=True))
@@ -204,7 +210,7 @@ def test_the_overview_counts_both_machines(hub: Hub, second: Replica, operator: 
     assert sum(count for _, count in figures["latency"]) == MESSAGES + 1
 
 
-def test_a_watch_that_is_killed_misses_nothing_and_keeps_nothing_twice(
+def test_a_killed_and_restarted_watch_neither_loses_nor_duplicates_events(
     hub: Hub, second: Replica, watch: Watch, sent: list[str]
 ) -> None:
     s, parties = hub.party(S), [hub.party(sender) for sender in SENDERS]
@@ -220,7 +226,7 @@ def test_a_watch_that_is_killed_misses_nothing_and_keeps_nothing_twice(
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_without_a_watch_each_machine_tells_what_it_knows_and_says_so(
+def test_without_the_watch_trace_uses_only_the_local_log_and_says_so(
     hub: Hub, second: Replica, watch: Watch, operator: Guest, sent: list[str]
 ) -> None:
     watch.kill()

@@ -39,7 +39,7 @@ OTHERS_KEYS = (
 
 
 @pytest.mark.parametrize("key", OTHERS_KEYS)
-def test_18_a_key_that_is_not_ones_own(hub: Hub, key: str) -> None:
+def test_the_broker_refuses_a_publish_with_another_clients_routing_key_scenario_18(hub: Hub, key: str) -> None:
     a, a2, s = hub.party(A), hub.party(A2), hub.party(S)
     a.publish(a.message(a2), key=key)
     with pytest.raises(Closed) as refused:
@@ -49,7 +49,7 @@ def test_18_a_key_that_is_not_ones_own(hub: Hub, key: str) -> None:
     assert hub.admin.depth("hub.parked") == 0
 
 
-def test_18_a_flat_client_has_its_one_key(hub: Hub) -> None:
+def test_the_broker_allows_a_flat_naming_client_only_its_single_routing_key_scenario_18(hub: Hub) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     for key in (f"{A2}.out.message", f"{A2}.message", f"{A}.out.message", f"{A2}0"):
         a2.publish(a2.message(a), key=key)
@@ -63,7 +63,7 @@ EXCHANGES = ("", "hub.inbox", "hub.shard", "hub.retry.1s", "hub.dead.inbox", "hu
 
 
 @pytest.mark.parametrize("exchange", EXCHANGES)
-def test_18_an_exchange_that_is_not_the_entrance(hub: Hub, exchange: str) -> None:
+def test_the_broker_refuses_a_client_publish_to_any_but_the_entry_exchange_scenario_18(hub: Hub, exchange: str) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     a.amqp.publish(exchange, a2.inbox("message"), encoded(a.message(a2)), PERSISTENT)
     with pytest.raises(Closed) as refused:
@@ -72,7 +72,7 @@ def test_18_an_exchange_that_is_not_the_entrance(hub: Hub, exchange: str) -> Non
     hub.quiet(a, a2)
 
 
-def test_18_a_user_id_that_is_not_ones_own(hub: Hub) -> None:
+def test_the_broker_refuses_a_publish_with_another_clients_user_id_scenario_18(hub: Hub) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     a.publish(a.message(a2), user_id=A2)
     with pytest.raises(Closed):
@@ -110,7 +110,9 @@ def _unbind(amqp: Amqp, queue: str) -> None:
 
 
 @pytest.mark.parametrize("action", [_get, _consume, _purge, _delete, _declare_again, _bind, _unbind])
-def test_19_anothers_inbox_is_out_of_reach(hub: Hub, action: Callable[[Amqp, str], None]) -> None:
+def test_a_client_cannot_access_the_inbox_of_another_client_scenario_19(
+    hub: Hub, action: Callable[[Amqp, str], None]
+) -> None:
     a, sender, victims = hub.party(A), hub.party("fr.health.samu001"), [hub.party(A2), hub.party(S), hub.party(PARTNER)]
     for victim in victims:
         sent = sender.send(sender.message(victim))
@@ -125,7 +127,7 @@ def test_19_anothers_inbox_is_out_of_reach(hub: Hub, action: Callable[[Amqp, str
 
 # To purge one's own inbox is to read it, for the broker.
 @pytest.mark.parametrize("action", [_delete, _declare_again, _bind, _unbind])
-def test_19_nor_may_it_change_its_own(hub: Hub, action: Callable[[Amqp, str], None]) -> None:
+def test_a_client_cannot_reconfigure_its_own_inboxes_scenario_19(hub: Hub, action: Callable[[Amqp, str], None]) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     for kind in KINDS:
         with pytest.raises(Closed) as refused:
@@ -136,7 +138,7 @@ def test_19_nor_may_it_change_its_own(hub: Hub, action: Callable[[Amqp, str], No
 
 
 @pytest.mark.parametrize("queue", [*INPUT_QUEUES, "hub.parked", "hub.probe"])
-def test_19_the_hubs_own_queues_are_out_of_reach(hub: Hub, queue: str) -> None:
+def test_a_client_cannot_access_the_internal_queues_of_the_hub_scenario_19(hub: Hub, queue: str) -> None:
     a = hub.party(A)
     for action in (_get, _consume, _purge, _delete, _declare_again, _bind, _unbind):
         with pytest.raises(Closed) as refused:
@@ -144,7 +146,7 @@ def test_19_the_hubs_own_queues_are_out_of_reach(hub: Hub, queue: str) -> None:
         assert refused.value.code == ACCESS_REFUSED, action
 
 
-def test_19_a_client_declares_nothing(hub: Hub) -> None:
+def test_a_client_cannot_declare_or_bind_anything_on_the_broker_scenario_19(hub: Hub) -> None:
     a = hub.party(A)
     attempts = (
         Queue.Declare(queue="mine"),
@@ -165,7 +167,7 @@ def test_19_a_client_declares_nothing(hub: Hub) -> None:
     hub.quiet(a)
 
 
-def test_19_a_stranger_is_not_let_in_and_no_password_is_asked_for(hub: Hub) -> None:
+def test_the_broker_refuses_unknown_users_and_password_logins_scenario_19(hub: Hub) -> None:
     place = (hub.cluster.address, hub.cluster.amqp_port, hub.vhost)
     # A certificate of the right authority, and no such user.
     for stranger in ("fr.health.stranger", "guest"):

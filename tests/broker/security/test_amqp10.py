@@ -37,7 +37,7 @@ def accepting(cluster: LocalCluster) -> Iterator[None]:
     allow(0)
 
 
-def test_the_shipped_broker_refuses_amqp_1_0_before_it_stores(make_hub: Callable[..., Hub]) -> None:
+def test_the_shipped_broker_configuration_refuses_amqp_1_0_publishes(make_hub: Callable[..., Hub]) -> None:
     hub = make_hub()
     a = hub.party(A)
     with pytest.raises((amqp10.Refused, ConnectionResetError)):
@@ -46,7 +46,7 @@ def test_the_shipped_broker_refuses_amqp_1_0_before_it_stores(make_hub: Callable
 
 
 @pytest.mark.usefixtures("accepting")
-def test_on_another_broker_an_unreadable_message_is_set_aside_and_the_others_flow(make_hub: Callable[..., Hub]) -> None:
+def test_an_unreadable_amqp_1_0_message_is_quarantined_while_other_messages_flow(make_hub: Callable[..., Hub]) -> None:
     hub = make_hub()
     a, twin, s, b = (hub.party(client) for client in (A, TWIN, S, A2))
     # Before and behind it in its own dispatch queue, and in another one: all are prefetched together.

@@ -124,12 +124,12 @@ def searched(hub: Hub, **more: str) -> int:
     return len(places)
 
 
-def test_the_search_finds_what_it_looks_for(tmp_path: Path) -> None:
+def test_the_payload_leak_check_finds_planted_canary_values(tmp_path: Path) -> None:
     body = spoiled({"a": [{"b": "x", "c": 1}], "senderID": "s"})
     assert len(CANARY.findall(encoded(body))) == 2 and body["senderID"] == "s"
 
 
-def test_nothing_of_a_message_is_written_when_it_is_forwarded_refused_or_parked(hub: Hub) -> None:
+def test_no_payload_leaks_to_logs_when_a_message_is_forwarded_refused_or_parked(hub: Hub) -> None:
     a, a2, b = hub.party(A), hub.party(A2), hub.party(B)
     told: list[str] = []
 
@@ -191,7 +191,7 @@ def sentences_for_ids(hub: Hub) -> str:
     return sentence
 
 
-def test_nothing_of_a_message_is_written_when_the_broker_fails(hub: Hub) -> None:
+def test_no_payload_leaks_to_the_broker_log_when_a_channel_crashes(hub: Hub) -> None:
     """A header of no known type crashes the channel's process, which tells its last message and its state: the log says
     what crashed, and no binary, in which a header's value may stand as numbers too."""
     a, log = hub.party(A), hub.cluster.nodes[0].folder / "log" / "node.log"
@@ -221,7 +221,7 @@ def strike(party: Party, recipient: Party, pack: Pack, bug: bytes) -> str:
     return str(body["distributionID"])
 
 
-def test_nothing_of_a_message_is_written_when_the_hub_fails_or_dies(hub: Hub) -> None:
+def test_no_payload_leaks_to_logs_when_a_worker_raises_or_crashes(hub: Hub) -> None:
     assert hub.process is not None
     for worker in tree(hub.process.pid)[1:]:
         limits = Path(f"/proc/{worker.pid}/limits").read_text()

@@ -17,7 +17,7 @@ def processes(hub: Hub) -> list[int]:
     return found
 
 
-def test_the_pages_are_the_only_listener_and_on_their_own_address(hub: Hub) -> None:
+def test_the_router_listens_only_on_its_status_port_on_loopback(hub: Hub) -> None:
     assert listeners(processes(hub)) == {("127.0.0.1", hub.http_port)}
 
 

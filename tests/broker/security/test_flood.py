@@ -107,7 +107,9 @@ def calm() -> Iterator[None]:
     yield
 
 
-def test_a_flood_delays_its_own_shard(cluster: LocalCluster, tmp_path: Path, scale: Scale) -> None:
+def test_a_flood_delays_other_shards_much_less_than_its_own(
+    cluster: LocalCluster, tmp_path: Path, scale: Scale
+) -> None:
     """Clients of the flooded shard wait behind its backlog; the others do not. `-rP` shows the latencies."""
     here, there = ([client for client in make_clients(50) if shard_of(client.id, SHARDS) == shard] for shard in (0, 1))
     others, same, another = here[:2], here[2], there[0]

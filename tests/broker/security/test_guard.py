@@ -37,7 +37,7 @@ def facts(hub: Hub) -> str:
     return "\n".join(part["why"] for part in json.loads(hub.get("/health")[1])["parts"])
 
 
-def test_open_transactions_count_by_client_and_committed_ones_do_not(hub: Hub) -> None:
+def test_the_broker_disconnects_a_client_with_large_open_transactions_but_not_one_that_commits(hub: Hub) -> None:
     with closing(hub.another_party(B)) as honest, closing(hub.another_party(A)) as hog:
         honest.amqp.begin_transactions()
         for _ in range(20):
@@ -56,7 +56,7 @@ def test_open_transactions_count_by_client_and_committed_ones_do_not(hub: Hub) -
     assert hub.metric("hubex_health", kind="broker node") == 0, "no client can page the team by it"
 
 
-def test_a_client_that_does_not_read_its_deliveries_is_cut_only_near_the_alarm_and_loses_none(hub: Hub) -> None:
+def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_memory_alarm(hub: Hub) -> None:
     inbox, count = hub.party(B).inbox("message"), 55
 
     def evaluate(expression: str) -> None:
@@ -82,7 +82,7 @@ def test_a_client_that_does_not_read_its_deliveries_is_cut_only_near_the_alarm_a
     assert hub.metric("hubex_broker_failures_total", failure="blocked") == 0
 
 
-def test_a_node_that_accepts_amqp_1_0_is_named(hub: Hub) -> None:
+def test_health_flags_a_node_that_accepts_amqp_1_0(hub: Hub) -> None:
     assert ACCEPTS_AMQP10 not in faults(hub)
     hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 64).")
     try:
@@ -109,7 +109,7 @@ def test_health_names_foreign_administrators_until_they_are_deleted_or_approved(
     wait_until("it is over", lambda: not faults(hub))
 
 
-def test_a_node_without_the_guard_is_named(hub: Hub) -> None:
+def test_health_flags_a_node_whose_guard_module_is_stopped(hub: Hub) -> None:
     assert NO_GUARD not in faults(hub)
     hub.cluster.ctl("eval", "application:stop(hubex_guard).")
     try:

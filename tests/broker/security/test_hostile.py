@@ -51,7 +51,7 @@ def all_answered(hub: Hub, stored: int, unanswered_before: int, *parties: Party)
     hub.clear()
 
 
-def test_each_hostile_input_is_answered_or_refused_by_the_broker(hub: Hub, scale: Scale) -> None:
+def test_each_hostile_input_is_forwarded_reported_or_refused_without_killing_a_worker(hub: Hub, scale: Scale) -> None:
     sender, recipients = hub.party(A2), [hub.party(A), hub.party(B)]
     count, seed = scale(1500, 50_000), 0
     before, refused, stored, silent = workers(hub), Counter[int](), 0, unanswered(hub)
@@ -78,7 +78,7 @@ def test_each_hostile_input_is_answered_or_refused_by_the_broker(hub: Hub, scale
     assert hub.metric("hubex_worker_restarts_total") == 0
 
 
-def test_each_bomb_is_answered(hub: Hub, scale: Scale) -> None:
+def test_each_json_or_xml_bomb_is_handled_without_killing_a_worker(hub: Hub, scale: Scale) -> None:
     sender, recipient = hub.party(A2), hub.party(A)
     before, stored, silent = workers(hub), 0, unanswered(hub)
     every = scale(8, 1)
@@ -102,7 +102,7 @@ REFUSED_PROPERTIES: dict[str, tuple[dict[str, Any], int]] = {
 
 
 @pytest.mark.parametrize("what", REFUSED_PROPERTIES)
-def test_the_broker_refuses(hub: Hub, what: str) -> None:
+def test_the_broker_refuses_a_publish_with_invalid_properties(hub: Hub, what: str) -> None:
     sender, recipient = hub.party(A2), hub.party(A)
     properties, code = REFUSED_PROPERTIES[what]
     try:
@@ -140,7 +140,7 @@ BROKEN_FRAMES: dict[str, tuple[bytes, set[int]]] = {
 
 
 @pytest.mark.parametrize("what", BROKEN_FRAMES)
-def test_the_broker_ends_the_connection_for(hub: Hub, what: str) -> None:
+def test_the_broker_closes_a_connection_that_sends_a_malformed_frame(hub: Hub, what: str) -> None:
     sender, recipient = hub.party(A2), hub.party(A)
     data, codes = BROKEN_FRAMES[what]
     sender.amqp.send_bytes(data)
@@ -158,7 +158,7 @@ FORGERIES: tuple[Any, ...] = (1, 99, True, "forged", "replay", [{"a": [1]}], {"a
 
 
 @pytest.mark.parametrize("forged", FORGERIES, ids=repr)
-def test_a_hub_header_of_a_clients_is_never_trusted(hub: Hub, forged: Any) -> None:
+def test_hub_headers_set_by_a_client_are_all_stripped_or_overwritten(hub: Hub, forged: Any) -> None:
     """Every one of them at once, those of the broker too: the message is a first arrival from its own client."""
     sender, recipient = hub.party(A), hub.party(A2)
     begun = time.time() * 1000
@@ -177,7 +177,7 @@ def test_a_hub_header_of_a_clients_is_never_trusted(hub: Hub, forged: Any) -> No
     hub.quiet(sender, recipient)
 
 
-def test_forged_headers_that_cannot_be_read_are_refused_and_not_retried(hub: Hub) -> None:
+def test_a_message_with_oversized_forged_hub_headers_is_refused_with_300(hub: Hub) -> None:
     """Properties that the hub cannot read are refused, however much is forged in them."""
     sender, recipient = hub.party(A), hub.party(A2)
     headers = dict.fromkeys(HUB_HEADERS, "x" * 2000)

@@ -92,7 +92,7 @@ def _is_closed(amqp: Amqp) -> bool:
     return False
 
 
-def test_a_login_acts_for_its_clients_only_and_an_id_is_no_login(hub: Hub) -> None:
+def test_a_login_has_rights_only_for_its_clients_and_a_client_id_cannot_log_in_instead(hub: Hub) -> None:
     assert _rights(hub, OWN) == _of(ALONE)
     assert _rights(hub, PLATFORM) == _of(FIRST, SECOND)
     with pytest.raises((Closed, Lost)):
@@ -100,7 +100,7 @@ def test_a_login_acts_for_its_clients_only_and_an_id_is_no_login(hub: Hub) -> No
     assert _apply(hub, *CLIENTS) == ["nothing to change"]
 
 
-def test_blocking_one_client_of_a_login_ends_its_consumer_and_spares_the_other(hub: Hub) -> None:
+def test_blocking_one_client_of_a_shared_login_keeps_the_rights_of_the_other(hub: Hub) -> None:
     with _connect(hub, PLATFORM) as platform, _connect(hub, OWN) as witness:
         platform.consume(SECOND.inbox(names.MESSAGE))
         assert "1 connections closed" in _run(hub, "clients", "block", SECOND.id)
@@ -115,7 +115,9 @@ def test_blocking_one_client_of_a_login_ends_its_consumer_and_spares_the_other(h
 
 
 @pytest.mark.parametrize(("blocked", "spared"), [(FIRST, SECOND), (SECOND, FIRST)], ids=["in-out", "flat"])
-def test_block_needs_no_directory(hub: Hub, blocked: Client, spared: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_blocking_a_client_revokes_its_rights_even_when_the_directory_is_unreadable(
+    hub: Hub, blocked: Client, spared: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def away(*_: object) -> None:
         raise ManagementError("the directory cannot be read")
 
@@ -132,7 +134,9 @@ def test_block_needs_no_directory(hub: Hub, blocked: Client, spared: Client, mon
 
 
 @pytest.mark.parametrize("now", [(), (replace(SECOND, logins=(OWN,)),)], ids=["removed", "another login"])
-def test_a_login_stops_reading_for_a_client_that_it_has_lost(hub: Hub, now: tuple[Client, ...]) -> None:
+def test_a_login_is_disconnected_and_loses_its_rights_when_a_client_is_taken_from_it(
+    hub: Hub, now: tuple[Client, ...]
+) -> None:
     with _connect(hub, PLATFORM) as platform:
         platform.consume(SECOND.inbox(names.MESSAGE))
         _apply(hub, ALONE, FIRST, *now)
@@ -141,7 +145,9 @@ def test_a_login_stops_reading_for_a_client_that_it_has_lost(hub: Hub, now: tupl
     assert _apply(hub, ALONE, FIRST, *now) == ["nothing to change"]
 
 
-def test_the_commands_use_a_clients_login_and_key(hub: Hub, tmp_path: Path) -> None:
+def test_the_client_kit_contains_the_certificate_of_the_login_and_warns_when_it_is_shared(
+    hub: Hub, tmp_path: Path
+) -> None:
     said = _run(hub, "clients", "add", SECOND.id, "--vhost", VHOST, "--kit", str(tmp_path / "real"))
     assert f"has the key of {PLATFORM}, which also reads and sends for {FIRST.id}" in said
     assert common_names(x509.load_pem_x509_certificate((tmp_path / "real/certificat.pem").read_bytes())) == [PLATFORM]
@@ -157,7 +163,7 @@ def test_the_commands_use_a_clients_login_and_key(hub: Hub, tmp_path: Path) -> N
     assert _rights(hub, PLATFORM) == _of(*CLIENTS)
 
 
-def test_a_guest_gets_the_key_of_no_shared_login(hub: Hub) -> None:
+def test_the_kit_of_a_guest_never_contains_the_private_key_of_a_shared_login(hub: Hub) -> None:
     for login in (OWN, PLATFORM):
         secret_of(hub.cluster, login)
     invited = _run(hub, "ihm", "invite", ALONE.id, FIRST.id, "--for", "guest")

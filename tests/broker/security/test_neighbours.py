@@ -167,7 +167,7 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
 
 @pytest.mark.covers("deploy/rabbitmq/hubex/hubex_pace.erl", "router/core/budget.py", "watch")
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
-def test_neighbours_are_served_while_a_client_floods(
+def test_other_clients_are_served_while_one_client_floods(
     make_hub: Callable[..., Hub], pytestconfig: pytest.Config, kind: Flood
 ) -> None:
     limits = {name: getattr(TopologyConfig(), name) for name in SMALL_LIMITS}
@@ -175,7 +175,7 @@ def test_neighbours_are_served_while_a_client_floods(
     endure(hub, kind, pytestconfig.getoption("--flood-seconds"))
 
 
-def test_a_test_client_that_loops_on_a_mistyped_id_and_reads_no_report_stops_nobody(
+def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_other_client(
     make_hub: Callable[..., Hub],
 ) -> None:
     """The limits are so small that the flood would fill the client's inbox, the retry queues and the parking queue."""
@@ -194,7 +194,7 @@ def test_a_test_client_that_loops_on_a_mistyped_id_and_reads_no_report_stops_nob
     party.reported(501, json.loads(large)["distributionID"], "has spent its budget")
 
 
-def test_the_broker_slows_a_flood_while_a_worker_is_behind_and_loses_nothing(make_hub: Callable[..., Hub]) -> None:
+def test_the_broker_throttles_a_flood_without_loss_while_the_worker_is_behind(make_hub: Callable[..., Hub]) -> None:
     """The test is the worker here, and acknowledges nothing. Unhindered, the flood takes a tenth of the time."""
     hub = make_hub((Client(FLOODER), *NEIGHBOURS))
     queue, body = f"dispatch.{hub.shard(FLOODER):02d}", case_to(RECIPIENT)

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.needs(RABBITMQ_4)
 FLOOD, STEP = 1000, 100
 
 
-def test_a_flood_loses_its_high_priority_and_a_low_one_keeps_its_place(make_hub: Callable[..., Hub]) -> None:
+def test_a_high_priority_flood_does_not_starve_or_reorder_another_client(make_hub: Callable[..., Hub]) -> None:
     hub = make_hub([Client(A), Client(B)], shards=1)
     honest, flooder = hub.party(A), hub.party(B)
     sent = [b"%d" % number for number in range(FLOOD)]

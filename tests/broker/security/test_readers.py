@@ -51,7 +51,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 # ---- consumers -------------------------------------------------------------------------------------
 
 
-def test_a_client_that_leaks_consumers_is_refused_and_a_neighbour_gets_its_notice(hub: Hub) -> None:
+def test_a_client_that_leaks_consumers_is_refused_while_others_still_get_overdue_notices(hub: Hub) -> None:
     leaks, sender, watch = hub.party(LEAKS), hub.party(A), Watch(hub)
     with ExitStack() as stack:
         watch.spawn()
@@ -81,14 +81,14 @@ def test_the_broker_limits_the_consumers_of_one_channel(hub: Hub) -> None:
             amqp.consume(party.inbox("info"))
 
 
-def test_a_queue_that_is_no_inbox_takes_any_consumers(hub: Hub) -> None:
+def test_the_consumer_limit_does_not_apply_to_queues_other_than_inboxes(hub: Hub) -> None:
     hub.admin.call(commands.Queue.Declare(queue="foreign", exclusive=True))
     for _ in range(INBOX_MAX_CONSUMERS + 1):
         hub.admin.consume("foreign", arguments={"large": "x" * 2000})
     hub.disconnect()
 
 
-def test_the_limit_returns_when_the_broker_has_forgotten_it(hub: Hub) -> None:
+def test_the_consumer_limit_is_restored_after_its_channel_interceptor_is_unregistered(hub: Hub) -> None:
     hub.cluster.ctl("eval", 'rabbit_registry:unregister(channel_interceptor, <<"hubex_consumers">>).')
     party = hub.party(LEAKS)
     with party.another_connection() as amqp:
@@ -107,7 +107,7 @@ def subscribes(amqp: Amqp, queue: str, **arguments: str) -> bool:
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_a_log_is_compacted_when_its_reader_holds_a_message_of_each_file(hub: Hub) -> None:
+def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_message(hub: Hub) -> None:
     reader, inbox = hub.party(HOLDS).amqp, hub.party(HOLDS).inbox("message")
     fill(hub, inbox, 800)
     roll_over(hub)
@@ -122,7 +122,7 @@ def test_a_log_is_compacted_when_its_reader_holds_a_message_of_each_file(hub: Hu
 
 
 @pins_logs
-def test_health_names_a_client_that_holds_one_message_and_not_one_that_reads_slowly(hub: Hub) -> None:
+def test_health_flags_a_client_that_never_acks_one_message_but_not_a_slow_consumer(hub: Hub) -> None:
     holds, slow = hub.party(HOLDS), hub.party(SLOW)
     fill(hub, slow.inbox("message"), 100)
     for _ in range(30):
@@ -149,7 +149,7 @@ def test_health_names_a_client_that_holds_one_message_and_not_one_that_reads_slo
 
 @is_long
 @pins_logs
-def test_the_guard_closes_a_reader_that_pins_too_much_until_the_sender_has_the_message_back(hub: Hub) -> None:
+def test_a_consumer_that_pins_too_much_disk_is_disconnected_until_the_message_is_dead_lettered(hub: Hub) -> None:
     sender, skips = hub.party(A), hub.party(SKIPS)
     inbox = skips.inbox("message")
     sender.send(skipped := sender.message(SKIPS))
@@ -176,7 +176,7 @@ def test_the_guard_closes_a_reader_that_pins_too_much_until_the_sender_has_the_m
 
 @is_long
 @pins_logs
-def test_health_blames_no_reader_for_a_dead_letter_that_cannot_leave(hub: Hub) -> None:
+def test_health_does_not_blame_a_consumer_for_disk_pinned_by_a_stuck_dead_letter(hub: Hub) -> None:
     sender, rejects = hub.party(A), hub.party(REJECTS)
     hub.admin.call(commands.Queue.Unbind(queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key=""))
     try:

@@ -14,7 +14,7 @@ SENDER, RECIPIENT = Client("fr.health.retention.a"), Client("fr.health.retention
 
 
 @pytest.mark.needs(RABBITMQ_4)
-def test_a_message_is_not_deliverable_after_its_time_and_its_body_is_still_on_disk(
+def test_an_expired_message_leaves_the_inbox_but_its_body_stays_on_disk(
     make_hub: Callable[..., Hub],
 ) -> None:
     """The inbox's day is a second here. If a new broker does erase the body, the documents may promise more."""

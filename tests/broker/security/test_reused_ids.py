@@ -19,7 +19,7 @@ IDS, PARTIES = 60, 64
 
 
 @pytest.mark.covers("watch", "router/observe")
-def test_a_client_that_reuses_ids_costs_the_watch_no_more_and_delays_no_notice(make_hub: Callable[..., Hub]) -> None:
+def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(make_hub: Callable[..., Hub]) -> None:
     """It sends each of some ids to each party behind a partner hub, again and again."""
     tester = Client(TESTER, test=True, budget_bytes=ENDLESS_BUDGET_BYTES)
     partner = Client(PARTNER, format=Format.JSON, test=True, speaks_for=("fr.fire.test",))

@@ -110,7 +110,7 @@ def scope(*urls: str, authorities: bool = False, reason: x509.ReasonFlags | None
     return x509.IssuingDistributionPoint(names or None, None, False, authorities, reasons, False, False)
 
 
-def test_a_fetched_list_that_would_lock_everybody_out_leaves_the_last_good_one_in_force(site: Site) -> None:
+def test_a_fetched_crl_that_would_lock_out_all_clients_does_not_replace_the_last_good_one(site: Site) -> None:
     key: Any = rsa.generate_private_key(65537, 2048)
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "Old AC", _ASN1Type.PrintableString)])
     site.trust(authority := signed(None, name, key=key))
@@ -142,7 +142,7 @@ def test_a_fetched_list_that_would_lock_everybody_out_leaves_the_last_good_one_i
     assert not site.gets_in(good), "a list that revokes its own source is in force all the same"
 
 
-def test_a_partial_list_is_named_and_answers_for_its_own_part_only(site: Site) -> None:
+def test_a_partitioned_crl_covers_only_certificates_that_name_its_distribution_point(site: Site) -> None:
     site.trust(root := signed(None, "CN=root"))
     authority = signed(root, "CN=Autorité en deux parts", is_authority=True)
     good, stolen = ([site.client(authority, path) for path in ("/0", "/1")] for _ in range(2))
@@ -156,14 +156,14 @@ def test_a_partial_list_is_named_and_answers_for_its_own_part_only(site: Site) -
     assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [True, True, False, False]
 
 
-def test_a_partial_list_without_a_source_is_tried_for_its_authority(site: Site) -> None:
+def test_a_partitioned_crl_installed_by_hand_covers_only_its_own_distribution_point(site: Site) -> None:
     site.trust(authority := signed(None, "CN=no source"))
     site.put(authority, 0, made_list(authority, -1, 99, scope(f"{site.url}/0")))
     site.wait_in(site.client(authority, "/0"))
     assert not site.gets_in(site.client(authority, "/1"))
 
 
-def test_each_key_of_one_name_has_its_own_list_and_a_retired_one_leaves_no_trace(site: Site) -> None:
+def test_two_ca_keys_with_one_name_have_separate_crls_and_a_retired_one_is_deleted(site: Site) -> None:
     site.trust(*(keys := [signed(None, "CN=rekeyed") for _ in range(2)]))
     good, stolen = ([site.client(key, f"/{at}") for at, key in enumerate(keys)] for _ in range(2))
     site.answers |= {f"/{at}": made_list(key, -1, 99, revoked=[stolen[at]]) for at, key in enumerate(keys)}
@@ -179,7 +179,7 @@ def test_each_key_of_one_name_has_its_own_list_and_a_retired_one_leaves_no_trace
     assert not list(site.authority.crl_folder.glob("*.r1"))
 
 
-def test_the_node_and_each_user_of_the_hub_show_the_first_end_of_their_chain(
+def test_certificate_expiry_of_the_node_and_hub_users_is_the_earliest_in_each_chain(
     site: Site, make_hub: Callable[..., Hub]
 ) -> None:
     site.trust(root := signed(None, "CN=soon", hours=30))
@@ -209,7 +209,7 @@ def test_the_node_and_each_user_of_the_hub_show_the_first_end_of_their_chain(
 
 
 @long
-def test_the_newest_list_counts_whatever_its_number_and_outlasts_damage_and_a_restart(site: Site) -> None:
+def test_the_crl_with_the_newest_date_applies_and_survives_file_damage_and_a_restart(site: Site) -> None:
     authority = signed(None, "CN=by hand")
     site.trust(authority)
     good, stolen = (signed(authority, "CN=client") for _ in range(2))
@@ -224,7 +224,9 @@ def test_the_newest_list_counts_whatever_its_number_and_outlasts_damage_and_a_re
 
 
 @long
-def test_a_list_that_ends_is_named_and_a_fetched_one_mends_it(site: Site, make_hub: Callable[..., Hub]) -> None:
+def test_an_expired_crl_turns_health_down_until_a_fresh_one_is_fetched(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
     signer, node = signer_of(site.authority), site.cluster.nodes[0].name
     hub = make_hub([Client(A)], on=site.cluster, workers={"count": 1})
     hub.start()

@@ -26,7 +26,7 @@ def connection_of_the_watch(hub: Hub) -> dict[str, Any] | None:
     )
 
 
-def test_the_watch_listens_by_its_own_certificate_and_nobody_by_a_clients(
+def test_the_event_stream_is_readable_with_the_watch_certificate_but_not_a_client_certificate(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:
     with Hub(tls_cluster, tmp_path, vhost="tls-listening") as hub, removed_afterwards(hub):

@@ -83,7 +83,7 @@ def _refused(hub: Hub, bundle: Path, certificate: Path | None, alert: str) -> No
         _connect(hub, A, context(bundle, certificate, ssl.TLSVersion.TLSv1_3))
 
 
-def test_the_right_certificate_is_let_in_by_tls_1_2_and_1_3_and_nothing_older(place: Hub, authority: Authority) -> None:
+def test_the_broker_accepts_tls_1_2_and_1_3_and_refuses_older_versions(place: Hub, authority: Authority) -> None:
     for version in VERSIONS:
         with _connect(place, A, context(authority.bundle, authority.file(A), version)) as amqp:
             amqp.consume(f"{A}.in.message")
@@ -95,7 +95,9 @@ def test_the_right_certificate_is_let_in_by_tls_1_2_and_1_3_and_nothing_older(pl
         _connect(place, A, old)
 
 
-def test_no_tls_no_certificate_no_amqp(place: Hub, authority: Authority) -> None:
+def test_the_broker_refuses_connections_without_tls_or_without_a_client_certificate(
+    place: Hub, authority: Authority
+) -> None:
     _refused(place, authority.bundle, None, "HANDSHAKE_FAILURE")
     with socket.create_connection((place.cluster.address, place.cluster.amqp_port), 5) as plain:
         plain.sendall(b"AMQP\0\0\x09\x01")
@@ -103,13 +105,13 @@ def test_no_tls_no_certificate_no_amqp(place: Hub, authority: Authority) -> None
     assert b"RabbitMQ" not in answer and not answer.startswith(b"\x01"), "an AMQP conversation without TLS"
 
 
-def test_an_expired_certificate(place: Hub, authority: Authority) -> None:
+def test_the_broker_refuses_an_expired_client_certificate(place: Hub, authority: Authority) -> None:
     late = "fr.health.late"
     authority.issue(late, lifetime=timedelta(seconds=-1))
     _refused(place, authority.bundle, authority.file(late), "CERTIFICATE_EXPIRED")
 
 
-def test_a_certificate_of_another_authority_with_the_same_names(
+def test_the_broker_refuses_a_certificate_from_another_ca_with_the_same_names(
     place: Hub, authority: Authority, tmp_path: Path
 ) -> None:
     other = Authority(tmp_path / "pki")
@@ -126,7 +128,9 @@ def test_a_certificate_of_another_authority_with_the_same_names(
         _connect(place, A, context(other.bundle, authority.file(A)))
 
 
-def test_a_certificate_with_another_clients_key(place: Hub, authority: Authority, tmp_path: Path) -> None:
+def test_a_certificate_cannot_be_used_with_the_private_key_of_another_client(
+    place: Hub, authority: Authority, tmp_path: Path
+) -> None:
     certificate, theirs = authority.file(A).read_bytes(), authority.file(PREFIX_NEIGHBOURS[0]).read_bytes()
     stolen = tmp_path / "stolen.pem"
     stolen.write_bytes(x509.load_pem_x509_certificate(certificate).public_bytes(Encoding.PEM) + _key_of(theirs))
@@ -158,13 +162,13 @@ def _point(key: PrivateKeyTypes) -> bytes:
     return key.public_key().public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
 
 
-def test_guest_is_nobody_and_would_be_let_in_from_loopback_only(place: Hub) -> None:
+def test_the_guest_user_does_not_exist_and_is_restricted_to_loopback(place: Hub) -> None:
     cluster = place.cluster
     assert "guest" not in {user["name"] for user in place.management.get("users")}
     assert "guest" in cluster.ctl("eval", "application:get_env(rabbit, loopback_users).")
 
 
-def test_a_vhost_that_it_is_not_entitled_to(place: Hub, authority: Authority) -> None:
+def test_a_client_cannot_connect_to_a_vhost_without_permissions(place: Hub, authority: Authority) -> None:
     made, other = context(authority.bundle, authority.file(A)), "tls-not-theirs"
     place.management.put("vhosts", other, body={})
     try:
@@ -175,7 +179,7 @@ def test_a_vhost_that_it_is_not_entitled_to(place: Hub, authority: Authority) ->
         place.management.delete("vhosts", other)
 
 
-def test_neighbours_by_prefix_or_by_a_dot_read_and_write_nothing_of_each_other(place: Hub) -> None:
+def test_clients_with_similar_ids_cannot_read_or_publish_for_each_other(place: Hub) -> None:
     """`samu57` is not `samu570`, and `samu.57` not `samux57`."""
     for me, other in itertools.permutations(PREFIX_NEIGHBOURS, 2):
         a, b = place.party(me), place.party(other)
@@ -192,7 +196,7 @@ def test_neighbours_by_prefix_or_by_a_dot_read_and_write_nothing_of_each_other(p
             assert party.amqp.consume(party.inbox(kind))
 
 
-def test_a_client_that_opens_too_many_connections_or_channels_is_stopped(place: Hub) -> None:
+def test_a_client_has_connection_and_channel_limits_and_is_refused_an_excess_connection(place: Hub) -> None:
     limits = {each["user"]: each["value"] for each in place.management.get("user-limits")}
     assert limits[A] == {"max-connections": 20, "max-channels": 100}
     place.management.put("user-limits", A, "max-connections", body={"value": 1})
@@ -206,7 +210,7 @@ def test_a_client_that_opens_too_many_connections_or_channels_is_stopped(place: 
         place.management.put("user-limits", A, "max-connections", body={"value": 20})
 
 
-def test_a_revoked_client_is_out_and_stays_out(place: Hub, authority: Authority) -> None:
+def test_a_revoked_client_is_disconnected_and_cannot_reconnect(place: Hub, authority: Authority) -> None:
     """Its neighbours notice nothing, and what it sent before stays."""
     said, config = list[str](), load_config(place.config, {})
     witness = place.another_party(A)

@@ -21,7 +21,9 @@ A = "fr.health.hub.samu050"
 SESSIONS = {f"hubex worker {worker} {role}" for worker in range(2) for role in ("consume", "publish")}
 
 
-def test_everything_is_exchanged_under_load_and_nothing_is_lost(tls_cluster: LocalCluster, tmp_path: Path) -> None:
+def test_rotating_the_ca_and_all_certificates_under_load_loses_no_message(
+    tls_cluster: LocalCluster, tmp_path: Path
+) -> None:
     certificates = tls_cluster.certificates
     assert certificates is not None
     authority = certificates.authority
@@ -65,7 +67,9 @@ def test_everything_is_exchanged_under_load_and_nothing_is_lost(tls_cluster: Loc
     hub.remove()
 
 
-def test_half_a_set_of_files_is_refused_and_the_old_one_stays(tls_cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_router_keeps_its_old_certificate_when_the_new_file_is_incomplete(
+    tls_cluster: LocalCluster, tmp_path: Path
+) -> None:
     assert tls_cluster.certificates is not None
     own = tmp_path / "router.pem"
     shutil.copy(tls_cluster.certificates.client("hubex-router"), own)
@@ -83,7 +87,9 @@ def test_half_a_set_of_files_is_refused_and_the_old_one_stays(tls_cluster: Local
     hub.remove()
 
 
-def test_while_key_and_certificate_do_not_fit_the_old_ones_are_used(tls_cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_router_keeps_its_old_certificate_while_the_new_key_and_certificate_mismatch(
+    tls_cluster: LocalCluster, tmp_path: Path
+) -> None:
     assert tls_cluster.certificates is not None
     authority = tls_cluster.certificates.authority
     issued, own, key = tls_cluster.certificates.client("hubex-router"), tmp_path / "router.pem", tmp_path / "router.key"
@@ -115,7 +121,9 @@ def test_while_key_and_certificate_do_not_fit_the_old_ones_are_used(tls_cluster:
     hub.remove()
 
 
-def test_who_keeps_a_login_connects_with_the_certificate_of_the_day(tls_cluster: LocalCluster, tmp_path: Path) -> None:
+def test_a_long_running_process_reconnects_with_its_renewed_certificate(
+    tls_cluster: LocalCluster, tmp_path: Path
+) -> None:
     """As `hubex watch` and `hubex recv` do, for months."""
     assert tls_cluster.certificates is not None
     hub = Hub(tls_cluster, tmp_path, vhost="tls-login")
