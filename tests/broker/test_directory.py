@@ -43,7 +43,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         yield made
 
 
-def test_a_use_case_that_a_rule_forbids_is_refused_501_and_counted(hub: Hub) -> None:
+def test_a_use_case_denied_by_a_sharing_rule_is_refused_with_501_and_counted(hub: Hub) -> None:
     a2, s, a = hub.party(A2), hub.party(S), hub.party(A)
     case = a2.message(s)
     a2.send(case)
@@ -63,7 +63,7 @@ def exercise(sender: Party, recipient: Party) -> dict[str, object]:
     return body
 
 
-def test_exercise_traffic_goes_between_the_named_only(hub: Hub) -> None:
+def test_exercise_messages_pass_only_between_the_listed_clients(hub: Hub) -> None:
     a, a2, b = hub.party(A), hub.party(A2), hub.party(B)
     for sender, recipient in ((a, a2), (a2, a)):
         sent = exercise(sender, recipient)
@@ -75,7 +75,7 @@ def test_exercise_traffic_goes_between_the_named_only(hub: Hub) -> None:
     hub.quiet(a, a2, b)
 
 
-def test_a_policy_is_applied_or_the_old_one_stays(hub: Hub) -> None:
+def test_an_invalid_sharing_policy_is_rejected_and_the_previous_one_stays_in_force(hub: Hub) -> None:
     file = hub.folder / "clients.toml"
     text = file.read_text()
     a2, s = hub.party(A2), hub.party(S)
@@ -104,7 +104,7 @@ def clients(hub: Hub, *arguments: str) -> str:
     return done.stdout
 
 
-def test_a_client_is_put_on_the_hub_by_one_command_and_taken_off_by_another(hub: Hub) -> None:
+def test_clients_add_and_clients_remove_change_a_running_hub_and_are_audited(hub: Hub) -> None:
     add = ("add", NEW, "--editor", "X", "--format", "json", "--naming", "in-out", "--vhost", VHOST)
     before = (hub.folder / "clients.toml").read_text()
     told = clients(hub, *add)

@@ -62,7 +62,7 @@ def site(sites: Sites) -> Site:
 # ---- several who change it ------------------------------------------------------------------------
 
 
-def test_of_ten_changes_at_once_from_two_folders_none_is_lost(site: Site, sites: Sites) -> None:
+def test_ten_concurrent_directory_changes_from_two_machines_are_all_kept(site: Site, sites: Sites) -> None:
     other = sites.another()
     other.done("topology", "apply", "--take")
     first = site.version().number
@@ -85,7 +85,7 @@ def test_of_ten_changes_at_once_from_two_folders_none_is_lost(site: Site, sites:
         assert where.done("topology", "plan") == ["nothing to change"]
 
 
-def test_a_command_that_has_lost_its_lock_changes_nothing(
+def test_a_command_that_has_lost_the_directory_lock_changes_nothing(
     site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As one that was suspended: the broker ends its connection, and another command may change the same client."""
@@ -100,7 +100,7 @@ def test_a_command_that_has_lost_its_lock_changes_nothing(
     assert (site.rights("a"), site.version()) == (rights, version)
 
 
-def test_an_old_file_is_refused_takes_what_others_did_or_replaces_it(site: Site, sites: Sites) -> None:
+def test_an_outdated_directory_file_is_refused_unless_merged_or_forced(site: Site, sites: Sites) -> None:
     other, first = sites.another(), site.version().number
     other.done("clients", "block", A)
     other.done("clients", "add", PREFIX + "c", "--vhost", VHOST)
@@ -122,7 +122,7 @@ def test_an_old_file_is_refused_takes_what_others_did_or_replaces_it(site: Site,
     assert site.clients() == ["a", "b"] and site.version().content.clients[0].blocked
 
 
-def test_what_is_written_into_the_file_while_it_is_applied_stays(site: Site) -> None:
+def test_an_edit_made_to_the_directory_file_during_apply_is_kept_for_the_next_apply(site: Site) -> None:
     """For the next apply."""
     site.directory.write_text(site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\neditor = "X"'))
     with Writer(site.config, print) as writer:
@@ -143,7 +143,7 @@ def test_what_is_written_into_the_file_while_it_is_applied_stays(site: Site) -> 
     assert site.clients() == ["a", "b", "late"]
 
 
-def test_whoever_waits_for_another_command_says_so_and_not_for_ever(
+def test_a_command_waiting_for_the_directory_lock_says_so_and_eventually_times_out(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     said: list[list[str]] = []
@@ -161,7 +161,7 @@ def test_whoever_waits_for_another_command_says_so_and_not_for_ever(
         assert "another command has been changing it for" in site.refused("topology", "apply")
 
 
-def test_the_directory_is_free_at_once_when_its_writer_is_killed(site: Site) -> None:
+def test_the_directory_lock_is_released_at_once_when_its_holder_is_killed(site: Site) -> None:
     with Cutter() as cutter:
         killed = cutter.run("topology", "apply", "--config", str(site.file), after=1)  # which is the lock
         assert killed.code == CUT
@@ -169,7 +169,7 @@ def test_the_directory_is_free_at_once_when_its_writer_is_killed(site: Site) -> 
     assert (again.code, again.text) == (0, "nothing to change\n"), "and nobody waited"
 
 
-def test_a_command_from_a_folder_that_knows_one_vhost_alone_keeps_the_other(sites: Sites) -> None:
+def test_a_command_run_with_an_outdated_file_does_not_remove_a_newer_vhost(sites: Sites) -> None:
     one, both = sites.another(VHOST), sites.another(VHOST, f"{VHOST} 2")
     both.write(A, B)
     both.done("topology", "apply")
@@ -180,7 +180,7 @@ def test_a_command_from_a_folder_that_knows_one_vhost_alone_keeps_the_other(site
     assert one.done("topology", "plan") == ["nothing to change"], "its file has got the other vhost too"
 
 
-def test_a_vhost_is_added_while_a_client_goes(site: Site) -> None:
+def test_one_topology_apply_adds_a_vhost_and_removes_a_client(site: Site) -> None:
     site.vhosts += (f"{VHOST} 2",)
     site.write(A)
     site.done("topology", "apply", "--replace")
@@ -188,7 +188,7 @@ def test_a_vhost_is_added_while_a_client_goes(site: Site) -> None:
     assert [each.client.id for each in site.version().former] == [B]
 
 
-def test_another_administrator_is_told_what_it_lacks(site: Site) -> None:
+def test_an_administrator_without_rights_on_the_hub_vhost_is_told_to_get_them(site: Site) -> None:
     """It could take over the vhost as a new one, and the directory with it."""
     site.api.delete("permissions", site.own_vhost, site.config.management.user)
     for command in ("plan", "apply"):
@@ -209,7 +209,7 @@ def is_new(site: Site) -> bool:
     return site.done("topology", "plan") == ["nothing to change"]
 
 
-def test_the_hub_of_an_older_release_is_taken_over_with_all_its_clients(site: Site, sites: Sites) -> None:
+def test_topology_apply_adopts_the_broker_of_an_older_release_with_all_its_clients(site: Site, sites: Sites) -> None:
     rights = site.api.get("permissions")
     older(site)
     stranger = sites.another()
@@ -222,14 +222,14 @@ def test_the_hub_of_an_older_release_is_taken_over_with_all_its_clients(site: Si
     assert site.api.get("permissions") == rights
 
 
-def test_any_command_may_be_the_first_on_such_a_hub(site: Site) -> None:
+def test_a_client_command_also_adopts_the_broker_of_an_older_release(site: Site) -> None:
     older(site)
     site.done("clients", "block", A)
     assert read_directory_file(site.directory).version == site.version().number
     assert site.version().content.clients[0].blocked and is_new(site)
 
 
-def test_a_take_over_that_died_is_finished(site: Site) -> None:
+def test_an_interrupted_adoption_of_an_older_broker_is_completed_by_the_next_apply(site: Site) -> None:
     older(site)
     with Cutter() as cutter:
         arguments = ("topology", "apply", "--config", str(site.file))
@@ -245,7 +245,9 @@ def entrance(site: Site) -> set[tuple[str, str]]:
     return {(each["routing_key"], each["destination"]) for each in bindings if each["source"] == names.ENTRANCE}
 
 
-def test_resharding_waits_for_a_hub_at_rest(site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_resharding_refuses_to_finish_while_a_dispatch_queue_is_in_use(
+    site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     before = entrance(site)
     site.directory.write_text(site.directory.read_text().replace("shards = 4", "shards = 6"))
     assert "hubex topology reshard" in site.refused("topology", "apply")
@@ -274,7 +276,7 @@ def admin(cluster: LocalCluster, vhost: str = VHOST) -> Amqp:
     return Amqp(cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password)
 
 
-def test_a_version_of_a_newer_release_is_changed_by_that_one_alone(site: Site, cluster: LocalCluster) -> None:
+def test_commands_refuse_to_change_a_directory_written_by_a_newer_release(site: Site, cluster: LocalCluster) -> None:
     newer = json.loads(msgspec.json.encode(site.version())) | {"number": 2, "key_of_a_newer_release": True}
     with admin(cluster, site.own_vhost) as amqp:
         amqp.publish("", names.DIRECTORY, json.dumps(newer).encode(), Properties(delivery_mode=2))
@@ -295,7 +297,7 @@ def test_a_version_of_a_newer_release_is_changed_by_that_one_alone(site: Site, c
 
 
 @pytest.mark.parametrize("is_there", [True, False], ids=["empty", "deleted"])
-def test_a_directory_that_was_lost_begins_anew_with_the_file(
+def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, is_there: bool
 ) -> None:
     """As on a broker that was made anew from its definitions."""

@@ -65,7 +65,7 @@ def deliver(amqp: Amqp, inbox: str) -> None:
     assert amqp.confirm()
 
 
-def test_take_merges_my_edits_with_theirs_and_refuses_a_conflict(site: Site, other: Site) -> None:
+def test_apply_take_merges_local_and_remote_directory_edits_and_refuses_a_conflict(site: Site, other: Site) -> None:
     append(other, RULE.format("theirs", "false"))
     other.done("topology", "apply")
     other.done("clients", "add", A, "--editor", "Y", "--vhost", ONE)
@@ -87,7 +87,7 @@ def test_take_merges_my_edits_with_theirs_and_refuses_a_conflict(site: Site, oth
     assert (other.directory.read_text(), site.version()) == before
 
 
-def test_an_older_file_lets_no_blocked_client_in(site: Site, other: Site) -> None:
+def test_an_outdated_directory_file_does_not_unblock_a_blocked_client(site: Site, other: Site) -> None:
     """Its login goes on acting for another client, so the login's rights alone do not tell."""
     for client in (A, B):
         edit(site, client, logins=(LOGIN,))
@@ -118,7 +118,9 @@ def test_an_older_file_lets_no_blocked_client_in(site: Site, other: Site) -> Non
     assert not in_force(site, A).blocked and site.rights("login") != rights
 
 
-def test_a_client_that_reads_no_reports_moves_without_a_reader_of_them(site: Site, cluster: LocalCluster) -> None:
+def test_a_client_with_reports_disabled_can_move_vhost_without_an_info_consumer(
+    site: Site, cluster: LocalCluster
+) -> None:
     edit(site, A, reports=False)
     site.done("topology", "apply")
     with admin(cluster, TWO) as amqp:
@@ -129,7 +131,9 @@ def test_a_client_that_reads_no_reports_moves_without_a_reader_of_them(site: Sit
     assert in_force(site, A).receives_on(TWO)
 
 
-def test_the_mark_test_changes_only_over_empty_inboxes(site: Site, cluster: LocalCluster) -> None:
+def test_a_client_switches_between_test_and_real_only_when_its_inboxes_are_empty(
+    site: Site, cluster: LocalCluster
+) -> None:
     inbox = Client(A).inbox(names.INFO)
     with admin(cluster, TWO) as amqp:
         deliver(amqp, inbox)
@@ -144,7 +148,7 @@ def test_the_mark_test_changes_only_over_empty_inboxes(site: Site, cluster: Loca
     assert in_force(site, A).test and site.rights("a") and site.done("topology", "plan") == ["nothing to change"]
 
 
-def test_a_message_that_comes_after_the_count_keeps_the_mark_test(
+def test_an_unacked_inbox_message_prevents_a_test_client_from_becoming_real(
     site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its reader holds it without an acknowledgement, so the broker does not count it as ready."""

@@ -72,14 +72,18 @@ def spoil(hub: Hub, line: str) -> None:
 
 
 @pytest.mark.parametrize("command", [("run",), ("topology", "apply"), ("topology", "plan")])
-def test_an_unknown_key_is_one_line(cluster: LocalCluster, tmp_path: Path, command: tuple[str, ...]) -> None:
+def test_commands_report_an_unknown_configuration_key_in_one_line(
+    cluster: LocalCluster, tmp_path: Path, command: tuple[str, ...]
+) -> None:
     hub = Hub(cluster, tmp_path, vhost=VHOST)
     spoil(hub, "cuont = 2")
     line = one_line(hub, *command)
     assert "workers.cuont" in line and "count" in line
 
 
-def test_a_wrong_value_and_a_wrong_environment_are_one_line(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_hubex_run_reports_an_invalid_value_or_environment_variable_in_one_line(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     hub = Hub(cluster, tmp_path, vhost=VHOST)
     spoil(hub, 'count = "many"')
     assert "workers.count" in one_line(hub, "run")
@@ -87,7 +91,7 @@ def test_a_wrong_value_and_a_wrong_environment_are_one_line(cluster: LocalCluste
     assert "cuont" in one_line(hub, "run", HUBEX_WORKERS__CUONT="2").lower()
 
 
-def test_a_bad_directory_is_one_line(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_topology_apply_reports_an_invalid_directory_in_one_line(cluster: LocalCluster, tmp_path: Path) -> None:
     hub = Hub(cluster, tmp_path, vhost=VHOST)
     (tmp_path / "clients.toml").write_text('[[client]]\nid = "fr.health.A"\n[[client]]\nid = "hub.x"\n')
     line = one_line(hub, "topology", "apply")
@@ -97,7 +101,7 @@ def test_a_bad_directory_is_one_line(cluster: LocalCluster, tmp_path: Path) -> N
 # ---- the broker ----------------------------------------------------------------------------------
 
 
-def test_a_vhost_that_the_broker_does_not_have_is_waited_for(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_hub_waits_for_a_missing_vhost_and_starts_once_it_exists(cluster: LocalCluster, tmp_path: Path) -> None:
     with Hub(cluster, tmp_path, vhost="failures-later") as hub, removed_afterwards(hub):
         hub.start(ready=False)
         text = waits_visibly(hub)
@@ -108,7 +112,7 @@ def test_a_vhost_that_the_broker_does_not_have_is_waited_for(cluster: LocalClust
         assert hub.stop() == 0
 
 
-def test_a_wrong_password_is_waited_out_and_never_shown(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_hub_keeps_retrying_with_a_wrong_password_and_never_shows_it(cluster: LocalCluster, tmp_path: Path) -> None:
     secret = "not-the-password-4711"
     (tmp_path / "secret").write_text(secret)
     wrong = {"password_file": str(tmp_path / "secret")}
@@ -124,7 +128,7 @@ def test_a_wrong_password_is_waited_out_and_never_shown(cluster: LocalCluster, t
     assert secret not in one_line(hub, "topology", "apply")
 
 
-def test_a_broker_that_is_down_at_the_start_is_waited_for(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_hub_waits_for_a_broker_that_is_down_at_startup(cluster: LocalCluster, tmp_path: Path) -> None:
     with Hub(cluster, tmp_path, vhost=VHOST) as hub:
         hub.apply()
         cluster.nodes[0].kill9()
@@ -146,7 +150,7 @@ def test_a_broker_that_is_down_at_the_start_is_waited_for(cluster: LocalCluster,
 # ---- disks and limits ----------------------------------------------------------------------------
 
 
-def test_a_full_disk_for_logs_stops_no_message(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_messages_are_still_routed_when_the_log_disk_is_full(cluster: LocalCluster, tmp_path: Path) -> None:
     with Hub(cluster, tmp_path, vhost=VHOST, log={"target": "/dev/full"}) as hub:
         hub.apply()
         hub.start()
@@ -166,7 +170,9 @@ def test_a_full_disk_for_logs_stops_no_message(cluster: LocalCluster, tmp_path: 
         assert hub.waiting() == {}
 
 
-def test_an_inbox_of_ten_under_a_thousand_sends(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_each_message_to_an_overflowing_inbox_is_either_delivered_or_parked_and_reported(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     """Every message is delivered, or parked and reported; none both, none twice."""
     with Hub(cluster, tmp_path, vhost=VHOST) as hub, Policies(hub) as policies:
         hub.apply()
@@ -223,7 +229,9 @@ def test_an_inbox_of_ten_under_a_thousand_sends(cluster: LocalCluster, tmp_path:
         assert hub.waiting() == {} and hub.clear() == {}
 
 
-def test_a_message_that_expires_while_no_worker_is_there_comes_back(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_a_message_that_expires_while_no_worker_runs_is_reported_to_its_sender(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     """A client may give it an AMQP expiration, and the broker keeps to it in the shard too."""
     with Hub(cluster, tmp_path, vhost=VHOST) as hub:
         hub.apply()
@@ -238,7 +246,7 @@ def test_a_message_that_expires_while_no_worker_is_there_comes_back(cluster: Loc
         assert hub.waiting() == {}
 
 
-def test_a_full_parking_queue_gives_back_what_it_cannot_keep_and_stops_nobody(
+def test_a_full_parking_queue_causes_error_reports_and_does_not_block_other_clients(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     """Each message is in the inbox, parked and reported so, or reported as kept by nobody. The others do not notice."""
@@ -307,7 +315,9 @@ def test_a_client_added_under_load_sends_at_once_and_drops_no_message(cluster: L
 
 
 @pytest.mark.parametrize("signals", [1, 2], ids=["drain", "close-at-once"])
-def test_a_stop_under_load_loses_nothing(cluster: LocalCluster, tmp_path: Path, signals: int) -> None:
+def test_stopping_and_restarting_the_hub_under_load_loses_no_message(
+    cluster: LocalCluster, tmp_path: Path, signals: int
+) -> None:
     with Hub(cluster, tmp_path, vhost=VHOST) as hub:
         hub.apply()
         hub.start()

@@ -62,7 +62,7 @@ def delivers(hub: Hub, sender: str = A) -> None:
 
 
 @pytest.mark.parametrize("mounts", MOUNTS.values(), ids=MOUNTS)
-def test_a_hub_starts_where_it_can_write_nothing(hub: Hub, mounts: str) -> None:
+def test_the_hub_starts_and_delivers_when_no_folder_is_writable(hub: Hub, mounts: str) -> None:
     start(hub, mounts)
     delivers(hub)
     wait_until("lost lines are counted", lambda: hub.metric("hubex_log_lines_lost_total") >= 20)
@@ -70,7 +70,7 @@ def test_a_hub_starts_where_it_can_write_nothing(hub: Hub, mounts: str) -> None:
     assert hub.stop() == 0
 
 
-def test_folders_that_fill_up_under_a_hub_stop_no_message(hub: Hub) -> None:
+def test_the_hub_keeps_delivering_when_its_folders_fill_up(hub: Hub) -> None:
     start(hub, SMALL.format("size=1m"))
     delivers(hub)
     fill(hub)

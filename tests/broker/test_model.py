@@ -53,7 +53,7 @@ def make_world(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixt
         world.close()
 
 
-def test_the_story_of_a_fixed_seed_with_every_rule_keeps_the_invariants(make_world: MakeWorld) -> None:
+def test_a_fixed_seed_scenario_using_every_model_rule_keeps_the_delivery_invariants(make_world: MakeWorld) -> None:
     world = make_world()
     explore(world, FIXED_SEED, tour=True)
     assert any(sent.needs_notice for sent in world.ledger.sent.values())
@@ -61,7 +61,7 @@ def test_the_story_of_a_fixed_seed_with_every_rule_keeps_the_invariants(make_wor
 
 
 @pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "watch", "tests/support/model")
-def test_stories_of_new_seeds_keep_the_invariants(
+def test_random_scenarios_from_new_seeds_keep_the_delivery_invariants(
     make_world: MakeWorld, pytestconfig: pytest.Config, capsys: pytest.CaptureFixture[str], nightly: bool
 ) -> None:
     world, played = make_world(), Counter[str]()
@@ -89,7 +89,7 @@ def test_stories_of_new_seeds_keep_the_invariants(
         ("one_vhost", BY_A_WRONG_ROUTE),
     ],
 )
-def test_the_model_finds_a_fault_that_the_hub_once_had(
+def test_the_model_finds_a_former_hub_bug_that_is_reintroduced(
     make_world: MakeWorld, capsys: pytest.CaptureFixture[str], sabotage: str, invariants: set[str]
 ) -> None:
     world = make_world(sabotage)
@@ -128,7 +128,7 @@ def play(world: World, attack: str) -> None:
 
 
 @pytest.mark.covers("router", "tests/support/model")
-def test_the_neighbours_on_its_dispatch_queue_are_served_under_each_attack(make_world: MakeWorld) -> None:
+def test_clients_sharing_a_dispatch_queue_with_an_attacker_are_served_under_each_attack(make_world: MakeWorld) -> None:
     assert len({shard_of(client, SHARDS) for client in (HOSTILE, B, C, E)}) == 1
     world = make_world()
     for attack in ATTACKS:
@@ -150,7 +150,7 @@ def test_the_neighbours_on_its_dispatch_queue_are_served_under_each_attack(make_
         ("forgetful", "poison", {SERVED, "nobody is delayed by a third"}),
     ],
 )
-def test_the_model_finds_a_fault_by_which_one_client_hurts_another(
+def test_the_model_finds_an_injected_bug_that_lets_one_client_hurt_another(
     make_world: MakeWorld, sabotage: str, attack: str, invariants: set[str]
 ) -> None:
     with pytest.raises(Violation) as found:
@@ -178,7 +178,7 @@ def play_silences(world: World) -> None:
 
 
 @pytest.mark.covers("watch", "admin/trace", "router/core/overdue.py", "tests/support/model")
-def test_the_hub_says_only_what_is_true_of_silent_clients(make_world: MakeWorld) -> None:
+def test_notices_and_traces_about_unresponsive_clients_agree_with_the_model(make_world: MakeWorld) -> None:
     play_silences(world := make_world())
     said = "judged not_acknowledging", "judged not_reading", "judged not_connected", "loss reported"
     assert [each for each in said if not world.outcomes[each]] == []
@@ -197,7 +197,7 @@ def test_the_hub_says_only_what_is_true_of_silent_clients(make_world: MakeWorld)
         ("silent_about_loss", {LOSS_TOLD}),
     ],
 )
-def test_the_model_finds_a_false_word(
+def test_the_model_finds_an_injected_false_statement_in_a_notice_or_trace(
     make_world: MakeWorld, monkeypatch: pytest.MonkeyPatch, sabotage: str, invariants: set[str]
 ) -> None:
     if sabotage == "trace_says_delivered":  # the commands run in this process

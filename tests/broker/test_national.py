@@ -222,7 +222,7 @@ def test_no_report_is_queued_for_nexsis(hub: Hub, connect: Connect) -> None:
     assert nexsis.party.amqp.get(f"{NEXSIS}.info") is None
 
 
-def test_a_client_of_several_versions_receives_where_it_was_sent_or_on_its_last(connect: Connect) -> None:
+def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last(connect: Connect) -> None:
     on_v1, on_v3, new = connect(SEVERAL, V1), connect(SEVERAL, V3), connect(NEW)
     assert new.passes(SAMPLES["RS-EDA"], on_v3, "createCaseHealth") == SAMPLES["RS-EDA"]
     on_v3.passes(SAMPLES["RS-EDA"], new, "createCaseHealth")
@@ -233,7 +233,7 @@ def test_a_client_of_several_versions_receives_where_it_was_sent_or_on_its_last(
         software.party.reported(501, refused)
 
 
-def test_a_common_name_and_a_platform_log_in_for_an_id(connect: Connect) -> None:
+def test_a_platform_login_can_act_only_for_the_clients_assigned_to_it(connect: Connect) -> None:
     platform, sender = connect(NEW, login=PLATFORM), connect(DIRECT, V3)
     sender.passes(SAMPLES["RS-EDA"], platform, "createCaseHealth")
     for client_id, login in ((NEW, NEW), (DIRECT, PLATFORM)):
@@ -241,14 +241,14 @@ def test_a_common_name_and_a_platform_log_in_for_an_id(connect: Connect) -> None
             connect(client_id, V3, login).party.amqp.get(f"{client_id}.message")
 
 
-def test_a_listed_fire_service_is_a_client_and_an_inhibited_use_case_is_refused(connect: Connect) -> None:
+def test_an_imported_fire_service_can_send_and_an_inhibited_use_case_is_refused(connect: Connect) -> None:
     sdis, wary = connect(LISTED_SDIS, RC), connect(WARY, RC)
     sdis.party.reported(501, sdis.send(WARY, fire_vehicles(f"{LISTED_SDIS}.K1")), "RC-RI")
     sdis.passes(SAMPLES["RC-EDA"], wary, "createCase")
     sdis.passes(SAMPLES["RC-EDA"], connect(DIRECT), "createCase")
 
 
-def test_a_vhost_carries_its_supported_messages_and_no_others(connect: Connect) -> None:
+def test_an_imported_vhost_accepts_only_its_supported_message_types(connect: Connect) -> None:
     request = {"geoResourcesRequest": {"resourceId": [f"{NEW}.resource.V1"]}}
     connect(NEW, SMUR).passes(request, connect(SEVERAL, SMUR), "geoResourcesRequest")
     samu = connect(NEW)

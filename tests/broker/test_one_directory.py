@@ -143,7 +143,7 @@ def read_until(party: Party, seen: Counter[str], stop: threading.Event, subscrib
             party.amqp.ack(arrived)
 
 
-def test_a_client_moves_and_goes_back_under_load_and_nothing_is_lost(operator: Operator) -> None:
+def test_moving_a_client_to_another_vhost_and_back_under_load_loses_no_message(operator: Operator) -> None:
     """The runbook's steps. The client also sends on its old vhost what the hub refuses, so reports are under way."""
     samu, sdis, mover = operator.party(PEER, V3), operator.party(SDIS, FIRE), operator.party(MOVES, V2)
     sent, seen = list[str](), {V2: Counter[str](), V3: Counter[str]()}
@@ -207,7 +207,7 @@ def test_a_client_that_left_a_vhost_gets_its_reports_in_the_new_one(operator: Op
         operator.party(LEAVES, V2).amqp.look()
 
 
-def test_a_client_keeps_its_old_inboxes_until_they_are_empty_and_is_judged_by_its_new_groups(
+def test_a_moved_client_keeps_its_old_inboxes_until_empty_and_its_new_groups_apply(
     operator: Operator,
 ) -> None:
     peer, ruled = operator.party(PEER, V3), operator.party(RULED, V3)
@@ -229,19 +229,19 @@ def test_a_client_keeps_its_old_inboxes_until_they_are_empty_and_is_judged_by_it
     assert f"{SDIS}.in.message in {FIRE}" in said and "lost        patient" in said
 
 
-def test_a_case_never_lands_in_the_vhost_for_positions(operator: Operator) -> None:
+def test_a_case_is_never_routed_to_the_gps_vhost(operator: Operator) -> None:
     peer, on_gps = operator.party(PEER, V3), operator.party(BOTH, GPS)
     assert send(peer, case(peer, on_gps)) == next_id(operator.party(BOTH, V2))
     on_gps.reported(501, send(on_gps, case(on_gps, on_gps)), "15-GPS does not carry RS-EDA")
 
 
-def test_a_fire_service_cannot_speak_for_one_that_is_behind_the_partner(operator: Operator) -> None:
+def test_a_fire_service_cannot_send_as_a_party_behind_a_partner_hub(operator: Operator) -> None:
     sdis, partner, peer = operator.party(SDIS, FIRE), operator.party(PARTNER, FIRE), operator.party(PEER, V3)
     sdis.reported(200, send(sdis, {**case(sdis, peer), "senderID": "fr.fire.other"}))
     assert send(partner, {**case(partner, peer), "senderID": "fr.fire.other"}) == next_id(peer)
 
 
-def test_a_rejected_converted_copy_is_recorded_when_its_senders_inbox_is_full(operator: Operator) -> None:
+def test_a_rejected_converted_message_is_logged_when_the_info_inbox_of_its_sender_is_full(operator: Operator) -> None:
     full, peer, api = operator.party(FULL, V2), operator.party(PEER, V3), operator.hub.management
     info = full.inbox("info")
     definition = api.get("queues", V2, info)["effective_policy_definition"] | {"max-length": 0}
@@ -270,7 +270,7 @@ def test_a_rejected_converted_copy_is_recorded_when_its_senders_inbox_is_full(op
     assert not any(each["distribution_id"] in identifiers for each in operator.hub.events("parked"))
 
 
-def test_a_wrong_directory_is_refused_with_all_its_faults_and_changes_nothing(operator: Operator) -> None:
+def test_an_invalid_directory_is_refused_with_all_its_errors_and_changes_nothing(operator: Operator) -> None:
     before, text = operator.version(), operator.file.read_text()
     operator.edit(PEER, {"vhosts": (V2, V3, "nowhere"), "receives": (V2, FIRE)})
     operator.file.write_text(
@@ -285,12 +285,12 @@ def test_a_wrong_directory_is_refused_with_all_its_faults_and_changes_nothing(op
     }
 
 
-def test_no_client_may_enter_the_hubs_own_vhost(operator: Operator) -> None:
+def test_a_client_cannot_connect_to_the_internal_vhost_of_the_hub(operator: Operator) -> None:
     with pytest.raises(Closed):
         operator.party(PEER, operator.hub.bench.config.hub.vhost).amqp.look()
 
 
-def test_a_command_on_a_machine_with_an_older_file_keeps_the_links(operator: Operator) -> None:
+def test_a_command_run_with_an_outdated_directory_file_keeps_the_hub_links(operator: Operator) -> None:
     older = operator.file.read_text()
     operator.edit(links=(PartnerLink(PARTNER, "127.0.0.1", FIRE, "/no/ca.pem", "/no/link.pem", port=1),))
     operator.run("topology", "apply")
@@ -324,7 +324,7 @@ def test_a_new_vhost_is_served_without_a_restart_and_health_names_a_missing_pack
     assert hub.metric("hubex_worker_restarts_total") == 0
 
 
-def test_health_says_that_the_directory_was_deleted_and_apply_mends_it(operator: Operator) -> None:
+def test_health_reports_a_deleted_directory_stream_and_topology_apply_restores_it(operator: Operator) -> None:
     hub, peer = operator.hub, operator.party(PEER, V3)
     hub.management.delete("queues", hub.bench.config.hub.vhost, names.DIRECTORY)
     wait_until("health says so", lambda: any("topology apply" in why for why in operator.directory_faults()))

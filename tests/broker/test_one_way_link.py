@@ -121,7 +121,7 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
     api.delete("users", FAR_USER)
 
 
-def test_all_kinds_come_from_one_far_queue_with_the_right_to_read_alone(site: Site) -> None:
+def test_a_one_way_link_fetches_all_message_kinds_from_one_remote_queue_with_read_rights_only(site: Site) -> None:
     samu = site.hub.party(SAMU.id)
     for kind, inbox in (("Report", "message"), ("Ack", "ack")):
         assert samu.receives(site.write(kind), inbox).headers["x-hub-client"] == NEXSIS.id
@@ -133,12 +133,12 @@ def test_all_kinds_come_from_one_far_queue_with_the_right_to_read_alone(site: Si
     assert ways == {"fire_to_health": {"status": "UP"}, "health_to_fire": {"status": "DOWN"}}
 
 
-def test_a_message_that_names_its_far_publisher_does_not_stop_the_link(site: Site) -> None:
+def test_a_remote_message_with_a_user_id_property_does_not_stop_the_shovel(site: Site) -> None:
     """The broker refuses a `user_id` other than the login of who publishes."""
     site.hub.party(SAMU.id).receives(site.write("Report", user_id=site.hub.cluster.admin_user))
 
 
-def test_the_partner_reads_its_inbox_itself_and_is_not_taken_for_its_link(site: Site) -> None:
+def test_the_shovel_of_a_one_way_link_is_not_mistaken_for_the_partner_reading_its_inbox(site: Site) -> None:
     samu, api = site.hub.party(SAMU.id), site.hub.management
     sent = samu.send(samu.message(SDIS))
     wait_until("it waits in the inbox", lambda: site.hub.admin.depth(INBOX) == 1)
@@ -148,7 +148,7 @@ def test_the_partner_reads_its_inbox_itself_and_is_not_taken_for_its_link(site: 
         assert (arrived := nexsis.take(INBOX)) is not None and arrived.body == sent
 
 
-def test_a_missing_far_queue_is_not_declared_and_stops_only_what_comes_in(site: Site) -> None:
+def test_a_one_way_link_does_not_declare_a_missing_remote_queue_and_degrades_health(site: Site) -> None:
     api = site.hub.management
     site.allow(configure=".*")
     site.far.call(commands.Queue.Delete(queue=FAR_QUEUE))

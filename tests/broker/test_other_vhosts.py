@@ -79,7 +79,7 @@ def acknowledges(recipient: Party, whole: Body, sender: Party) -> str:
     return str(taken(sender, "ack")[1]["reference"]["distributionID"])
 
 
-def test_a_case_reaches_each_in_its_own_models(hub: Hub) -> None:
+def test_each_recipient_gets_a_case_converted_to_the_schema_of_its_vhost(hub: Hub) -> None:
     old, new, sdis = (hub.party(client.id) for client in (SAMU_OLD, SAMU_NEW, SDIS))
     for recipient, root, way in (
         (old, "createCaseHealth", "v3 15-15 > v1 15-15"),
@@ -100,7 +100,7 @@ def test_a_case_reaches_each_in_its_own_models(hub: Hub) -> None:
         assert list(taken(recipient)[1]) == ["createCaseHealth"]
 
 
-def test_whoever_speaks_the_oldest_version_is_answered_like_all_others(hub: Hub) -> None:
+def test_a_v1_client_can_send_cases_to_other_vhosts_and_gets_acknowledgements(hub: Hub) -> None:
     old, new, sdis = (hub.party(client.id) for client in (SAMU_OLD, SAMU_NEW, SDIS))
     new.send(holding(new, old, SAMPLES["RS-EDA"]))
     in_its_words = taken(old)[1]
@@ -116,7 +116,7 @@ def test_whoever_speaks_the_oldest_version_is_answered_like_all_others(hub: Hub)
     old.reported(501, unannounced["distributionID"], "RS-RI")
 
 
-def test_a_vhosts_code_maps_apply_within_its_perimeter_both_ways(hub: Hub) -> None:
+def test_the_code_maps_of_a_vhost_apply_in_both_directions_within_a_perimeter(hub: Hub) -> None:
     sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
     for sender, recipient, code, new in (
         (sdis, mapped, "C02.17.00", "C10.02.01"),
@@ -132,7 +132,7 @@ def test_a_vhosts_code_maps_apply_within_its_perimeter_both_ways(hub: Hub) -> No
         assert acknowledges(recipient, whole, sender) == whole["distributionID"]
 
 
-def test_within_a_perimeter_a_vehicle_that_the_other_pack_cannot_say_is_reported(hub: Hub) -> None:
+def test_a_vehicle_invalid_in_the_target_schema_is_reported_within_one_perimeter_too(hub: Hub) -> None:
     sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
     engine = {**SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0], "vehicleType": "SIS"}
     other = {**engine, "resourceId": f"{SAMU_MAPPED.id}.resource.other", "vehicleType": "AUTRE"}
@@ -175,7 +175,7 @@ def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
     assert taken(old)[1]["resourcesStatus"]["availability"] is False
 
 
-def test_the_fire_service_reads_no_status_that_was_not_given_for_that_engagement(hub: Hub) -> None:
+def test_the_fire_service_gets_no_vehicle_status_from_another_or_cancelled_engagement(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     one, two = (f"{SAMU_NEW.id}.resource.{name}" for name in ("S1", "S2"))
 
@@ -222,7 +222,7 @@ def test_the_fire_service_reads_no_status_that_was_not_given_for_that_engagement
     assert tell(changed("K4", two, left), "Report", "The message was delivered.", two) == {two: "ARRIVEE"}
 
 
-def test_an_rc_ri_that_would_become_a_hundred_megabytes_is_refused_and_an_honest_one_passes(hub: Hub) -> None:
+def test_a_vehicle_list_that_would_expand_to_100_mb_is_refused_and_a_normal_one_passes(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     bloated, honest = (holding(sdis, new, rc_ri(300)) for _ in range(2))
     inner(bloated)["sender"]["name"] = "x" * 400_000
@@ -235,7 +235,7 @@ def test_an_rc_ri_that_would_become_a_hundred_megabytes_is_refused_and_an_honest
     assert set(arrived) == {honest["distributionID"]}
 
 
-def test_what_comes_back_reaches_its_sender_in_its_own_vhost(hub: Hub) -> None:
+def test_a_message_rejected_in_another_vhost_is_reported_in_the_vhost_of_its_sender(hub: Hub) -> None:
     new, old = hub.party(SAMU_NEW.id), hub.party(SAMU_OLD.id)
     case = holding(new, old, SAMPLES["RS-EDA"])
     new.send(case)
@@ -265,7 +265,7 @@ def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> No
     assert "not delivered: rejected" in hub.hubex("trace", engines["distributionID"], *source).stdout
 
 
-def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
+def test_vehicle_records_survive_a_restart_of_the_router(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     state = {"datetime": AT.format(0), "status": "DEPART"}
     vehicle = {**SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0], "vehicleType": "SMUR.VLM", "state": [state]}
@@ -279,7 +279,9 @@ def test_another_process_knows_what_was_told_of_vehicles(hub: Hub) -> None:
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == "ARRIVEE"
 
 
-def test_a_new_stream_is_read_from_its_beginning_and_no_older_record_counts(hub: Hub, cluster: LocalCluster) -> None:
+def test_a_recreated_vehicle_stream_is_read_from_the_start_without_restoring_older_records(
+    hub: Hub, cluster: LocalCluster
+) -> None:
     """After a restore of the broker the stream is a new one, and shorter than what the worker has read."""
     older, newer, fleets = Fleet(listed_at=1.0), Fleet(listed_at=2.0), Fleets()
     record = Fleets().put("samu", "case", older, time.time(), MIB)

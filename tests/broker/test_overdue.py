@@ -57,7 +57,9 @@ def watch(hub: Hub) -> Iterator[Watch]:
     print(hub.tail())
 
 
-def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch) -> None:
+def test_a_sender_gets_one_overdue_notice_with_the_correct_reason_per_unacknowledged_case(
+    hub: Hub, watch: Watch
+) -> None:
     wait_until("health says that no watch runs", lambda: health_of(hub, "watch").startswith("DEGRADED none runs"))
     watch.spawn()
     wait_until("health has the watch", lambda: health_of(hub, "watch") == "UP")
@@ -120,7 +122,9 @@ def test_each_sender_gets_one_notice_with_the_true_reason(hub: Hub, watch: Watch
 
 @pytest.mark.covers("watch", "router/observe")
 @pytest.mark.parametrize("away", ("router", "watch"))
-def test_no_notice_is_sent_about_an_acknowledgement_that_waits_unread(hub: Hub, watch: Watch, away: str) -> None:
+def test_no_overdue_notice_is_sent_while_the_acknowledgement_is_still_queued_in_the_hub(
+    hub: Hub, watch: Watch, away: str
+) -> None:
     """The deadline passes while the router is away with the acknowledgement in its queue, or while the watch is away
     and the acknowledgement comes late."""
     watch.start()

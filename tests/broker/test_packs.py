@@ -31,7 +31,9 @@ def with_new_field(body: Body) -> Body:
     return body
 
 
-def test_packs_are_replaced_under_load_and_a_broken_one_is_refused_whole(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_schema_packs_are_replaced_under_load_and_a_broken_pack_is_rejected(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     folder = tmp_path / "packs" / "next"
     shutil.copytree(shipped_packs() / "v3", folder)
     edited(folder / "manifest.json", lambda manifest: manifest.update(pack="next"))
@@ -75,7 +77,7 @@ def test_packs_are_replaced_under_load_and_a_broken_one_is_refused_whole(cluster
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2"])
-def test_an_earlier_pack_is_read_and_written_in_its_own_namespace(
+def test_an_older_schema_pack_reads_and_writes_xml_in_its_own_namespace(
     cluster: LocalCluster, tmp_path: Path, pack: str
 ) -> None:
     with Hub(cluster, tmp_path, vhost=f"packs-{pack}", pack=pack) as hub, removed_afterwards(hub):
@@ -96,7 +98,9 @@ def test_an_earlier_pack_is_read_and_written_in_its_own_namespace(
         assert hub.stop() == 0
 
 
-def test_a_code_outside_its_nomenclature_is_delivered_and_counted(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_a_message_with_a_code_outside_its_code_list_is_delivered_with_a_logged_warning(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     with Hub(cluster, tmp_path, vhost="packs-codes") as hub, removed_afterwards(hub):
         hub.apply()
         hub.start()

@@ -13,7 +13,7 @@ def consumers_of(hub: Hub) -> int:
     return sum(each["consumer_tag"].startswith("hubex.") for each in hub.management.get("consumers", hub.vhost))
 
 
-def test_workers_that_are_told_nothing_subscribe_to_everything_after_a_while(
+def test_workers_without_management_api_access_eventually_subscribe_to_all_queues(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     wrong = {"password": "wrong", "password_file": ""}

@@ -58,7 +58,9 @@ def xml_text(hub: Hub, rnd: Random) -> bytes:
 
 
 @pytest.mark.parametrize(("form", "text"), [("json", json_text), ("xml", xml_text)])
-def test_validate_and_the_hub_agree(hub: Hub, scale: Scale, form: str, text: Any) -> None:
+def test_hubex_validate_and_the_running_hub_accept_the_same_messages(
+    hub: Hub, scale: Scale, form: str, text: Any
+) -> None:
     sender, eyes = hub.party(A2), hub.admin
     told = eyes.consume(sender.inbox("info"), prefetch=10)
     consumers = [told, *(eyes.consume(hub.party(to).inbox(kind), prefetch=10) for to in (A, B) for kind in KINDS)]

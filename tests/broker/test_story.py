@@ -49,7 +49,9 @@ def check_facts(arrived: list[bytes], opened_by: Role, generation: str) -> None:
     assert [PATIENT_NAME.encode() in each for each in arrived] == [False] * 9 + [True]
 
 
-def test_the_story_is_the_same_whoever_begins_and_whatever_they_speak(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_samu_and_fire_service_scenario_works_in_each_direction_version_and_format(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     clients = (*SAMUS, SECOND, *FIRES, PARTNER)
     others = (
         {"name": V2, "pack": "v2"},

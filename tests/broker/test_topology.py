@@ -159,7 +159,7 @@ async def consumed(hub: Planner, queue: str, quiet_seconds: float = 1.0) -> list
 # ---- making and changing --------------------------------------------------------------------------
 
 
-def test_a_plan_is_what_apply_does_and_a_second_apply_does_nothing(hub: Planner) -> None:
+def test_topology_apply_matches_its_plan_and_a_second_apply_changes_nothing(hub: Planner) -> None:
     planned = hub.plan(A, A2, FIRE)
     hub.apply(A, A2, FIRE)
     directory = [line for line in hub.said if " of the directory: + vhost " in line]
@@ -172,7 +172,7 @@ def test_a_plan_is_what_apply_does_and_a_second_apply_does_nothing(hub: Planner)
     assert hub.plan(A, A2, FIRE) == [] and hub.state() == before
 
 
-def test_the_broker_has_what_the_law_wants(hub: Planner) -> None:
+def test_topology_apply_creates_the_required_queue_arguments_policies_and_exchange(hub: Planner) -> None:
     hub.apply(A)
     queue = hub.api.get("queues", hub.vhost, hub.shard_of(A))
     assert queue["durable"] and queue["arguments"] == {
@@ -189,7 +189,7 @@ def test_the_broker_has_what_the_law_wants(hub: Planner) -> None:
     assert entrance["type"] == "topic" and entrance["policy"] == "hub-entrance"
 
 
-def test_a_changed_directory_changes_just_its_difference(hub: Planner) -> None:
+def test_topology_apply_makes_only_the_changes_that_differ_from_the_broker(hub: Planner) -> None:
     hub.apply(A)
     hub.apply(A, FIRE)
     (told,) = [line for line in hub.said if line.startswith("version ")]
@@ -201,7 +201,7 @@ def test_a_changed_directory_changes_just_its_difference(hub: Planner) -> None:
     assert len(hub.said) == 1 and hub.said[0].startswith("~ ") and "max-length-bytes" in hub.said[0]
 
 
-def test_a_key_of_no_client_goes_to_the_unknown_queue(hub: Planner) -> None:
+def test_an_unknown_routing_key_is_routed_to_the_unknown_key_queue(hub: Planner) -> None:
     hub.apply(A)
 
     async def play() -> list[DeliveredMessage]:
@@ -226,7 +226,7 @@ def test_a_retry_queue_brings_a_message_back_to_the_queue_it_came_from(hub: Plan
     assert [[message.exchange for message in queue] for queue in asyncio.run(play())] == [[names.SHARD_EXCHANGE]] * 3
 
 
-def test_a_queue_with_other_arguments_is_refused_and_nothing_is_touched(hub: Planner) -> None:
+def test_topology_apply_changes_nothing_when_a_queue_exists_with_other_arguments(hub: Planner) -> None:
     hub.api.put("vhosts", hub.vhost, body={})
     everything = {"configure": ".*", "write": ".*", "read": ".*"}
     hub.api.put("permissions", hub.vhost, hub.api.user, body=everything)
@@ -236,7 +236,7 @@ def test_a_queue_with_other_arguments_is_refused_and_nothing_is_touched(hub: Pla
     assert hub.queues() == {"dispatch.00"}
 
 
-def test_limits_that_the_disk_cannot_hold_are_refused(hub: Planner) -> None:
+def test_topology_apply_refuses_queue_limits_above_the_disk_budget(hub: Planner) -> None:
     hub.config = replace(hub.config, topology=replace(hub.config.topology, shard_max_bytes=1 << 50))
     with pytest.raises(TopologyRefused, match="the disk budget is"):
         hub.apply(A)
@@ -269,7 +269,7 @@ def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Pla
 NEIGHBOURS = [(A, A2), (A2, A), (DOTTED, UNDOTTED), (UNDOTTED, DOTTED), (A, FIRE)]
 
 
-def test_nobody_publishes_with_a_neighbours_key(hub: Planner) -> None:
+def test_a_client_cannot_publish_with_the_routing_key_of_another(hub: Planner) -> None:
     hub.apply(*ALL)
 
     async def play() -> list[DeliveredMessage]:
@@ -288,7 +288,7 @@ async def _ignored(_: DeliveredMessage) -> None:
     pass
 
 
-def test_nobody_reads_a_neighbours_inbox(hub: Planner) -> None:
+def test_a_client_cannot_read_the_inbox_of_another(hub: Planner) -> None:
     hub.apply(*ALL)
 
     async def play() -> None:
@@ -327,7 +327,7 @@ FORBIDDEN: dict[str, Callable[[AbstractChannel], Any]] = {
 }
 
 
-def test_a_client_declares_binds_and_deletes_nothing(hub: Planner) -> None:
+def test_a_client_cannot_declare_bind_or_delete_anything(hub: Planner) -> None:
     hub.apply(A, A2)
     before = hub.state()
 
@@ -342,7 +342,7 @@ def test_a_client_declares_binds_and_deletes_nothing(hub: Planner) -> None:
     assert hub.state() == before
 
 
-def test_a_client_made_without_a_password_has_none(hub: Planner) -> None:
+def test_a_client_created_without_a_password_cannot_log_in_by_password(hub: Planner) -> None:
     hub.config = replace(hub.config, directory=replace(hub.config.directory, clients_password_file=""))
     hub.apply(A)
 
@@ -354,7 +354,7 @@ def test_a_client_made_without_a_password_has_none(hub: Planner) -> None:
             asyncio.run(login(password))
 
 
-def test_a_users_password_is_never_overwritten(hub: Planner) -> None:
+def test_topology_apply_keeps_the_password_of_an_existing_user(hub: Planner) -> None:
     hub.api.put("users", A.id, body={"password": "its-own", "tags": ""})
     hub.apply(A)
 
@@ -367,7 +367,7 @@ def test_a_users_password_is_never_overwritten(hub: Planner) -> None:
 # ---- taking away ----------------------------------------------------------------------------------
 
 
-def test_a_removed_client_is_shut_out_at_once_and_its_queues_go_after_a_day(hub: Planner) -> None:
+def test_a_removed_client_loses_its_user_at_once_and_its_queues_after_a_day(hub: Planner) -> None:
     hub.apply(A)
     alone = hub.state()
     hub.apply(A, FIRE)
@@ -385,7 +385,7 @@ def test_a_removed_client_is_shut_out_at_once_and_its_queues_go_after_a_day(hub:
     assert hub.state() == alone and hub.plan(A) == []
 
 
-def test_a_client_that_comes_back_finds_its_queues(hub: Planner) -> None:
+def test_a_client_removed_and_added_again_keeps_its_queued_messages(hub: Planner) -> None:
     hub.apply(A, FIRE)
     before = hub.state()
     hub.apply(A)
@@ -395,7 +395,7 @@ def test_a_client_that_comes_back_finds_its_queues(hub: Planner) -> None:
     assert [m.body for m in asyncio.run(taken(hub, FIRE.inbox(names.INFO), FIRE.id))] == [b"a report meanwhile"]
 
 
-def test_a_client_with_messages_is_kept_and_works_as_before(hub: Planner) -> None:
+def test_a_client_with_queued_messages_is_not_removed_and_keeps_working(hub: Planner) -> None:
     hub.apply(A, FIRE)
     before = hub.state()
     asyncio.run(into_inbox(hub, FIRE.inboxes[1], b"1", b"2"))
@@ -411,7 +411,7 @@ def test_a_client_with_messages_is_kept_and_works_as_before(hub: Planner) -> Non
     asyncio.run(play())
 
 
-def test_what_a_client_has_in_hand_is_seen_too(hub: Planner) -> None:
+def test_an_unacked_delivery_also_prevents_the_removal_of_its_client(hub: Planner) -> None:
     hub.apply(A, FIRE)
 
     async def play() -> Applied:
@@ -424,7 +424,7 @@ def test_what_a_client_has_in_hand_is_seen_too(hub: Planner) -> None:
     assert [kept.reason for kept in asyncio.run(play()).kept] == [f"{FIRE.inboxes[0]} holds 1 messages"]
 
 
-def test_by_force_its_messages_go_back_to_their_senders(hub: Planner) -> None:
+def test_a_forced_client_removal_dead_letters_its_queued_messages(hub: Planner) -> None:
     """By the way of all dead letters, from where the router reports them."""
     hub.apply(A, FIRE)
     bodies = [b"%d" % n for n in range(250)]
@@ -439,7 +439,7 @@ def test_by_force_its_messages_go_back_to_their_senders(hub: Planner) -> None:
     assert [m.body for m in asyncio.run(taken(hub, FIRE.inboxes[2]))] == [b"a report that nobody may be told about"]
 
 
-def test_a_client_removed_while_it_publishes_loses_nothing(hub: Planner) -> None:
+def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Planner) -> None:
     hub.apply(A, FIRE)
     shard = hub.shard_of(FIRE)
     confirmed: list[bytes] = []
@@ -472,7 +472,7 @@ def test_a_client_removed_while_it_publishes_loses_nothing(hub: Planner) -> None
     assert len(confirmed) >= 100 and set(confirmed) <= {m.body for m in asyncio.run(consumed(hub, shard))}
 
 
-def test_a_client_with_a_new_naming_has_both_until_the_old_queues_are_empty(hub: Planner) -> None:
+def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_are_empty(hub: Planner) -> None:
     hub.apply(A, FIRE)
     renamed = replace(FIRE, naming=Naming.IN_OUT)
     asyncio.run(into_inbox(hub, FIRE.inboxes[0], b"0"))
@@ -504,7 +504,7 @@ def test_a_client_with_a_new_naming_has_both_until_the_old_queues_are_empty(hub:
     asyncio.run(refused())
 
 
-def test_a_refused_version_stops_all_but_urgent_changes_unless_the_broker_is_local(
+def test_an_unsupported_rabbitmq_version_allows_only_urgent_changes_unless_the_broker_is_local(
     hub: Planner, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(broker_version, "OLDEST", (99,))

@@ -93,7 +93,7 @@ long = pytest.mark.covers("watch", "router/observe", "router/status/watches.py")
     ("router", "watch"),
     [(1, -1), *(pytest.param(*hours, marks=long) for hours in ((-1, 1), (1, 1), (-1, -1), (0, -1), (-1, 0)))],
 )
-def test_a_step_of_a_clock_makes_no_notice_and_ends_none(site: Site, router: int, watch: int) -> None:
+def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(site: Site, router: int, watch: int) -> None:
     """The clocks were set back after the start. Now they step to so many hours ahead, and back. Health names those
     that are wrong."""
     hub, reads = site.hub, site.hub.party(READS)
@@ -141,7 +141,7 @@ DAMAGES: dict[str, Callable[[Path], None]] = {
 
 
 @pytest.mark.parametrize("damage", [each if "later" in each else pytest.param(each, marks=long) for each in DAMAGES])
-def test_a_watch_with_a_damaged_file_tells_who_is_due_and_nobody_twice(site: Site, damage: str) -> None:
+def test_a_watch_with_a_damaged_database_sends_due_notices_and_repeats_none(site: Site, damage: str) -> None:
     watch = site.watch
     watch.wait_stored(told := site.expect_notice(), "noticed")
     watch.kill()
@@ -156,7 +156,7 @@ def test_a_watch_with_a_damaged_file_tells_who_is_due_and_nobody_twice(site: Sit
 
 
 @long
-def test_a_watch_whose_file_is_removed_builds_it_again_while_it_runs(site: Site) -> None:
+def test_a_running_watch_rebuilds_its_database_after_the_file_is_deleted(site: Site) -> None:
     site.watch.wait_stored(told := site.expect_notice(), "noticed")
     site.watch.remove_file()
     site.expect_notice()
@@ -167,7 +167,7 @@ def test_a_watch_whose_file_is_removed_builds_it_again_while_it_runs(site: Site)
 # ---- the broker's data ---------------------------------------------------------------------------
 
 
-def test_after_a_purge_nothing_says_that_a_case_was_received(site: Site) -> None:
+def test_a_case_purged_from_its_inbox_is_never_reported_as_received(site: Site) -> None:
     hub, reads = site.hub, site.hub.party(READS)
     assert reads.amqp.depth(reads.inbox("message")) == 0  # it is connected, and does not read
     site.watch.kill()

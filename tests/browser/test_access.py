@@ -24,7 +24,9 @@ from tests.support.pages import GUEST_SECONDS, Guest
 DAY_SECONDS = 86_400
 
 
-def test_an_invitation_ends_after_seven_days_in_every_browser(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_web_ui_invitation_and_its_cookies_expire_after_seven_days(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     access, now = Access(tmp_path / "access"), 1_800_000_000.0
     monkeypatch.setattr(access_module.time, "time", lambda: now)
     token = access.invite("essai", (S,), is_operator=False)
@@ -38,7 +40,7 @@ def test_an_invitation_ends_after_seven_days_in_every_browser(tmp_path: Path, mo
 
 
 @pytest.mark.parametrize("how", ["expired", "revoked"])
-def test_an_old_cookie_never_becomes_the_next_guest(tmp_path: Path, how: str) -> None:
+def test_an_old_cookie_is_not_valid_for_a_new_guest_of_the_same_name(tmp_path: Path, how: str) -> None:
     with closing(Access(tmp_path / "access")) as access:
         cookie = access.enter(access.invite("essai", (S,), is_operator=False))
         assert cookie is not None
@@ -73,7 +75,7 @@ def read_to_end(stream: HTTPResponse) -> bytes:
 
 
 @pytest.mark.parametrize("how", ["expired", "revoked"])
-def test_open_streams_end_with_their_invitation(site: Site, how: str) -> None:
+def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(site: Site, how: str) -> None:
     config, cookie = load_config(site.hub.config, {}), Guest(site.invite(A, operator=True)).cookie.partition(";")[0]
     with connect(site) as first, connect(site) as second:
         first.request("GET", f"/api/c/{A}/stream", headers={"Cookie": cookie})
@@ -92,7 +94,7 @@ def test_open_streams_end_with_their_invitation(site: Site, how: str) -> None:
 
 
 @pytest.mark.parametrize("framing", ["announced", "chunked", "chunked with a false length"])
-def test_a_body_above_the_limit_is_refused_before_it_ends(site: Site, framing: str) -> None:
+def test_the_web_ui_answers_413_before_an_oversized_request_body_ends(site: Site, framing: str) -> None:
     largest = load_config(site.hub.config, {}).delivery.max_message_bytes
     small = dict.fromkeys(("/api/enter", "/api/leave", "/livez", "/nowhere"), 512)
     for path, limit in (small | dict.fromkeys(("/check", "/convert", f"/api/c/{S}/messages"), largest)).items():
@@ -108,7 +110,7 @@ def test_a_body_above_the_limit_is_refused_before_it_ends(site: Site, framing: s
             assert json.load(refused)["error"]["fr"] == f"Le message dépasse {limit} octets."
 
 
-def test_a_body_at_the_limit_is_read_whole(site: Site) -> None:
+def test_the_web_ui_accepts_a_request_body_exactly_at_the_size_limit(site: Site) -> None:
     body = encoded(site.hub.party(S).message(A)).rjust(load_config(site.hub.config, {}).delivery.max_message_bytes)
     with connect(site) as connection:
         connection.request("POST", "/convert", iter((body[:-100], body[-100:])))
@@ -116,14 +118,14 @@ def test_a_body_at_the_limit_is_read_whole(site: Site) -> None:
         assert converted.status == 200 and S.encode() in converted.read()
 
 
-def test_no_script_and_no_other_site_gets_the_cookie(site: Site) -> None:
+def test_the_session_cookie_is_httponly_and_samesite_strict(site: Site) -> None:
     cookie = Guest(site.invite(S)).cookie
     assert {"httponly", "samesite=strict", "path=/"} <= set(cookie.lower().split("; "))
     age = re.search(r"max-age=(\d+)", cookie.lower())
     assert age is not None and VALID_SECONDS - 60 <= int(age[1]) <= VALID_SECONDS
 
 
-def test_who_entered_and_who_sent_is_in_the_audit_log(site: Site) -> None:
+def test_guest_logins_and_sent_messages_are_written_to_the_audit_log(site: Site) -> None:
     guest = Guest(site.invite(S))
     sent = json.loads(guest.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A))))["id"]
     lines = [json.loads(line) for line in (site.hub.folder / "audit.log").read_text().splitlines()]
@@ -132,7 +134,7 @@ def test_who_entered_and_who_sent_is_in_the_audit_log(site: Site) -> None:
     assert (send["action"], send["guest"], send["client"], send["id"]) == ("ihm send", "essai", S, sent)
 
 
-def test_a_client_is_played_on_the_listed_vhosts_alone(site: Site) -> None:
+def test_the_web_ui_acts_as_a_client_only_on_the_configured_vhosts(site: Site) -> None:
     def played(**environment: str) -> list[bool]:
         parties = Parties(load_config(site.hub.config, environment))
         return [party.playable for party in asyncio.run(parties.of(S))]
@@ -141,7 +143,7 @@ def test_a_client_is_played_on_the_listed_vhosts_alone(site: Site) -> None:
     assert played(HUBEX_IHM__VHOSTS="[]") == [False]
 
 
-def test_a_body_with_anothers_id_takes_nothing_over(site: Site) -> None:
+def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_message(site: Site) -> None:
     """Its owner still sees where it is; whoever copied the id sees that he was refused."""
     owner, copier = Guest(site.invite(S)), Guest(site.invite(A))
     body = encoded(site.hub.party(S).message(B))

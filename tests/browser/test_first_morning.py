@@ -31,7 +31,7 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
 
 @pytest.mark.covers("examples", "ihm/specs/kit.py", "ihm/robot", "ihm/mailboxes.py", "ihm/sheet.py")
 @pytest.mark.parametrize("install", EDITORS)
-def test_from_the_invitation_to_the_robots_acknowledgement_and_a_refusal(
+def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_message(
     site: Site, browser: Browser, install: Install, tmp_path: Path
 ) -> None:
     with window(browser, bypass_csp=True) as context:

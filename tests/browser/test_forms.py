@@ -97,7 +97,7 @@ def bodies(pack: str) -> list[tuple[str, dict[str, Any]]]:
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
-def test_every_sample_passes_the_form_unchanged(site: Site, browser: Browser, pack: str) -> None:
+def test_every_sample_message_passes_through_the_web_form_unchanged(site: Site, browser: Browser, pack: str) -> None:
     samples = bodies(pack)
     assert samples
     with window(browser) as context:
@@ -110,7 +110,7 @@ def test_every_sample_passes_the_form_unchanged(site: Site, browser: Browser, pa
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
-def test_the_usual_fields_alone_make_a_valid_message(site: Site, browser: Browser, pack: str) -> None:
+def test_filling_only_the_common_form_fields_gives_a_valid_message(site: Site, browser: Browser, pack: str) -> None:
     with window(browser) as context:
         page = context.new_page()
         page.goto(f"{site.url}/verifier")

@@ -143,7 +143,7 @@ def logged_in(browser: Browser, site: Site, name: str, changes: dict[str, str], 
 
 
 @pytest.mark.parametrize("changes", [{}, {'"hubex"': '"signed"', '# acr_values = ["2"]': 'acr_values = ["1"]'}])
-def test_an_operator_logs_in_and_out(browser: Browser, site: Site, changes: dict[str, str]) -> None:
+def test_an_operator_logs_in_and_out_through_keycloak(browser: Browser, site: Site, changes: dict[str, str]) -> None:
     with logged_in(browser, site, "marie", changes, "left") as page:
         leave = page.get_by_role("button", name="Se déconnecter (marie)")
         expect(leave).to_be_visible()

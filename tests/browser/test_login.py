@@ -123,7 +123,7 @@ def signed_with(**changes: Any) -> Forgery:
     return lambda claims: jwt.encode(HEADER, claims | changes, KEY)
 
 
-def test_an_operator_logs_in_and_out(page: Page, pages: Site) -> None:
+def test_an_operator_logs_in_and_out_through_an_oidc_provider(page: Page, pages: Site) -> None:
     page.goto(f"{pages.url}/exploitation")
     page.get_by_role("button", name="Se connecter").click()
     page.wait_for_url(re.compile("//localhost:"))
@@ -142,7 +142,7 @@ def test_an_operator_logs_in_and_out(page: Page, pages: Site) -> None:
     assert {(line["user"], line["user_source"]) for line in (entered, left)} == {("marie", "identity provider")}
 
 
-def test_a_session_ends_in_time_and_by_a_command(page: Page, pages: Site) -> None:
+def test_an_operator_session_lasts_eight_hours_and_can_be_revoked(page: Page, pages: Site) -> None:
     log_in(page, pages)
     expect(page.get_by_role("button", name="Se déconnecter")).to_be_visible()
     with closing(Access(pages.config.ihm.file)) as access:
@@ -156,7 +156,7 @@ def test_a_session_ends_in_time_and_by_a_command(page: Page, pages: Site) -> Non
     assert status_of_search(page, pages) == 401
 
 
-def test_a_wrong_group_and_none_are_refused_and_another_account_may_be_tried(page: Page, pages: Site) -> None:
+def test_login_without_the_operator_group_is_refused_and_another_account_can_be_tried(page: Page, pages: Site) -> None:
     log_in(page, pages, "paul")
     expect_refusal(page, pages, "pas dans un groupe d'exploitants", "no group of the hub's operators")
     page.get_by_role("link", name="Se connecter à nouveau").click()
@@ -191,7 +191,7 @@ FORGERIES: Final[list[tuple[Forgery, str, str, str]]] = [
 ]
 
 
-def test_a_bad_token_is_refused_and_audited(page: Page, pages: Site) -> None:
+def test_a_forged_oidc_token_is_refused_and_audited(page: Page, pages: Site) -> None:
     log_in(page, pages, "paul")  # from now on the provider asks nothing
     expect(page.get_by_role("alert")).to_be_visible()
     for forgery, reason, french, english in FORGERIES:
@@ -206,14 +206,16 @@ def test_a_bad_token_is_refused_and_audited(page: Page, pages: Site) -> None:
         ]
 
 
-def test_groups_in_the_token_count_too(page: Page, pages: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_login_accepts_the_operator_group_from_the_id_token(
+    page: Page, pages: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """This also shows that a token is not refused for having been signed anew."""
     forge(monkeypatch, signed_with(groups=["hub-operators"]))
     log_in(page, pages, "paul")
     expect(page.get_by_role("button", name="Se déconnecter (paul)")).to_be_visible()
 
 
-def test_a_wrong_state_a_late_answer_and_a_replayed_code_are_refused(page: Page, pages: Site) -> None:
+def test_login_refuses_a_wrong_state_a_late_callback_and_a_replayed_code(page: Page, pages: Site) -> None:
     page.goto(f"{pages.url}/login")
     (seed,) = page.context.cookies(pages.url)
     with page.expect_request(re.compile(login.CALLBACK)) as sent:
@@ -237,7 +239,7 @@ def test_a_wrong_state_a_late_answer_and_a_replayed_code_are_refused(page: Page,
     assert [line["action"] for line in pages.audited()] == ["ihm login"], "a stranger cannot write to the audit log"
 
 
-def test_whom_the_provider_or_the_audit_log_refuses_stays_out(page: Page, pages: Site) -> None:
+def test_login_fails_when_the_provider_refuses_or_the_audit_log_is_unwritable(page: Page, pages: Site) -> None:
     log_in(page, pages, "nobody")
     expect_refusal(page, pages, "a refusé la connexion", "refused the login")
     pages.audit.unlink()
@@ -249,7 +251,9 @@ def test_whom_the_provider_or_the_audit_log_refuses_stays_out(page: Page, pages:
         pages.audit.rmdir()
 
 
-def test_an_invitation_makes_no_operator_but_still_a_guest(page: Page, pages: Site) -> None:
+def test_with_oidc_configured_an_invitation_grants_guest_access_but_not_operator_access(
+    page: Page, pages: Site
+) -> None:
     with closing(Access(pages.config.ihm.file)) as access:
         operator, both = (access.invite("old", clients, is_operator=True) for clients in ((), ("fr.health.a",)))
     assert page.request.post(f"{pages.url}/api/enter", data=operator).status == 401
@@ -258,7 +262,7 @@ def test_an_invitation_makes_no_operator_but_still_a_guest(page: Page, pages: Si
 
 
 @pytest.mark.parametrize("url", ["https://hub.example", "https://Hub.Example:443"])
-def test_behind_a_proxy_that_rewrites_host_only_the_public_address_may_post(
+def test_behind_a_proxy_the_web_ui_accepts_posts_only_from_its_public_origin(
     page: Page, tmp_path: Path, url: str
 ) -> None:
     config = configured(tmp_path, "http://127.0.0.1:1")
@@ -269,7 +273,7 @@ def test_behind_a_proxy_that_rewrites_host_only_the_public_address_may_post(
             assert page.request.post(f"{config.ihm.address}/api/leave", headers=headers).status == status, origin
 
 
-def test_a_provider_that_is_down_is_told(browser: Browser, tmp_path: Path) -> None:
+def test_the_login_page_says_when_the_identity_provider_is_down(browser: Browser, tmp_path: Path) -> None:
     with served(configured(tmp_path, "http://127.0.0.1:1")) as site, window(browser, "502", bypass_csp=True) as context:
         page = context.new_page()
         page.goto(f"{site.url}/login")

@@ -25,7 +25,9 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_each_screen(site: Site, browser: Browser, scheme: Any) -> None:
+def test_each_web_ui_screen_is_accessible_and_fits_wide_and_narrow_windows(
+    site: Site, browser: Browser, scheme: Any
+) -> None:
     # axe-core is put into the page as text, which the pages' own policy forbids; `test_pages` holds that policy.
     with window(browser, color_scheme=scheme, bypass_csp=True) as context:
         page = context.new_page()
@@ -116,7 +118,7 @@ def weight_bytes(context: BrowserContext, address: str, ready: str) -> int:
     return round(sum(came))
 
 
-def test_pages_are_light(site: Site, browser: Browser) -> None:
+def test_web_ui_pages_stay_within_their_download_size_limit(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         enter(context, site.invite(S)).close()
         first = weight_bytes(context, f"{site.url}/c/{S}/", ".rows li")
@@ -126,7 +128,7 @@ def test_pages_are_light(site: Site, browser: Browser) -> None:
         assert writing <= WRITING_BYTES
 
 
-def test_three_thousand_messages_while_five_pages_watch(site: Site, browser: Browser) -> None:
+def test_the_web_ui_lists_each_of_3000_messages_once_with_five_pages_open(site: Site, browser: Browser) -> None:
     sdis, sent = site.hub.party(S), 3000
     with window(browser) as context:
         pages = [enter(context, site.invite(S, A))]

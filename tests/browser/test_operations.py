@@ -45,7 +45,7 @@ ALL = (
 SCRIPT = "async (all) => { const { said } = await import('/pages/hub.js'); return all.map((one) => said(one)); }"
 
 
-def test_stages_and_states_are_told_in_the_pages_language(site: Site, browser: Browser) -> None:
+def test_message_stages_and_states_are_shown_in_the_language_of_the_page(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S, A, operator=True))
         identifier = send_story(page)

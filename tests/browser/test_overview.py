@@ -77,7 +77,7 @@ def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) 
 
 
 @pytest.mark.parametrize("address", ["/api/overview", "/api/map"])
-def test_only_an_operator_gets_the_figures(production: Site, address: str) -> None:
+def test_only_an_operator_can_read_the_overview_figures(production: Site, address: str) -> None:
     assert page(int(production.url.rpartition(":")[2]), address)[0] == 401
     with pytest.raises(urllib.error.HTTPError) as refused:
         Guest(production.invite(A)).ask(address)
@@ -104,7 +104,7 @@ def next_data(stream: HTTPResponse) -> Any:
     return wait_until("the map shows something", read)
 
 
-def test_the_map_is_told_each_message_with_its_state(production: Site) -> None:
+def test_the_traffic_map_receives_each_message_with_its_state(production: Site) -> None:
     operator = Guest(production.invite(operator=True))
     a, b, s = map(production.hub.party, (A, B, S))
     with opened_map(production, operator) as whole:
@@ -129,7 +129,7 @@ def first_screen_shows(tab: Page, selector: str, *texts: str) -> None:
         expect(tab.locator(selector)).to_be_in_viewport(ratio=1)
 
 
-def test_the_first_screen_names_a_client_that_has_stopped(production: Site, browser: Browser) -> None:
+def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(production: Site, browser: Browser) -> None:
     hub, operator = production.hub, Guest(production.invite(operator=True))
     s = hub.party(S)
     hub.party(A).close()
@@ -178,7 +178,7 @@ def test_the_first_screen_names_a_client_that_has_stopped(production: Site, brow
         expect(tab.locator("#calls")).to_contain_text("2 cases wait")
 
 
-def test_the_page_and_trace_name_the_vhost_on_which_a_case_waits_and_its_cause(
+def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case(
     production: Site, browser: Browser
 ) -> None:
     """The client has never connected to its other vhost, where nothing waits."""
@@ -209,7 +209,7 @@ def test_the_page_and_trace_name_the_vhost_on_which_a_case_waits_and_its_cause(
         look(tab, "overview-two-vhosts", "light")
 
 
-def test_a_report_of_lost_data_comes_back_from_a_retry_queue_and_the_page_shows_it(
+def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_queue(
     production: Site, browser: Browser
 ) -> None:
     hub, operator = production.hub, Guest(production.invite(operator=True))
@@ -230,9 +230,7 @@ def test_a_report_of_lost_data_comes_back_from_a_retry_queue_and_the_page_shows_
         look(tab, "overview-lost", "light")
 
 
-def test_the_page_names_a_client_that_floods_and_does_not_listen_and_finds_its_reports(
-    production: Site, browser: Browser
-) -> None:
+def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(production: Site, browser: Browser) -> None:
     hub = production.hub
     hub.write_clients((*hub.clients, LOOPING))
     hub.apply()
@@ -266,7 +264,7 @@ def test_the_page_names_a_client_that_floods_and_does_not_listen_and_finds_its_r
 
 
 @pytest.mark.covers("ihm", "router/status")
-def test_the_first_screen_names_a_broker_that_is_down_in_one_row(production: Site, browser: Browser) -> None:
+def test_the_overview_page_shows_a_broker_outage_as_one_row(production: Site, browser: Browser) -> None:
     hub, invitation = production.hub, production.invite(S, operator=True)
     hub.disconnect()
     with window(browser, "503", bypass_csp=True) as context:

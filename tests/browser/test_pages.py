@@ -16,7 +16,7 @@ def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
-def test_an_answer_and_a_resend_begin_with_their_message(site: Site, browser: Browser) -> None:
+def test_reply_and_resend_prefill_the_editor_from_the_original_message(site: Site, browser: Browser) -> None:
     """Neither goes to the first client of the list, and an old draft is in nobody's way."""
     with window(browser) as context:
         page = enter(context, site.invite(A, B))
@@ -44,7 +44,7 @@ def test_an_answer_and_a_resend_begin_with_their_message(site: Site, browser: Br
         assert identifier not in page.url
 
 
-def test_a_message_and_its_acknowledgement_by_keyboard(site: Site, browser: Browser) -> None:
+def test_a_message_can_be_sent_and_acknowledged_in_the_web_ui_by_keyboard_alone(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         sdis = enter(context, site.invite(S, A))
         samu = context.new_page()
@@ -63,7 +63,9 @@ def test_a_message_and_its_acknowledgement_by_keyboard(site: Site, browser: Brow
         expect(sdis.locator(".rows li .acknowledged").first).to_be_visible()
 
 
-def test_what_is_wrong_is_sent_as_it_is_and_the_refusal_names_the_field(site: Site, browser: Browser) -> None:
+def test_the_web_ui_sends_an_invalid_message_as_it_is_and_the_refusal_names_the_field(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         follow(page, "Écrire")
@@ -82,7 +84,7 @@ def test_what_is_wrong_is_sent_as_it_is_and_the_refusal_names_the_field(site: Si
         expect(page.locator(".rows li")).to_have_count(1)
 
 
-def test_broken_text_keeps_the_last_good_form(site: Site, browser: Browser) -> None:
+def test_invalid_json_in_the_editor_keeps_the_last_valid_form(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         follow(page, "Écrire")
@@ -99,7 +101,7 @@ def test_broken_text_keeps_the_last_good_form(site: Site, browser: Browser) -> N
         expect(page.locator(".cm-content")).to_contain_text('"{')
 
 
-def test_an_xml_client_writes_and_reads_xml(site: Site, browser: Browser) -> None:
+def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(B, A))
         written = send_story(page)
@@ -118,7 +120,7 @@ def test_an_xml_client_writes_and_reads_xml(site: Site, browser: Browser) -> Non
         expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
-def test_a_form_without_a_story(site: Site, browser: Browser) -> None:
+def test_the_message_form_opens_for_a_blank_model_and_for_pasted_xml(site: Site, browser: Browser) -> None:
     """For a model with nothing in it, and for XML that somebody pasted."""
     with window(browser) as context:
         page = enter(context, site.invite(S, B))
@@ -137,7 +139,7 @@ def test_a_form_without_a_story(site: Site, browser: Browser) -> None:
         expect(page.get_by_label("Identifiant partagé du dossier").first).to_have_value(re.compile(re.escape(B)))
 
 
-def test_a_body_over_the_limit_is_not_sent(site: Site, browser: Browser) -> None:
+def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(site: Site, browser: Browser) -> None:
     with window(browser, "413") as context:
         page = enter(context, site.invite(S))
         limit = load_config(site.hub.config, {}).delivery.max_message_bytes
@@ -152,7 +154,7 @@ def test_a_body_over_the_limit_is_not_sent(site: Site, browser: Browser) -> None
         assert site.hub.log.read_text().count("\n") == before
 
 
-def test_without_the_watch_states_are_unknown(site: Site, browser: Browser) -> None:
+def test_the_web_ui_shows_message_states_as_unknown_while_the_watch_is_down(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         site.stop("watch")
@@ -165,7 +167,7 @@ def test_without_the_watch_states_are_unknown(site: Site, browser: Browser) -> N
         expect(page.locator(".list > .tools")).not_to_contain_text("Le hub n'est pas entendu")
 
 
-def test_codes_and_fields_are_found_by_label(site: Site, browser: Browser) -> None:
+def test_the_message_form_finds_codes_and_fields_by_their_label(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         follow(page, "Écrire")
@@ -179,7 +181,7 @@ def test_codes_and_fields_are_found_by_label(site: Site, browser: Browser) -> No
         expect(page.locator("legend", has_text="Compléments")).to_be_visible()
 
 
-def test_a_new_row_leaves_the_focus_on_its_message(site: Site, browser: Browser) -> None:
+def test_a_new_row_in_the_message_list_does_not_move_the_keyboard_focus(site: Site, browser: Browser) -> None:
     """Otherwise Enter, or a click that has begun, opens another message than the chosen one."""
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
@@ -196,7 +198,7 @@ COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
 """Logs a console error, which fails the test, even if the page shows the refusal only for a moment."""
 
 
-def test_a_late_refusal_leaves_the_open_message(site: Site, browser: Browser) -> None:
+def test_a_late_error_for_an_earlier_request_does_not_replace_the_open_message(site: Site, browser: Browser) -> None:
     with window(browser, "404") as context:
         page = enter(context, site.invite(S, A))
         chosen = say(page, S, A)
@@ -211,7 +213,9 @@ def test_a_late_refusal_leaves_the_open_message(site: Site, browser: Browser) ->
         expect(row(page, say(page, S, A))).to_be_visible()  # by now the page has read the refusal
 
 
-def test_a_case_a_search_and_the_other_language(site: Site, browser: Browser) -> None:
+def test_the_message_list_can_be_filtered_by_case_searched_and_switched_to_another_language(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
         of_case = say(page, S, A)
@@ -234,7 +238,9 @@ def test_a_case_a_search_and_the_other_language(site: Site, browser: Browser) ->
         expect(page.get_by_role("link", name="Exchanges")).to_be_visible()
 
 
-def test_the_kit_hands_the_inboxes_to_software_until_the_switch_takes_them_back(site: Site, browser: Browser) -> None:
+def test_downloading_the_client_kit_stops_the_web_ui_from_consuming_until_switched_back(
+    site: Site, browser: Browser
+) -> None:
     software = site.hub.party(A)
     with window(browser) as context:
         page = enter(context, site.invite(A, S))
@@ -263,7 +269,7 @@ def test_the_kit_hands_the_inboxes_to_software_until_the_switch_takes_them_back(
             context.request.post(f"{site.url}/api/c/{A}/player", data="page")
 
 
-def test_after_a_restart_the_history_is_there(site: Site, browser: Browser) -> None:
+def test_the_message_history_survives_a_restart_of_the_web_ui(site: Site, browser: Browser) -> None:
     with window(browser, "ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_EMPTY_RESPONSE") as context:
         page = enter(context, site.invite(S, A))
         identifier = send_story(page)
@@ -287,7 +293,7 @@ def hide(page: Page, hidden: bool) -> None:
     )
 
 
-def test_eight_tabs_at_once(site: Site, browser: Browser) -> None:
+def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Browser) -> None:
     """Browsers allow six connections to a host: a hidden page gives its own back."""
     with window(browser) as context:
         first = enter(context, site.invite(S, A))
@@ -305,7 +311,7 @@ def test_eight_tabs_at_once(site: Site, browser: Browser) -> None:
             hide(page, True)
 
 
-def test_others_messages_are_not_found(site: Site, browser: Browser) -> None:
+def test_a_guest_gets_404_for_the_messages_of_other_clients(site: Site, browser: Browser) -> None:
     with window(browser, "404") as context:
         page = enter(context, site.invite(S))
         identifier = send_story(page)
@@ -321,7 +327,9 @@ def test_others_messages_are_not_found(site: Site, browser: Browser) -> None:
     assert "Intoxication" not in site.written() and identifier in site.written()
 
 
-def test_a_client_with_software_of_its_own_shows_states_alone(site: Site, browser: Browser) -> None:
+def test_the_web_ui_shows_a_real_client_only_message_states_and_cannot_send_for_it(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(REAL))
         expect(page.locator(".list > .tools")).to_contain_text("vous voyez ses états, pas ses messages")
@@ -332,7 +340,9 @@ def test_a_client_with_software_of_its_own_shows_states_alone(site: Site, browse
         assert refused.status == 403
 
 
-def test_the_start_ticks_what_software_does_and_then_gives_way_to_the_exchanges(site: Site, browser: Browser) -> None:
+def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_completes(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         link = site.invite(NEW, S)
         sheet, page = accept(context, link), enter(context, link)
@@ -364,7 +374,7 @@ def test_the_start_ticks_what_software_does_and_then_gives_way_to_the_exchanges(
         expect(accept(context, link).locator(".detail p.code")).to_have_text(sent["distributionID"])
 
 
-def test_an_editor_has_four_places_and_old_addresses_lead_to_them(site: Site, browser: Browser) -> None:
+def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
         places = {"fiche": "Démarrer", "ecrire": "Échanges", "robot": "Échanges"}
@@ -377,7 +387,7 @@ def test_an_editor_has_four_places_and_old_addresses_lead_to_them(site: Site, br
         page.wait_for_url(re.compile(f"/c/{A}"))
 
 
-def test_a_page_says_that_it_loads_then_what_failed_and_comes_back(site: Site, browser: Browser) -> None:
+def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(site: Site, browser: Browser) -> None:
     with window(browser, "ERR_FAILED") as context:
         page, held = enter(context, site.invite(S)), list[Route]()
         page.route("**/facts", lambda route: held.append(route))
@@ -390,7 +400,7 @@ def test_a_page_says_that_it_loads_then_what_failed_and_comes_back(site: Site, b
         expect(page.locator(".checks")).to_be_visible()
 
 
-def test_the_newest_message_is_open_until_the_reader_touches_one(site: Site, browser: Browser) -> None:
+def test_the_web_ui_opens_the_newest_message_until_the_user_interacts_with_one(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         for _ in range(2):
@@ -407,7 +417,7 @@ SEARCH = """() => {
 
 
 @pytest.mark.parametrize("how", ["revoked", "revoked while idle", "of another site"])
-def test_who_is_refused(site: Site, browser: Browser, how: str) -> None:
+def test_the_web_ui_refuses_revoked_guests_and_cross_origin_requests(site: Site, browser: Browser, how: str) -> None:
     with window(browser, "401", "403") as context:
         link = site.invite(S)
         page = enter(context, link)

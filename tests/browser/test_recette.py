@@ -71,7 +71,7 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
     return running.returncode, said, report
 
 
-def test_three_editors_at_once_play_our_book_and_a_public_one_in_json_and_xml(site: Site, tmp_path: Path) -> None:
+def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(site: Site, tmp_path: Path) -> None:
     book = write_public_book(tmp_path / "book")
     alone = tmp_path / "alone" / book.name  # the hub has its files by the import
     alone.parent.mkdir()
@@ -114,7 +114,7 @@ def test_three_editors_at_once_play_our_book_and_a_public_one_in_json_and_xml(si
             assert error.code == 404
 
 
-def test_an_editor_that_is_not_connected_is_told_so_first(site: Site, tmp_path: Path) -> None:
+def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(site: Site, tmp_path: Path) -> None:
     with recette(site, "run", BY_HAND, "--case", "Malaise", "--timeout", 0.1, "--report", tmp_path) as running:
         code, said, report = ended(running, tmp_path)
     assert (code, report["verdict"]) == (1, "incomplet") and f"not connected to {HEALTH}" in said
@@ -129,7 +129,9 @@ def test_an_editor_that_is_not_connected_is_told_so_first(site: Site, tmp_path: 
 
 @pytest.mark.covers("ihm/recette", "ihm/robot", "cli/recette.py")
 @pytest.mark.parametrize("step", [f"0{number}" for number in range(1, 9)])
-def test_one_wrong_value_fails_exactly_its_step_and_names_its_path(site: Site, tmp_path: Path, step: str) -> None:
+def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
+    site: Site, tmp_path: Path, step: str
+) -> None:
     with recette(site, "play", OWN, "--wrong", step, "--seed", int(step)) as editor:
         assert editor.stdout is not None and all("is connected" in editor.stdout.readline() for _ in range(3))
         with recette(site, "run", OWN, "--timeout", 3, "--report", tmp_path) as running:
@@ -149,7 +151,7 @@ def test_one_wrong_value_fails_exactly_its_step_and_names_its_path(site: Site, t
 
 
 @pytest.mark.covers("ihm/recette", "ihm/robot", "cli/recette.py")
-def test_a_run_goes_on_through_a_restart_of_router_pages_and_broker(site: Site, tmp_path: Path) -> None:
+def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(site: Site, tmp_path: Path) -> None:
     book, hub = write_public_book(tmp_path), site.hub
     with (
         recette(site, "play", IN_JSON),
@@ -179,7 +181,7 @@ def upload(guest: Guest, name: str, sides: list[str], categories: int = 1, cases
     return str(json.loads(guest.ask(f"/api/c/{BY_PAGE}/recette/books", msgspec.json.encode(asked)))["key"])
 
 
-def test_a_guests_book_played_by_the_page_passes_neither_for_the_hubs_nor_for_software(site: Site) -> None:
+def test_the_acceptance_report_discloses_an_uploaded_book_and_steps_done_in_the_web_ui(site: Site) -> None:
     guest, api = Guest(site.invite(BY_PAGE, name="Ève")), f"/api/c/{BY_PAGE}"
     asked = {"book": upload(guest, "hubex", ["send", "receive"]), "number": 0, "is_attended": False}
     run = json.loads(guest.ask(f"{api}/recette/runs", json.dumps(asked).encode()))
@@ -198,7 +200,7 @@ def test_a_guests_book_played_by_the_page_passes_neither_for_the_hubs_nor_for_so
         assert "brought by the editor (Ève)" in said and said.count("by the page, not by the software") == 2
 
 
-def test_a_guest_who_lists_huge_books_many_times_does_not_hold_up_another(site: Site) -> None:
+def test_a_guest_listing_huge_acceptance_books_does_not_delay_another_guest(site: Site) -> None:
     greedy, other = Guest(site.invite(BY_PAGE)), Guest(site.invite(OWN))
     for name in "ab":
         upload(greedy, name, ["send"], categories=20, cases=200)
@@ -220,7 +222,7 @@ def go_on(page: Page, button: str) -> None:
     expect(page.locator(".step h2")).to_be_focused()
 
 
-def test_two_people_play_a_case_by_keyboard_and_print_its_report(site: Site, browser: Browser) -> None:
+def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(site: Site, browser: Browser) -> None:
     need(PDF_READER)
     software, api = site.hub.party(BY_HAND), f"/api/c/{BY_HAND}/recette/runs/current"
     guest = Guest(site.invite(BY_HAND))

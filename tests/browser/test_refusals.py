@@ -33,7 +33,7 @@ def open_sent(site: Site, page: Page, message: Any) -> None:
     page.goto(f"{site.url}/c/{A}/m/{quote(sent, safe='')}")
 
 
-def test_what_software_sent_leads_with_its_cause_field_by_field(site: Site, page: Page) -> None:
+def test_the_web_ui_shows_the_field_errors_of_a_refused_message_sent_by_client_software(site: Site, page: Page) -> None:
     software, wrong = site.hub.party(NEW), draft(site, page, NEW, A)
     case = inner(wrong)["createCase"]
     case["location"]["country"], case["creation"], case["Dupont"] = "Absurdie", "hier", 1
@@ -54,7 +54,7 @@ def test_what_software_sent_leads_with_its_cause_field_by_field(site: Site, page
     assert b"Dupont" in reports[0].body, "the page has left them to the software"
 
 
-def test_a_report_that_the_page_has_read_is_shown_whole_also_for_an_id_with_a_slash(site: Site, page: Page) -> None:
+def test_the_web_ui_shows_the_full_error_report_for_a_message_id_with_a_slash(site: Site, page: Page) -> None:
     wrong = draft(site, page, A, S)
     wrong["distributionID"] += "/1/ack"
     inner(wrong)["createCase"]["caseNumber"] = "misspelt"
@@ -62,7 +62,7 @@ def test_a_report_that_the_page_has_read_is_shown_whole_also_for_an_id_with_a_sl
     expect(page.locator(".detail .why li")).to_contain_text(["createCase.caseNumber : champ inconnu"])
 
 
-def test_a_recipient_sees_nothing_of_a_refused_message(site: Site, page: Page) -> None:
+def test_the_web_ui_hides_a_refused_message_from_its_recipient(site: Site, page: Page) -> None:
     secret = draft(site, page, A, S, "chest-case")
     open_sent(site, page, secret)
     expect(page.locator(".detail .why")).to_contain_text("réservé aux acteurs de santé")
@@ -83,7 +83,7 @@ def test_a_guest_is_not_offered_a_real_client_and_cannot_reach_it(site: Site, pa
     assert site.hub.admin.depth(site.hub.party(REAL).inbox("message")) == 0
 
 
-def test_no_page_calls_valid_what_the_hub_would_refuse(site: Site, page: Page) -> None:
+def test_the_web_ui_never_shows_as_valid_a_message_that_the_hub_would_refuse(site: Site, page: Page) -> None:
     page.goto(f"{site.url}/c/{A}/ecrire?to={S}")
     for message, cause in (
         (draft(site, page, A, S, "chest-case"), "réservé aux acteurs de santé"),

@@ -47,7 +47,7 @@ def tell(site: Site, party: Party, story: str, to: str) -> dict[str, Any]:
     return body
 
 
-def test_it_acknowledges_accepts_a_request_and_sends_vehicles_and_statuses(site: Site) -> None:
+def test_the_test_robot_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(site: Site) -> None:
     wanted = {
         (A, HEALTH_ROBOT): ["resourcesInfo", "resourcesStatus"],
         (B, FIRE_ROBOT): ["resourcesInfoCisu"] * 2,
@@ -63,7 +63,7 @@ def test_it_acknowledges_accepts_a_request_and_sends_vehicles_and_statuses(site:
         assert vehicles[0][1]["resource"][0]["requestId"] == answer["requestId"]
 
 
-def test_it_behaves_badly_towards_the_one_who_asks_for_it(site: Site) -> None:
+def test_the_test_robot_misbehaves_only_towards_the_client_that_asked_for_it(site: Site) -> None:
     guest, mine, other = Guest(site.invite(A)), site.hub.party(A), site.hub.party(S)
     address = f"/api/c/{A}/robot"
     guest.ask(address, b'{"behaviour": "silent"}')
@@ -97,7 +97,9 @@ def test_it_behaves_badly_towards_the_one_who_asks_for_it(site: Site) -> None:
             assert (error.code, json.load(error)["error"].keys()) == (status, {"fr", "en"})
 
 
-def test_a_click_sends_a_story_and_the_next_one_continues_its_case(site: Site, browser: Browser) -> None:
+def test_successive_messages_requested_from_the_test_robot_belong_to_the_same_case(
+    site: Site, browser: Browser
+) -> None:
     with window(browser, bypass_csp=True) as context:
         link = site.invite(B)
         Guest(link).ask(f"/api/c/{B}/player", b"software")
@@ -134,7 +136,7 @@ def exchange(site: Site, guest: Guest, client: str, robot: str) -> list[str]:
 
 
 @pytest.mark.parametrize(("client", "robot"), [(A, FIRE_ROBOT), (B, HEALTH_ROBOT)], ids=["json", "xml"])
-def test_only_a_clients_guest_sees_what_its_software_exchanges_with_a_robot(
+def test_only_the_guest_of_a_client_sees_its_message_contents_exchanged_with_the_test_robot(
     site: Site, client: str, robot: str
 ) -> None:
     guest, stranger = Guest(site.invite(client)), Guest(site.invite(S, robot, operator=True))
@@ -147,14 +149,14 @@ def test_only_a_clients_guest_sees_what_its_software_exchanges_with_a_robot(
         assert (as_robot["content"], as_robot["message"]["title"]) == (None, "")
 
 
-def test_a_robot_keeps_nothing_of_a_real_client(site: Site) -> None:
+def test_the_test_robot_stores_no_message_of_a_real_client(site: Site) -> None:
     tell(site, site.hub.party(REAL), "technical", HEALTH_ROBOT)
     site.hub.party(REAL).take("ack")
     with closing(sqlite3.connect(load_config(site.hub.config, {}).ihm.file)) as database:
         assert database.execute("SELECT id FROM robot_copy WHERE client = ?", (REAL,)).fetchall() == []
 
 
-def test_the_default_recipient_is_a_robot_and_each_robot_has_its_name(site: Site, browser: Browser) -> None:
+def test_the_compose_page_defaults_to_a_test_robot_and_lists_robots_by_name(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(A))
         page.goto(f"{site.url}/c/{A}/ecrire")
@@ -162,7 +164,7 @@ def test_the_default_recipient_is_a_robot_and_each_robot_has_its_name(site: Site
         expect(page.get_by_label("À qui").locator("option")).to_contain_text(["Robot SAMU", "Robot SDIS"])
 
 
-def test_a_later_holder_of_a_client_id_sees_no_earlier_content(site: Site) -> None:
+def test_a_recreated_client_cannot_see_the_message_contents_of_its_predecessor(site: Site) -> None:
     guest = Guest(site.invite(NEW))
     both = exchange(site, guest, NEW, HEALTH_ROBOT)
     assert all(shown(guest, NEW, each)["content"] for each in both)
@@ -175,7 +177,7 @@ def test_a_later_holder_of_a_client_id_sees_no_earlier_content(site: Site) -> No
         assert (found["content"], found["message"]["title"]) == (None, "")
 
 
-def test_a_hub_that_is_no_sandbox_shows_no_content(site: Site) -> None:
+def test_the_web_ui_shows_no_message_content_on_a_hub_without_test_vhosts(site: Site) -> None:
     """Runs last: the pages stay without a sandbox."""
     guest = Guest(site.invite(S))
     both = exchange(site, guest, S, HEALTH_ROBOT)

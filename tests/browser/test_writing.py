@@ -62,7 +62,7 @@ def usual(page: Page, label: str) -> Locator:
     return page.locator(".usual").get_by_label(label, exact=True).first
 
 
-def test_a_plain_case_takes_no_menu_and_emptied_fields_leave_nothing(page: Page) -> None:
+def test_the_form_writes_a_simple_case_without_menus_and_drops_emptied_fields(page: Page) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     expect(usual(page, "Motif de recours")).to_be_focused()
     blank = written(page, "createCaseHealth")
@@ -88,7 +88,7 @@ def test_a_plain_case_takes_no_menu_and_emptied_fields_leave_nothing(page: Page)
     expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
-def test_a_rewritten_town_keeps_no_insee_code_of_the_story(page: Page) -> None:
+def test_changing_the_town_in_the_form_removes_the_old_insee_code(page: Page) -> None:
     page.get_by_role("button", name="L'alerte").first.click()
     usual(page, "Commune").fill("Nantes")
     assert "inseeCode" in written(page, "createCase")["location"]["city"]
@@ -96,7 +96,7 @@ def test_a_rewritten_town_keeps_no_insee_code_of_the_story(page: Page) -> None:
     assert "inseeCode" not in written(page, "createCase")["location"]["city"]
 
 
-def test_enter_takes_a_code_that_says_the_opposite_only_after_an_arrow(page: Page) -> None:
+def test_the_code_picker_selects_a_negated_label_only_after_an_arrow_key(page: Page) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     reason = usual(page, "Motif de recours")
     for words, keys, code in (
@@ -110,7 +110,7 @@ def test_enter_takes_a_code_that_says_the_opposite_only_after_an_arrow(page: Pag
         assert written(page, "createCaseHealth")["qualification"]["healthMotive"]["code"] == code
 
 
-def test_from_a_blank_page_to_an_acknowledged_case(site: Site, page: Page) -> None:
+def test_a_case_written_from_a_blank_form_is_sent_and_acknowledged(site: Site, page: Page) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     expect(page.get_by_label("Responsable du dossier", exact=True)).to_have_value(A)
     page.locator("select.more").first.select_option("whatsHappen")
@@ -151,7 +151,7 @@ def test_from_a_blank_page_to_an_acknowledged_case(site: Site, page: Page) -> No
     expect(page.locator(".detail .acknowledged").first).to_be_visible()
 
 
-def test_the_form_shows_the_message_after_an_item_is_removed(page: Page) -> None:
+def test_the_form_matches_the_message_after_a_list_item_is_removed(page: Page) -> None:
     page.get_by_role("button", name="RC-RI", exact=True).click()
     page.locator(".form summary").click()
     page.locator("details > fieldset > button", has_text="Ajouter").click()
@@ -165,7 +165,7 @@ def test_the_form_shows_the_message_after_an_item_is_removed(page: Page) -> None
 
 
 @pytest.mark.parametrize("form", ["json", "xml"])
-def test_a_bare_use_case_opens_in_an_envelope(page: Page, form: str) -> None:
+def test_an_uploaded_use_case_without_an_envelope_is_wrapped_in_one(page: Page, form: str) -> None:
     case = inner(message(A, A2))["createCase"]
     body = json.dumps({"createCase": case}).encode()
     content = pack().xml.write_case(body) if form == "xml" else body
@@ -175,7 +175,7 @@ def test_a_bare_use_case_opens_in_an_envelope(page: Page, form: str) -> None:
     assert written(page, "createCase") == case
 
 
-def test_the_page_shows_what_another_force_will_get_and_what_is_lost(site: Site, page: Page) -> None:
+def test_the_compose_page_previews_the_fields_that_conversion_will_lose(site: Site, page: Page) -> None:
     page.get_by_label("À qui").select_option(S)
     draft = page.request.get(f"{site.url}/api/c/{A}/draft?story=chest-case&to={S}").body()
     page.set_input_files("input[type=file]", {"name": "case.json", "mimeType": "text/plain", "buffer": draft})

@@ -82,7 +82,7 @@ def place_of(pack: str, *parts: str) -> str:
 @pytest.mark.skipif(not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout")
 @pytest.mark.parametrize("pack", NAMES)
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_every_field_of_the_tables_is_there(tab: Tab, files: Path, pack: str) -> None:
+def test_the_specification_pages_show_every_field_of_the_schemas(tab: Tab, files: Path, pack: str) -> None:
     models = Models(PACK_FOLDER.parent / pack)
     described, lists = (
         json.loads((files / "data" / pack / name).read_text()) for name in ("models.json", "codes.json")
@@ -122,7 +122,7 @@ def times(required: str, repeats: str, low: str, high: str) -> str:
 
 @pytest.mark.parametrize("pack", NAMES)
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_the_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
+def test_the_specification_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
     page = tab.open(place_of(pack))
     page.keyboard.press("/")
     page.keyboard.type("x")
@@ -136,7 +136,7 @@ def test_the_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
     assert page.evaluate(MISSED, list(searches.items())) == []
 
 
-def test_search_tree_and_comparison_work_by_keyboard(tab: Tab) -> None:
+def test_the_specification_search_tree_and_version_comparison_work_by_keyboard(tab: Tab) -> None:
     page = tab.open("")
     page.keyboard.press("/")
     page.keyboard.type("etage")
@@ -165,7 +165,7 @@ def test_search_tree_and_comparison_work_by_keyboard(tab: Tab) -> None:
 
 
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_a_model_shows_what_is_required_and_what_differs(tab: Tab) -> None:
+def test_the_specification_tree_can_be_filtered_to_required_fields(tab: Tab) -> None:
     page = tab.open("#/RC-EDA/qualification.victims")
     times = page.locator(".tree li > span:nth-of-type(1)")
     assert "0..1" in times.all_inner_texts()
@@ -178,7 +178,7 @@ def test_a_model_shows_what_is_required_and_what_differs(tab: Tab) -> None:
     expect(marks).to_have_count(0)
 
 
-def test_the_protocol_has_the_names_of_the_client_that_one_types(tab: Tab) -> None:
+def test_the_protocol_page_shows_the_queue_names_for_the_client_id_typed_in(tab: Tab) -> None:
     page = tab.open("#/protocole")
     page.get_by_label("Votre identifiant de client").fill("fr.fire.b")
     program = page.locator(".program")
@@ -196,7 +196,7 @@ def test_the_protocol_page_shows_the_french_summary_and_the_rules_of_the_documen
 
 
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_pages_are_light(tab: Tab, files: Path) -> None:
+def test_the_specification_pages_stay_within_their_download_size_limit(tab: Tab, files: Path) -> None:
     def weight() -> int:
         return sum(len(gzip.compress((files / name).read_bytes())) for name in set(tab.asked))
 
@@ -219,7 +219,9 @@ PLACES = [
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("width", [1280, 390])
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_axe_finds_nothing_serious(tab: Tab, scheme: Literal["light", "dark"], width: int) -> None:
+def test_the_specification_pages_have_no_serious_accessibility_violation(
+    tab: Tab, scheme: Literal["light", "dark"], width: int
+) -> None:
     """The pictures are left in the artefacts' folder, to be looked at."""
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
     tab.page.emulate_media(color_scheme=scheme)
@@ -242,7 +244,7 @@ def look(page: Page, name: str, width: int) -> None:
 
 
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_a_printed_model_has_its_heading_on_each_page(tab: Tab) -> None:
+def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
     """The document is left in the artefacts' folder, to be looked at."""
     need(PDF_READER)
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
@@ -270,7 +272,9 @@ def test_a_printed_model_has_its_heading_on_each_page(tab: Tab) -> None:
     ],
 )
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_what_is_not_there_is_said_with_the_nearest_names(tab: Tab, place: str, near: str, leads_to: str) -> None:
+def test_an_unknown_specification_address_suggests_the_nearest_names(
+    tab: Tab, place: str, near: str, leads_to: str
+) -> None:
     page = tab.open("")
     page.goto(page.url.partition("#")[0] + place)
     said = page.locator("main [role=alert]")
@@ -283,7 +287,7 @@ def test_what_is_not_there_is_said_with_the_nearest_names(tab: Tab, place: str, 
 
 
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_notes_parents_and_labels_are_shown_and_a_narrowed_window_keeps_its_page(tab: Tab) -> None:
+def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_resize(tab: Tab) -> None:
     page = tab.open("#/RS-EDA/location.city.inseeCode")
     expect(page.locator("article")).to_contain_text("non son code postal")
     page.locator("search input").fill("incendie habitation")
@@ -296,7 +300,7 @@ def test_notes_parents_and_labels_are_shown_and_a_narrowed_window_keeps_its_page
 
 
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_a_found_code_is_shown_in_its_list(tab: Tab, files: Path) -> None:
+def test_a_code_found_by_the_specification_search_opens_in_its_code_list(tab: Tab, files: Path) -> None:
     lists = json.loads((files / "data/v3/codes.json").read_text())
     last = lists["HubSante.lieu"]["codes"][-1][0]
     page = tab.open("")
@@ -306,7 +310,7 @@ def test_a_found_code_is_shown_in_its_list(tab: Tab, files: Path) -> None:
 
 
 @pytest.mark.covers("ihm/specs", "schemas")
-def test_a_pack_that_no_vhost_uses_has_no_program(tab: Tab) -> None:
+def test_the_protocol_page_shows_no_example_program_for_an_unused_schema_pack(tab: Tab) -> None:
     page = tab.open("#/protocole?v2")
     expect(page.get_by_text("Aucun vhost de ce hub n'utilise ces modèles.")).to_be_visible()
     assert page.locator(".program").count() == 0

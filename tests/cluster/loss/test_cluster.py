@@ -54,7 +54,7 @@ def hub(trio: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
 
 
 @long
-def test_chaos(
+def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault(
     trio: LocalCluster,
     tmp_path: Path,
     nightly: bool,
@@ -62,7 +62,7 @@ def test_chaos(
 ) -> None:
     """Each kind of fault once; by night for its whole time, for ten minutes, and each answered in time.
 
-    By day the cuts between nodes are left to `test_the_hub_goes_on_while_a_cut_lasts`.
+    By day the cuts between nodes are left to `test_the_hub_keeps_delivering_during_a_network_partition`.
     """
     kinds = kinds_of(victims_of(trio))
     if not nightly:
@@ -93,7 +93,7 @@ def test_chaos(
 @pytest.mark.parametrize(
     ("cut_from", "out"), [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=long)], ids=["one node", "one link"]
 )
-def test_the_hub_goes_on_while_a_cut_lasts(
+def test_the_hub_keeps_delivering_during_a_network_partition(
     trio: LocalCluster, make_hub: Callable[..., Hub], cut_from: tuple[int, ...], out: set[int]
 ) -> None:
     """The cut is mended only after the verdict, so a stall cannot pass, however slow or fast the machine is."""
@@ -131,7 +131,7 @@ def test_the_hub_goes_on_while_a_cut_lasts(
 
 
 @long
-def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
+def test_rolling_restarts_of_nodes_and_routers_under_load_cause_no_loss_or_nack(hub: Hub, trio: LocalCluster) -> None:
     """Nodes, replicas and the topology change one after the other; whoever waits for confirms and reconnects sees no
     error."""
     starts = (hub.run, lambda: hub.replica("second"))
@@ -165,7 +165,7 @@ def test_rolling_restarts(hub: Hub, trio: LocalCluster) -> None:
 
 
 @pytest.mark.covers("watch", "router/observe")
-def test_the_watch_misses_nothing_while_it_restarts_and_each_node_dies(hub: Hub, trio: LocalCluster) -> None:
+def test_the_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(hub: Hub, trio: LocalCluster) -> None:
     """One of the nodes leads the stream of events, and one has each worker's connection."""
     trio.up()
     watch = Watch(hub)
@@ -196,7 +196,9 @@ def test_the_watch_misses_nothing_while_it_restarts_and_each_node_dies(hub: Hub,
 
 
 @long
-def test_without_a_majority(hub: Hub, trio: LocalCluster, scale: Scale) -> None:
+def test_the_hub_is_unready_without_a_quorum_and_resumes_without_loss(
+    hub: Hub, trio: LocalCluster, scale: Scale
+) -> None:
     """Two nodes are away: not ready, nobody confirms; then all goes on, and no message was tried often meanwhile."""
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
