@@ -106,12 +106,12 @@ def wait_out(balancer: Balancer, *numbers: int) -> None:
     )
 
 
-def test_the_admin_frontend_is_for_its_networks_only(balancer: Balancer, nodes: Nodes) -> None:
+def test_the_haproxy_admin_frontend_accepts_only_the_allowed_networks(balancer: Balancer, nodes: Nodes) -> None:
     assert nodes.connect(admin=True, source=INSIDE)[1]
     assert not nodes.connect(admin=True, source=OUTSIDE)[1]
 
 
-def test_a_node_without_a_listener_is_never_a_clients_trouble_and_soon_out(balancer: Balancer, nodes: Nodes) -> None:
+def test_haproxy_skips_a_node_whose_amqp_port_is_closed_and_marks_it_down(balancer: Balancer, nodes: Nodes) -> None:
     nodes.close(2, nodes.ports.amqp)
     # Before the last failed check too.
     assert {nodes.connect()[1] for _ in range(4)} == {1, 3}
@@ -120,7 +120,7 @@ def test_a_node_without_a_listener_is_never_a_clients_trouble_and_soon_out(balan
 
 
 @pytest.mark.parametrize("verdict", [NO_MAJORITY, LINK_CUT, SILENT])
-def test_a_node_that_cannot_serve_loses_its_idle_clients_and_the_others_keep_theirs(
+def test_haproxy_closes_only_the_connections_of_a_node_that_fails_its_health_check(
     balancer: Balancer, nodes: Nodes, verdict: str
 ) -> None:
     clients = {number: client for client, number, _ in (nodes.connect() for _ in LAYOUT.nodes)}
@@ -136,7 +136,9 @@ def test_a_node_that_cannot_serve_loses_its_idle_clients_and_the_others_keep_the
             client.recv(1)
 
 
-def test_without_any_check_clients_are_served_until_a_node_passes_again(balancer: Balancer, nodes: Nodes) -> None:
+def test_haproxy_falls_back_to_nodes_with_a_silent_health_check_until_one_passes_again(
+    balancer: Balancer, nodes: Nodes
+) -> None:
     nodes.verdicts = [SILENT, SILENT, NO_MAJORITY]
     wait_out(balancer, 1, 2, 3)
     connected = [nodes.connect() for _ in range(4)]
@@ -147,23 +149,23 @@ def test_without_any_check_clients_are_served_until_a_node_passes_again(balancer
     assert nodes.reached() == 3
 
 
-def test_a_cluster_without_a_majority_has_operators_and_no_clients(balancer: Balancer, nodes: Nodes) -> None:
+def test_haproxy_admits_operators_but_no_clients_when_the_cluster_has_no_majority(
+    balancer: Balancer, nodes: Nodes
+) -> None:
     nodes.verdicts = [NO_MAJORITY] * 3
     wait_out(balancer, 1, 2, 3)
     wait_until("clients are refused", lambda: not nodes.reached())
     assert nodes.reached(admin=True)
 
 
-def test_a_cluster_that_does_not_run_the_check_is_served(balancer: Balancer, nodes: Nodes) -> None:
+def test_haproxy_serves_a_cluster_whose_nodes_have_no_health_check_port(balancer: Balancer, nodes: Nodes) -> None:
     for number in (1, 2, 3):
         nodes.close(number, nodes.ports.check)
     wait_out(balancer, 1, 2, 3)
     assert nodes.reached() and nodes.reached(admin=True)
 
 
-def test_the_log_tells_at_once_which_client_a_node_knows_by_the_balancers_address(
-    balancer: Balancer, nodes: Nodes
-) -> None:
+def test_the_haproxy_log_maps_the_address_that_a_node_sees_to_the_real_client(balancer: Balancer, nodes: Nodes) -> None:
     client, number, peer = nodes.connect(source=OUTSIDE)
     line = rf"{re.escape(OUTSIDE)}:{client.getsockname()[1]} .+ amqp/node(\d) as (\S+) "
     told = wait_until("it is told", lambda: re.search(line, (balancer.folder / "haproxy.log").read_text()))

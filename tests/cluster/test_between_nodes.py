@@ -31,7 +31,9 @@ FAILOVER_SECONDS = 30.0
 
 
 @pytest.mark.needs(RABBITMQ_4)
-def test_a_node_takes_only_the_clusters_certificate_and_calls_no_stranger(three: LocalCluster, tmp_path: Path) -> None:
+def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
+    three: LocalCluster, tmp_path: Path
+) -> None:
     three.up()
     assert three.certificates
     node, secret, foreign = three.nodes[0], three.certificates.cluster, tmp_path / "cluster.pem"
@@ -80,7 +82,7 @@ def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_a_frozen_nodes_consumer_loses_its_message_soon_and_is_closed_when_it_wakes(hub: Hub) -> None:
+def test_an_unacked_message_on_a_frozen_node_is_soon_redelivered_to_another_consumer(hub: Hub) -> None:
     first, _, third = hub.cluster.nodes
     with subscribed(hub, third) as holder, subscribed(hub, first) as heir:
         heir.publish("", QUEUE, b"held", Properties(delivery_mode=2))
@@ -96,7 +98,7 @@ def test_a_frozen_nodes_consumer_loses_its_message_soon_and_is_closed_when_it_wa
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_a_dead_consumer_that_two_leaders_suspected_stalls_its_queue_until_it_is_removed(hub: Hub) -> None:
+def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_removed(hub: Hub) -> None:
     first, second, third = hub.cluster.nodes
     lead(hub, first)
     with subscribed(hub, first) as active, subscribed(hub, third), subscribed(hub, second) as heir:

@@ -75,7 +75,7 @@ def first_message(hub: Hub, client_id: str) -> None:
 
 
 @pytest.mark.covers("admin/topology", "router/broker")
-def test_a_client_added_anywhere_is_known_to_all_replicas_at_once(
+def test_a_newly_added_client_is_known_to_all_router_replicas_at_once(
     three: LocalCluster, operator: Hub, replicas: list[Hub], tmp_path: Path
 ) -> None:
     elsewhere = replica(three, tmp_path / "elsewhere")
@@ -87,7 +87,7 @@ def test_a_client_added_anywhere_is_known_to_all_replicas_at_once(
         assert not each.events("refused") and not each.events("parked")
 
 
-def test_no_version_is_lost_when_the_node_that_leads_the_directory_dies(
+def test_no_directory_change_is_lost_when_the_leader_of_the_directory_stream_dies(
     three: LocalCluster, operator: Hub, replicas: list[Hub]
 ) -> None:
     leader = three.leader(operator.bench.config.hub.vhost, names.DIRECTORY)
@@ -102,7 +102,7 @@ def test_no_version_is_lost_when_the_node_that_leads_the_directory_dies(
 
 
 @pytest.mark.covers("admin/topology", "router/broker")
-def test_a_router_starts_while_a_node_is_away(three: LocalCluster, operator: Hub, tmp_path: Path) -> None:
+def test_a_router_starts_while_one_broker_node_is_down(three: LocalCluster, operator: Hub, tmp_path: Path) -> None:
     three.leader(operator.bench.config.hub.vhost, names.DIRECTORY).kill9()
     with replica(three, tmp_path / "late") as late:
         late.start()

@@ -61,7 +61,7 @@ def assert_whole(three: LocalCluster, hub: Hub) -> None:
         assert done.returncode == 0, done.stderr
 
 
-def test_a_node_that_comes_back_empty_makes_its_members(three: LocalCluster, hub: Hub) -> None:
+def test_a_node_that_rejoins_with_an_empty_disk_recreates_its_queue_replicas(three: LocalCluster, hub: Hub) -> None:
     node = three.nodes[2]
     node.kill9()
     wait_health(hub, f"broker node {node.name}: it is stopped")
@@ -73,7 +73,7 @@ def test_a_node_that_comes_back_empty_makes_its_members(three: LocalCluster, hub
     assert_whole(three, hub)
 
 
-def test_apply_makes_members_that_were_deleted_stopped_or_lost(three: LocalCluster, hub: Hub) -> None:
+def test_topology_apply_recreates_deleted_stopped_or_lost_queue_replicas(three: LocalCluster, hub: Hub) -> None:
     node, own = three.nodes[2], hub.bench.config.hub.vhost
     node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, "dispatch.00", node.name)
     node.tool("rabbitmq-streams", "delete_replica", "-p", own, names.DIRECTORY, node.name)

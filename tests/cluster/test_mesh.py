@@ -41,7 +41,7 @@ def apply_links(hub: Hub, *links: PartnerLink) -> None:
     hub.apply()
 
 
-def test_a_case_its_acknowledgement_and_a_refusal_pass_both_hubs(mesh: Mesh) -> None:
+def test_a_case_its_acknowledgement_and_an_error_report_cross_two_linked_hubs(mesh: Mesh) -> None:
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     case = sdis.message(samu)
     arrived = samu.receives(sdis.send(case))
@@ -60,7 +60,7 @@ def test_a_case_its_acknowledgement_and_a_refusal_pass_both_hubs(mesh: Mesh) -> 
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
-def test_a_refused_error_report_makes_no_other_message(mesh: Mesh) -> None:
+def test_a_refused_error_report_starts_no_report_loop_between_linked_hubs(mesh: Mesh) -> None:
     """The one that the far hub refuses, and the far hub's own about somebody whom nobody knows."""
     sdis, as_fire = mesh.fire.party(SDIS), mesh.health.party(FIRE)
     sdis.send(sdis.message("fr.health.nobody", kind="Error"))
@@ -79,7 +79,7 @@ def test_a_refused_error_report_makes_no_other_message(mesh: Mesh) -> None:
         hub.nothing_waits()
 
 
-def test_only_a_partner_hub_is_believed_that_it_may_be_a_copy(mesh: Mesh) -> None:
+def test_the_possible_duplicate_header_is_trusted_only_from_a_partner_hub(mesh: Mesh) -> None:
     samu, as_fire = mesh.health.party(SAMU), mesh.health.party(FIRE)
     for sender, marked in ((as_fire, True), (samu, False)):
         body = sender.message(samu)
@@ -87,7 +87,7 @@ def test_only_a_partner_hub_is_believed_that_it_may_be_a_copy(mesh: Mesh) -> Non
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
-def test_a_message_above_the_partners_size_limit_goes_back_and_the_next_one_passes(mesh: Mesh) -> None:
+def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_without_blocking_the_link(mesh: Mesh) -> None:
     samu, sdis = mesh.health.party(SAMU), mesh.fire.party(SDIS)
     large = samu.message(sdis)
     samu.send(encoded(large) + b" " * PARTNER_MAX_BYTES)
@@ -96,7 +96,7 @@ def test_a_message_above_the_partners_size_limit_goes_back_and_the_next_one_pass
     sdis.receives(small)
 
 
-def test_a_certificate_that_the_partner_refuses_is_told_in_words(mesh: Mesh) -> None:
+def test_health_explains_that_the_partner_hub_refuses_the_link_certificate(mesh: Mesh) -> None:
     """That of another hub, and one that was revoked."""
     wait_until("the link runs", lambda: link(mesh)["health"] == "UP")
     certificates, (own,) = mesh.fire.cluster.certificates, mesh.health.links
@@ -120,7 +120,7 @@ def test_a_certificate_that_the_partner_refuses_is_told_in_words(mesh: Mesh) -> 
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
-def test_a_link_is_applied_once_and_taken_away_whole(mesh: Mesh) -> None:
+def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shovels(mesh: Mesh) -> None:
     api, links = mesh.health.management, mesh.health.links
     assert "nothing to change" in mesh.health.apply()
     assert len(api.get("shovels", VHOST)) == SHOVELS
@@ -132,7 +132,7 @@ def test_a_link_is_applied_once_and_taken_away_whole(mesh: Mesh) -> None:
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
-def test_blocking_the_partner_ends_the_link_on_either_side(mesh: Mesh) -> None:
+def test_blocking_the_partner_on_either_hub_closes_the_link(mesh: Mesh) -> None:
     def connections(hub: Hub, partner: str) -> int:
         return len(hub.management.get("connections", "username", partner))
 

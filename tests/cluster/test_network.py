@@ -47,7 +47,7 @@ def network(tmp_path: Path) -> Iterator[Network]:
         assert not list(Path("/run/netns").glob(f"hubex{base_port}-*"))
 
 
-def test_wires_are_cut_silently_between_two_and_mended(network: Network) -> None:
+def test_the_test_network_can_partition_two_nodes_and_reconnect_them(network: Network) -> None:
     first, second = SHAPE.layout(network.base_port).nodes[:2]
     balancer = SHAPE.layout(network.base_port).balancer
     servers = [
@@ -73,7 +73,9 @@ def test_wires_are_cut_silently_between_two_and_mended(network: Network) -> None
             server.wait()
 
 
-def test_it_is_whole_or_made_anew_and_never_anothers(network: Network, tmp_path: Path) -> None:
+def test_the_test_network_is_rebuilt_when_incomplete_and_never_taken_from_another_cluster(
+    network: Network, tmp_path: Path
+) -> None:
     assert network.whole()
     other = Network(network.base_port, SHAPE.layout(network.base_port), str(tmp_path / "other"))
     assert not other.whole()
@@ -87,7 +89,9 @@ def test_it_is_whole_or_made_anew_and_never_anothers(network: Network, tmp_path:
     assert network.whole()
 
 
-def test_without_root_it_says_what_it_needs(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_creating_the_test_network_without_root_fails_with_an_explanation(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(LocalClusterError, match="need root and the commands ip and nsenter"):
         Network(20_000, SHAPE.layout(20_000), str(tmp_path)).make()

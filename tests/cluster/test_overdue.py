@@ -49,7 +49,7 @@ OPTIONS: dict[str, Any] = {
 }
 
 
-def test_behind_a_hub_with_a_disk_alarm_the_link_is_blocked(tmp_path: Path) -> None:
+def test_a_disk_alarm_at_the_partner_hub_causes_overdue_notices_until_delivery_resumes(tmp_path: Path) -> None:
     with linked_hubs(tmp_path, deadlines=(), workers={"count": 1}) as mesh, Watch(mesh.health) as watch:
         mesh.pass_on()
         watch.start()
@@ -166,7 +166,9 @@ class Traffic:
         wait_until(what, is_done, PATIENCE_SECONDS)
 
 
-def test_only_unacknowledged_cases_get_a_notice_whatever_dies(three: LocalCluster, tmp_path: Path) -> None:
+def test_only_unacknowledged_cases_get_an_overdue_notice_when_watch_and_nodes_are_killed(
+    three: LocalCluster, tmp_path: Path
+) -> None:
     three.up()
     with Hub(three, tmp_path, CLIENTS, **OPTIONS) as hub, Watch(hub) as watch:
         hub.apply()
@@ -186,7 +188,9 @@ def test_only_unacknowledged_cases_get_a_notice_whatever_dies(three: LocalCluste
         hub.remove()
 
 
-def test_notices_go_on_while_the_node_that_has_the_lock_is_down(three: LocalCluster, tmp_path: Path) -> None:
+def test_overdue_notices_continue_when_the_node_holding_the_watch_lock_dies(
+    three: LocalCluster, tmp_path: Path
+) -> None:
     three.up()
     with Hub(three, tmp_path, CLIENTS, **OPTIONS) as hub, Watch(hub) as watch:
         hub.apply()
@@ -203,7 +207,7 @@ def test_notices_go_on_while_the_node_that_has_the_lock_is_down(three: LocalClus
 
 
 @pytest.mark.parametrize("heir", ("the stand-by", "a new watch"))
-def test_only_unacknowledged_cases_get_a_notice_when_the_active_watch_is_lost_and_clocks_step(
+def test_overdue_notices_stay_correct_through_a_watch_failover_and_clock_jumps(
     make_hub: Callable[..., Hub], tmp_path: Path, heir: str
 ) -> None:
     """Two machines have a router and a watch each. Their clocks step an hour each way, apart and together, and stay

@@ -71,7 +71,7 @@ def follow_runbook(hub: Hub, alert: Alert, started: str = "nothing) false") -> N
     assert done.returncode == 0, (command[1], done.stdout, done.stderr)
 
 
-def test_a_revocation_list_that_will_end(hub: Hub, receivers: Receivers) -> None:
+def test_an_expiring_crl_fires_an_alert_that_its_runbook_command_resolves(hub: Hub, receivers: Receivers) -> None:
     assert hub.cluster.certificates is not None
     authority = hub.cluster.certificates.authority
     (file,), signer = authority.crl_folder.glob("*.r0"), signer_of(authority)
@@ -88,7 +88,9 @@ def test_a_revocation_list_that_will_end(hub: Hub, receivers: Receivers) -> None
     paged(receivers, "HubRevocationListDay", "resolved")
 
 
-def test_a_queue_short_of_a_member(hub: Hub, receivers: Receivers) -> None:
+def test_a_missing_queue_replica_fires_an_alert_that_its_runbook_command_resolves(
+    hub: Hub, receivers: Receivers
+) -> None:
     node = hub.cluster.nodes[1]
     node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, "dispatch.00", node.name)
     alert = paged(receivers, "HubUnhealthy", "firing", kind="members", name=node.name)
@@ -98,7 +100,7 @@ def test_a_queue_short_of_a_member(hub: Hub, receivers: Receivers) -> None:
     assert len(node.api(f"queues/{VHOST}/dispatch.00")["members"]) == 3
 
 
-def test_a_missing_node(hub: Hub, receivers: Receivers) -> None:
+def test_a_dead_broker_node_fires_an_alert_that_its_runbook_command_resolves(hub: Hub, receivers: Receivers) -> None:
     cluster, node = hub.cluster, hub.cluster.nodes[2]
     node.kill9()
     alert = paged(receivers, "HubUnhealthy", "firing", kind="broker node", name=node.name)

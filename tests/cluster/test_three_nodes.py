@@ -96,7 +96,9 @@ def wait_out(balancer: Balancer, number: int) -> None:
     )
 
 
-def test_each_part_listens_on_its_own_address_and_loopback_only(three: LocalCluster, balancer: Balancer) -> None:
+def test_each_local_node_and_the_load_balancer_listen_only_on_their_own_loopback_address(
+    three: LocalCluster, balancer: Balancer
+) -> None:
     ports = three.ports
     wanted = {(balancer.address, ports.amqp), (balancer.admin_address, ports.management)}
     for node in three.nodes:
@@ -106,13 +108,15 @@ def test_each_part_listens_on_its_own_address_and_loopback_only(three: LocalClus
     assert three.layout.addresses == tuple(f"127.0.0.{last}" for last in (11, 12, 13, 10, 9))
 
 
-def test_what_fits_leads_through_the_balancer(three: LocalCluster, hub: Hub, balancer: Balancer) -> None:
+def test_the_generated_hub_configuration_points_at_the_load_balancer(
+    three: LocalCluster, hub: Hub, balancer: Balancer
+) -> None:
     config = load_config(hub.config, {})
     assert (config.broker.host, config.broker.port) == (balancer.address, three.amqp_port)
     assert config.management.url == f"https://{balancer.admin_address}:{three.ports.management}"
 
 
-def test_tls_passes_through_the_balancer(three: LocalCluster, hub: Hub, balancer: Balancer) -> None:
+def test_the_load_balancer_passes_tls_through_to_the_nodes(three: LocalCluster, hub: Hub, balancer: Balancer) -> None:
     """It is a node that shows its certificate, and sees those of clients and router."""
     assert three.certificates is not None
     secret = secret_of(three, A)
@@ -151,7 +155,7 @@ def _connections(hub: Hub, users: set[str]) -> list[dict[str, Any]] | None:
     return found if {each["user"] for each in found if "ssl_protocol" in each} == users else None
 
 
-def test_every_queue_has_a_member_on_each_node_and_the_deployed_files_are_in_force(
+def test_every_queue_has_a_replica_on_each_node_and_the_shipped_broker_settings_apply(
     three: LocalCluster, hub: Hub
 ) -> None:
     names = {node.name for node in three.nodes}
@@ -163,7 +167,7 @@ def test_every_queue_has_a_member_on_each_node_and_the_deployed_files_are_in_for
     assert three.nodes[2].tool("rabbitmqctl", "eval", "net_kernel:get_net_ticktime().").split() == ["10"]
 
 
-def test_an_inbox_whose_leader_dies_as_it_is_first_written_to_then_nearly_all_that_is_left(
+def test_messages_still_arrive_when_the_inbox_leader_dies_during_the_first_publish(
     three: LocalCluster, hub: Hub, balancer: Balancer, tmp_path: Path
 ) -> None:
     """RabbitMQ 4 confirms after the election; 3.10 nacked on that channel until the node was back.
@@ -206,7 +210,7 @@ def health_of_balancer(hub: Hub) -> tuple[str, str]:
     return part["health"], part["why"]
 
 
-def test_a_killed_and_a_frozen_balancer(hub: Hub, balancer: Balancer) -> None:
+def test_health_reports_a_killed_or_frozen_load_balancer_and_the_hub_recovers(hub: Hub, balancer: Balancer) -> None:
     wait_until("all is well", lambda: hub.get("/health")[0] == 200 and health_of_balancer(hub) == ("UP", ""))
     balancer.kill9()
     wait_until("the hub noticed", lambda: hub.get("/readyz")[0] == 503)
@@ -240,7 +244,7 @@ def test_a_drained_node_has_no_clients_and_no_leaders_until_it_is_revived(
     flows(hub)
 
 
-def test_a_cluster_keeps_the_shape_that_it_was_made_with(three: LocalCluster) -> None:
+def test_a_local_cluster_cannot_be_reopened_with_another_number_of_nodes(three: LocalCluster) -> None:
     root, name = three.folder.parent, three.name
     assert LocalCluster.open(root, name).layout == three.layout
     with pytest.raises(LocalClusterError, match=f"{name} was made with --nodes 3 --lb"):

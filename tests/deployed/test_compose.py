@@ -29,7 +29,7 @@ def box(image: Path) -> Iterator[Box]:
         yield made
 
 
-def test_the_pages_answer_and_prometheus_reads_everything(box: Box) -> None:
+def test_docker_compose_serves_the_web_ui_and_prometheus_scrapes_all_targets(box: Box) -> None:
     def jobs() -> set[tuple[str, str]]:
         targets = json.loads(box.run("curl -fsS 127.0.0.1:9090/api/v1/targets"))["data"]["activeTargets"]
         return {(each["labels"]["job"], each["health"]) for each in targets}
@@ -38,7 +38,7 @@ def test_the_pages_answer_and_prometheus_reads_everything(box: Box) -> None:
     eventually("all are read", lambda: {(job, "up") for job in ("hubex", "hubex-watch", "rabbitmq")} <= jobs())
 
 
-def test_no_container_starts_as_root_and_the_broker_has_tls_and_no_guest(box: Box) -> None:
+def test_docker_compose_runs_no_container_as_root_and_the_broker_has_tls_and_no_guest(box: Box) -> None:
     users = box.run("docker inspect --format '{{.Config.User}}' $(docker ps --all --quiet)").splitlines()
     assert set(users) == {"10001", "999:999", "65534"}
     tool = "docker compose exec -T broker rabbitmqctl"
@@ -46,7 +46,7 @@ def test_no_container_starts_as_root_and_the_broker_has_tls_and_no_guest(box: Bo
     assert "inet_tls" in box.run(f"{tool} eval 'init:get_argument(proto_dist).'")
 
 
-def test_the_runbooks_first_looks_work(box: Box) -> None:
+def test_the_diagnostic_commands_of_the_runbooks_work_on_docker_compose(box: Box) -> None:
     for command in first_looks():
         box.run(f". deploy/commands.sh compose; {command}")
 
@@ -61,7 +61,7 @@ def test_a_revoked_certificate_is_refused_also_when_its_client_is_not_blocked(bo
     assert "revoked" in box.run(f"! {send} 2>&1").lower()
 
 
-def test_a_broker_that_ends_is_started_again_and_knows_its_memory(box: Box) -> None:
+def test_docker_compose_restarts_a_killed_broker_with_the_right_memory_watermark(box: Box) -> None:
     started = "docker inspect --format '{{.State.StartedAt}}' hubex-broker-1"
     before = box.run(started)
     box.run("kill -KILL $(docker inspect --format '{{.State.Pid}}' hubex-broker-1)")

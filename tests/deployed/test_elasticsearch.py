@@ -151,7 +151,9 @@ def nested(flat: dict[str, Any]) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("form", [dict, nested])
-def test_flat_and_nested_lines_are_found_alike(store: Elasticsearch, tmp_path: Path, form: Any) -> None:
+def test_elasticsearch_queries_find_both_flat_and_nested_log_lines(
+    store: Elasticsearch, tmp_path: Path, form: Any
+) -> None:
     settings, host = ElasticsearchConfig(url=store.url), socket.gethostname()
     assert newest_shipped(settings, host) is None
     write(log := tmp_path / "hub.log", 0, 2)
@@ -166,7 +168,9 @@ def test_flat_and_nested_lines_are_found_alike(store: Elasticsearch, tmp_path: P
     assert newest_shipped(settings, host) == newest
 
 
-def test_every_line_arrives_as_it_is_and_others_do_not(tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch) -> None:
+def test_rsyslog_ships_hub_log_lines_unchanged_and_ignores_other_lines(
+    tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch
+) -> None:
     rsyslog.check()
     log = tmp_path / "hub.log"
     write(log, 0, 5)
@@ -182,7 +186,9 @@ def test_every_line_arrives_as_it_is_and_others_do_not(tmp_path: Path, rsyslog: 
     assert list(store.ask("GET", "hubex-logs-*")) == ["hubex-logs-2026.01.02"]
 
 
-def test_a_long_audit_entry_arrives_whole(tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch) -> None:
+def test_a_long_audit_entry_reaches_elasticsearch_complete(
+    tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch
+) -> None:
     changes = [f"{number} {'x' * 150}" for number in range(160)]
     audit = Audit(tmp_path / "audit.log", Person("jo", Source.LOGIN), str(tmp_path / "hubex-audit.log"))
     audit.note("topology apply", changes=changes, directory=changes)
@@ -191,7 +197,7 @@ def test_a_long_audit_entry_arrives_whole(tmp_path: Path, rsyslog: Rsyslog, stor
     assert [change for found in store.documents() for change in found["labels"]["changes"]] == changes
 
 
-def test_a_store_that_is_away_holds_nothing_up_and_loses_nothing(
+def test_an_elasticsearch_outage_loses_no_log_line_across_log_rotations(
     tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch, line: Relay
 ) -> None:
     """Away from the start, while the log is rotated twice; then away once more."""

@@ -13,7 +13,7 @@ COMPILERS: Final = {"cc", "gcc", "g++", "c++", "clang", "ld", "as", "make", "car
 PRIVATE_KEY: Final = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----\s+[A-Za-z0-9+/]{40}")
 
 
-def test_no_secret_and_no_compiler_is_in_any_layer(image: Path) -> None:
+def test_no_layer_of_the_docker_image_contains_a_secret_or_a_compiler(image: Path) -> None:
     """A layer keeps what a later one removes."""
     names = [name for layer in layers(image)[1:] for name in _looked_at(layer)]
     assert "opt/hubex/bin/hubex" in names and any("/opentelemetry/sdk/" in name for name in names)

@@ -48,18 +48,18 @@ def active_watch(site: Site) -> str:
     return found[1] if found else ""
 
 
-def test_the_broker_knows_its_memory_and_has_shovels(site: Site) -> None:
+def test_the_broker_on_kubernetes_has_the_right_memory_watermark_and_the_shovel_plugins(site: Site) -> None:
     status = json.loads(site.run("rabbitmq-diagnostics status --formatter json"))
     assert status["vm_memory_high_watermark_limit"] == int(0.6 * 4 * 2**30)
     assert {"rabbitmq_shovel", "rabbitmq_shovel_management"} <= set(status["active_plugins"])
 
 
-def test_the_audit_line_names_who_acted_and_is_in_the_pods_log(site: Site) -> None:
+def test_audit_entries_name_the_operator_and_appear_in_the_pod_log(site: Site) -> None:
     lines = [json.loads(line) for line in site.run("logs administration").splitlines() if line[:1] == "{"]
     assert {line["user.name"] for line in lines if RECIPIENT in str(line.get("labels"))} == {"admin"}
 
 
-def test_the_nodes_refuse_a_tool_without_tls_and_have_no_guest(site: Site) -> None:
+def test_broker_nodes_on_kubernetes_refuse_rabbitmqctl_without_tls_and_have_no_guest(site: Site) -> None:
     users = json.loads(site.run("rabbitmqctl list_users --formatter json"))
     assert [each["user"] for each in users if "administrator" in each["tags"]] == ["hubex-admin"]
     assert site.run("rabbitmqctl version").startswith("4.3.")
@@ -67,7 +67,7 @@ def test_the_nodes_refuse_a_tool_without_tls_and_have_no_guest(site: Site) -> No
     assert "TCP connection succeeded but Erlang distribution failed" in in_clear
 
 
-def test_the_pages_work_without_a_secret_of_the_administrator_or_a_router(site: Site) -> None:
+def test_the_web_ui_pod_works_without_the_administrator_or_router_secrets(site: Site) -> None:
     for file in ("admin.password", "tls/hubex-admin.pem", "tls/hubex-router.pem"):
         secret = max(site.run(f"on administration cat /etc/hubex/{file}").split()[-5:], key=len)
         search = f"grep -RlsF -e {secret} /etc/hubex /run /var/lib/hubex /proc/1/environ || [ $? -le 2 ]"
@@ -76,12 +76,12 @@ def test_the_pages_work_without_a_secret_of_the_administrator_or_a_router(site: 
     eventually("the overview has verdicts", lambda: has_verdicts(site))
 
 
-def test_prometheus_reads_both_watches(site: Site) -> None:
+def test_prometheus_scrapes_both_watch_pods(site: Site) -> None:
     query = """on prometheus promtool query instant http://127.0.0.1:9090 'sum(up{job="hubex-watch"})'"""
     eventually("both are read", lambda: "=> 2 @" in site.run(query))
 
 
-def test_watch_pages_and_commands_are_replaced_when_their_machine_dies(site: Site) -> None:
+def test_watch_web_ui_and_admin_pods_are_rescheduled_when_their_machine_dies(site: Site) -> None:
     replicas = {"watch": 2, "pages": 1, "administration": 1}
     machine = site.machines("watch")[eventually("a watch is active", lambda: active_watch(site))]
     number = machine.removeprefix("node-")
@@ -110,7 +110,7 @@ def test_watch_pages_and_commands_are_replaced_when_their_machine_dies(site: Sit
 
 
 @pytest.mark.parametrize("pod", ["broker-2", "broker-0"])
-def test_a_node_comes_back_with_an_empty_volume(site: Site, pod: str) -> None:
+def test_a_broker_pod_with_an_empty_volume_rejoins_the_cluster(site: Site, pod: str) -> None:
     """Each of these tests, and the next one, begins with the stop of another pod."""
     other = "broker-1"
     with site.traffic():
@@ -122,7 +122,7 @@ def test_a_node_comes_back_with_an_empty_volume(site: Site, pod: str) -> None:
         site.run(f"hubex clients add fr.health.{pod} --editor X --format json --naming flat --vhost {VHOST}")
 
 
-def test_a_machine_is_drained(site: Site) -> None:
+def test_messages_keep_flowing_while_a_kubernetes_node_is_drained(site: Site) -> None:
     machine = site.run("kubectl get pod broker-1 --output 'jsonpath={.spec.nodeName}'")
     with site.traffic() as passes:
         site.run(f"MACHINE={machine}\n{commands('kubectl drain')}")
@@ -132,7 +132,7 @@ def test_a_machine_is_drained(site: Site) -> None:
         site.wait_whole()
 
 
-def test_an_update_and_the_way_back(site: Site) -> None:
+def test_an_upgrade_and_a_rollback_on_kubernetes_keep_messages_flowing(site: Site) -> None:
     with site.traffic() as passes:
         for version in (NEWER, VERSION):
             assert "nothing to change" in site.run(f"VERSION={version}\n{commands('newTag')}")
@@ -142,7 +142,7 @@ def test_an_update_and_the_way_back(site: Site) -> None:
             passes()
 
 
-def test_the_cron_job_brings_a_revocation_to_the_broker(site: Site) -> None:
+def test_the_crl_cron_job_makes_the_broker_refuse_a_revoked_certificate(site: Site) -> None:
     made = "../components/pilot/made"
     site.edit("kustomization.yaml", "components/pilot", "components/pilot, ../components/revocation-lists")
     site.run("kubectl apply -k .")
@@ -169,7 +169,7 @@ def test_routers_are_stopped_started_and_restarted_as_the_runbooks_say(site: Sit
         site.wait_whole()
 
 
-def test_the_whole_site_is_lost(site: Site) -> None:
+def test_the_site_loss_runbook_restores_service_after_the_namespace_is_deleted(site: Site) -> None:
     site.run(commands("cat clients.toml", SITE_LOSS))
     site.run(commands("delete namespace"))
     began = time.monotonic()
@@ -180,6 +180,6 @@ def test_the_whole_site_is_lost(site: Site) -> None:
         site.wait_whole()
 
 
-def test_the_runbooks_first_looks_work(site: Site) -> None:
+def test_the_diagnostic_commands_of_the_runbooks_work_on_kubernetes(site: Site) -> None:
     for command in first_looks():
         site.run(command)

@@ -134,14 +134,14 @@ class TestPilot:
             machines.run("cp -r ~/mq1/root/etc/hubex/tls ~")
             yield machines
 
-    def test_one_run_gives_a_hub_that_is_up_and_never_had_a_guest(self, hub: Machines) -> None:
+    def test_one_playbook_run_installs_a_healthy_hub_without_ever_creating_the_guest_user(self, hub: Machines) -> None:
         assert [health(hub, name).split()[0] for name in NAMES] == ["UP"] * 3
         assert hub.on("mq1", "rabbitmqctl version").startswith("4.3.")
         made = "".join(hub.on_each("grep -h 'Created user' /var/log/rabbitmq/*.log || true"))
         assert "hubex-admin" in made and "guest" not in made + hub.on("mq1", "rabbitmqctl list_users")
         assert "https://hub.example.org/" in hub.on("mq1", "hubex ihm invite --operator --for Bob")
 
-    def test_no_service_and_no_command_runs_as_root(self, hub: Machines) -> None:
+    def test_no_service_or_command_installed_by_the_playbook_runs_as_root(self, hub: Machines) -> None:
         listed = "\n".join(hub.on_each("ps -e -o unit:60=,ruser:20=,euser:20="))
         accounts = {(unit, user) for unit, *users in map(str.split, listed.splitlines()) for user in users}
         assert {each for each in accounts if re.match("hubex|haproxy|rabbitmq", each[0])} == {
@@ -150,7 +150,7 @@ class TestPilot:
         lines = [json.loads(line) for line in hub.on("mq1", "cat /etc/hubex/audit.log").splitlines()]
         assert {(line["account"], line["user"]) for line in lines} == {("hubex-admin", "alice")}
 
-    def test_the_balancer_s_file_alone_gives_up_root_or_is_refused(self, hub: Machines) -> None:
+    def test_the_shipped_haproxy_configuration_drops_root_or_refuses_to_start(self, hub: Machines) -> None:
         settings = "set -a; . /etc/default/haproxy; HUBEX_AMQP_PORT=7001 HUBEX_ADMIN_PORT=7002 HUBEX_LB_SOCKET=/run/try"
         start = "haproxy -f /etc/haproxy/haproxy.cfg -D -p /run/try.pid"
         look = "sleep 2; ps -o user= $(</run/try.pid); kill $(</run/try.pid)"
@@ -170,7 +170,7 @@ class TestPilot:
         ask = "import urllib.request as u; print(u.urlopen('http://127.0.0.1:9449/annuaire/api/clients').read())"
         assert SENDER in hub.on("mq1", f'python3 -c "{ask}"')
 
-    def test_a_second_run_changes_nothing_and_leaves_the_directory_alone(self, hub: Machines) -> None:
+    def test_a_second_playbook_run_changes_nothing_and_keeps_the_clients_file(self, hub: Machines) -> None:
         hub.on("mq2", 'sed -i \'s/editor = "X"/editor = "not applied yet"/\' /etc/hubex/clients.toml')
         before = processes(hub), hub.on_each("cat /etc/hubex/clients.toml")
         with ledger(hub):
@@ -179,7 +179,9 @@ class TestPilot:
         in_force = tomllib.loads(hub.on("mq3", "hubex topology apply --take >&2; cat /etc/hubex/clients.toml"))
         assert {each["id"]: each["editor"] for each in in_force["client"]} == {SENDER: "X", RECIPIENT: "X"}
 
-    def test_an_upgrade_that_is_cut_goes_on_and_loses_nothing(self, hub: Machines, wheels: dict[str, str]) -> None:
+    def test_an_interrupted_playbook_upgrade_resumes_without_message_loss(
+        self, hub: Machines, wheels: dict[str, str]
+    ) -> None:
         """Another address of the metrics restarts the nodes too. The cut comes while the first one is drained."""
         hub.set(hubex_wheel=wheels[NEWER], hubex_metrics_address="0.0.0.0")
         drains = "cat /var/log/rabbitmq/rabbit@*.log | grep -c 'being put into maintenance' || true"
@@ -194,7 +196,7 @@ class TestPilot:
         assert "0" not in hub.on_each(drains)
         assert all(old != new for old, new in zip(nodes, processes(hub, "rabbitmq-server"), strict=True))
 
-    def test_a_bad_wheel_stops_at_the_first_machine_and_the_way_back_loses_nothing(
+    def test_a_broken_release_stops_the_playbook_at_the_first_machine_and_rollback_loses_nothing(
         self, hub: Machines, wheels: dict[str, str]
     ) -> None:
         others, nodes = processes(hub)[1:], processes(hub, "rabbitmq-server")
@@ -206,7 +208,7 @@ class TestPilot:
             hub.play()
         assert versions(hub) == [VERSION] * 3 and processes(hub, "rabbitmq-server") == nodes
 
-    def test_no_run_has_printed_a_secret(self, hub: Machines) -> None:
+    def test_no_playbook_run_prints_a_secret(self, hub: Machines) -> None:
         assert_no_secret_was_printed(hub)
 
 
@@ -226,14 +228,14 @@ class TestFilesOfASite:
             add_clients(hub)
             yield hub
 
-    def test_each_node_fetches_its_lists_and_none_has_an_authority(self, hub: Machines) -> None:
+    def test_each_node_fetches_crls_on_a_timer_and_holds_no_local_ca(self, hub: Machines) -> None:
         hub.on_each("systemctl is-active hubex-revocation-lists.timer; test ! -e /etc/hubex/tls/books.json")
         assert hub.on_each("cd /etc/rabbitmq/tls/crl; ls *.r0") == [hub.run("ls ~/tls/crl")] * 3
 
-    def test_a_capture_between_the_nodes_holds_no_message(self, hub: Machines) -> None:
+    def test_a_packet_capture_between_broker_nodes_shows_no_message_content(self, hub: Machines) -> None:
         assert overheard(hub) == set()
 
-    def test_a_cluster_in_clear_is_overheard_and_keeps_its_messages_when_it_gets_tls(self, hub: Machines) -> None:
+    def test_migrating_a_plaintext_cluster_to_inter_node_tls_keeps_its_messages(self, hub: Machines) -> None:
         stop_all = commands("state=stopped", README)
         hub.run(stop_all)
         hub.on_each("rm /etc/rabbitmq/tls/cluster.pem; systemctl start --no-block rabbitmq-server")
@@ -250,7 +252,7 @@ class TestFilesOfASite:
         assert f"{SENDER}_waits" in hub.on("mq1", f"timeout 120 env {as_client} recv --as {RECIPIENT} --count 1")
         assert overheard(hub) == set()
 
-    def test_a_sick_hub_is_left_alone_until_its_repair_is_asked_for(self, hub: Machines) -> None:
+    def test_the_playbook_changes_nothing_on_an_unhealthy_hub_unless_repair_is_requested(self, hub: Machines) -> None:
         with ledger(hub):
             hub.on("mq3", "systemctl stop rabbitmq-server")
             run = hub.play(f"{IMPATIENT} -e hubex_metrics_address=127.0.0.3", fails=True)
@@ -261,5 +263,5 @@ class TestFilesOfASite:
             changed = hub.play("-e hubex_repair=mq3").changed
         assert changed["mq1"] == changed["mq2"] == 0
 
-    def test_no_run_has_printed_a_secret(self, hub: Machines) -> None:
+    def test_no_playbook_run_prints_a_secret(self, hub: Machines) -> None:
         assert_no_secret_was_printed(hub)

@@ -76,7 +76,7 @@ def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     return make_hub(CLIENTS, on=three, workers={"count": int(workers)})
 
 
-def test_nobody_notices_what_is_done_to_it(three: LocalCluster, hub: Hub) -> None:
+def test_simulated_kubernetes_maintenance_under_load_loses_no_message(three: LocalCluster, hub: Hub) -> None:
     certificates = three.certificates
     assert certificates is not None
     with ExitStack() as stack, hub.load(rate=RATE) as load:

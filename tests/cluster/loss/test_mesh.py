@@ -57,7 +57,9 @@ relaxed = pytest.mark.parametrize("mesh", [Ordering.RELAXED], indirect=True)
 
 
 @relaxed
-def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay, scale: Scale) -> None:
+def test_repeatedly_cutting_the_link_between_two_hubs_loses_and_reorders_nothing(
+    mesh: Mesh, relay: Relay, scale: Scale
+) -> None:
     cuts = scale(4, 10)
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     pause = 2 * BATCH / RATE  # both ways together
@@ -78,7 +80,7 @@ def test_a_link_that_is_cut_again_and_again(mesh: Mesh, relay: Relay, scale: Sca
 
 
 @relaxed
-def test_the_far_broker_is_killed(mesh: Mesh, scale: Scale) -> None:
+def test_killing_the_broker_of_the_partner_hub_loses_and_reorders_nothing(mesh: Mesh, scale: Scale) -> None:
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     with Load([samu], sdis, pause_seconds=BATCH / RATE) as load:
         flows(mesh.fire, SAMU)
@@ -94,7 +96,7 @@ def test_the_far_broker_is_killed(mesh: Mesh, scale: Scale) -> None:
 
 @pytest.mark.parametrize("mesh", [Ordering.STRICT], indirect=True)
 @pytest.mark.covers("admin/topology", "router/session", "deploy/rabbitmq")
-def test_the_far_entrance_is_full(mesh: Mesh) -> None:
+def test_a_full_dispatch_queue_at_the_partner_hub_loses_and_reorders_nothing(mesh: Mesh) -> None:
     """Its router is away, until the dispatch queue refuses what comes."""
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     inbox = f"{FIRE}.in.message"

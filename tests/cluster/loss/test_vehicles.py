@@ -124,7 +124,7 @@ def hub(three: LocalCluster, tmp_path: Path) -> Any:
         made.remove()
 
 
-def test_each_recipient_ends_with_the_last_status_of_each_vehicle(
+def test_each_recipient_ends_with_the_last_status_of_each_vehicle_despite_crashes(
     three: LocalCluster, hub: Hub, tmp_path: Path, scale: Scale
 ) -> None:
     cases = scale(48, 200)

@@ -28,7 +28,7 @@ def line(identifier: str, event: str = "received", queue: str = "dispatch.01") -
     return json.dumps(line) + "\n"
 
 
-def test_the_log_is_read_from_its_present_end_on(tmp_path: Path) -> None:
+def test_the_demo_log_reader_ignores_lines_written_before_it_started(tmp_path: Path) -> None:
     path = tmp_path / "log"
     path.write_text(line("a", queue="old"))
     log = LogTail(path)
@@ -39,7 +39,7 @@ def test_the_log_is_read_from_its_present_end_on(tmp_path: Path) -> None:
     assert found(log, "a") == "new"
 
 
-def test_the_log_may_not_be_there_yet_and_lines_come_in_pieces(tmp_path: Path) -> None:
+def test_the_demo_log_reader_handles_a_missing_file_and_partial_lines(tmp_path: Path) -> None:
     path = tmp_path / "log"
     log = LogTail(path)
     with pytest.raises(TimeoutError):
@@ -54,7 +54,9 @@ def test_the_log_may_not_be_there_yet_and_lines_come_in_pieces(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("locale", ("fr_FR.UTF-8", "C"))
-def test_each_step_begins_with_its_number_and_fills_80_columns(locale: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_demo_step_line_starts_with_its_number_and_is_80_columns_wide(
+    locale: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("LC_ALL", locale)
     for number in range(1, 11):
         text = format_step(number, f"{SDIS}.out.message", "≤ 1234.5 ms")
@@ -70,17 +72,19 @@ def test_each_step_begins_with_its_number_and_fills_80_columns(locale: str, monk
         (("",) * 3, "en"),
     ),
 )
-def test_the_locale_chooses_the_language(locales: tuple[str], language: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_locale_selects_the_language_of_the_demo(
+    locales: tuple[str], language: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     for name, locale in zip(("LC_ALL", "LC_MESSAGES", "LANG"), locales, strict=True):
         monkeypatch.setenv(name, locale)
     assert translate("fr", "en") == language
 
 
-def test_a_missing_step_is_one_line_that_names_it() -> None:
+def test_a_missing_demo_step_is_reported_in_one_line_with_its_number() -> None:
     text = str(StepMissing(7, "nothing came"))
     assert text.startswith("step 7 is missing") and "nothing came" in text and "\n" not in text
 
 
-def test_the_demos_hub_takes_no_settings_from_the_shell() -> None:
+def test_the_demo_ignores_hubex_environment_variables() -> None:
     environment = without_settings({"PATH": "/bin", "HUBEX_BROKER__PORT": "1", "HUBEX_CONFIG": "x"})
     assert environment == {"PATH": "/bin"}

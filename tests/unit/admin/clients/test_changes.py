@@ -19,7 +19,7 @@ def added(clients: tuple[Client, ...], wanted: Wanted) -> tuple[Client, ...]:
     return completed(with_client(Content(clients, vhosts=VHOSTS), wanted), None).clients
 
 
-def test_a_new_client_is_the_last() -> None:
+def test_a_new_client_is_appended_to_the_end_of_the_directory() -> None:
     new = Client("fr.health.c", "Y", Naming.FLAT, Format.XML, vhosts=("v",))
     assert added((A, B), Wanted(new.id, ("v",), "Y", Format.XML, Naming.FLAT)) == (A, B, new)
     assert added((A,), Wanted(B.id, ("v",), test=True))[1] == Client(B.id, test=True, vhosts=("v",))
@@ -33,27 +33,29 @@ def test_a_new_client_is_the_last() -> None:
         Wanted(B.id, ("v", "w"), "", Format.XML),
     ],
 )
-def test_a_second_time_changes_nothing(told: Wanted) -> None:
+def test_adding_an_existing_client_again_changes_nothing(told: Wanted) -> None:
     assert added((A, B, C), told) == (A, B, C)
 
 
-def test_a_budget_is_set_without_a_vhost_and_stays_until_another_is_given() -> None:
+def test_clients_add_sets_a_budget_without_a_vhost_and_later_calls_keep_it() -> None:
     raised = added((A, B), Wanted(B.id, (), budget_bytes=1 << 30))
     assert raised == (A, replace(B, budget_bytes=1 << 30)) == added(raised, Wanted(B.id, ("v",)))
     assert added((), Wanted(B.id, ("v",), budget_bytes=5))[0].budget_bytes == 5
 
 
-def test_a_mistyped_id_without_a_vhost_adds_no_client() -> None:
+def test_adding_an_unknown_client_without_a_vhost_is_refused() -> None:
     with pytest.raises(NotPossible, match="a new client needs --vhost"):
         added((A,), Wanted(B.id, (), budget_bytes=1 << 30))
 
 
-def test_nobody_is_taken_off_a_vhost() -> None:
+def test_adding_vhosts_to_a_client_keeps_its_existing_ones() -> None:
     assert added((B,), Wanted(B.id, ("w", "x"))) == (replace(B, vhosts=("v", "w", "x")),)
 
 
 @pytest.mark.parametrize(("vhost", "receives"), [("w", ["v"]), ("fire", ["v"]), ("gps", ["v", "gps"])])
-def test_a_new_right_changes_no_route_and_adds_one_only_for_a_new_perimeter(vhost: str, receives: list[str]) -> None:
+def test_a_client_receives_on_an_added_vhost_only_if_its_perimeter_is_new_to_it(
+    vhost: str, receives: list[str]
+) -> None:
     (client,) = added((A,), Wanted(A.id, (vhost,)))
     assert client.vhosts == ("v", vhost) and list(filter(client.receives_on, client.vhosts)) == receives
 
@@ -63,29 +65,29 @@ def test_a_new_client_receives_on_its_first_vhost_of_each_perimeter() -> None:
     assert client.receives == ("w", "fire", "gps")
 
 
-def test_what_is_told_anew_is_laid_over_and_nothing_is_taken_away() -> None:
+def test_adding_an_existing_client_updates_the_given_fields_and_keeps_the_others() -> None:
     (changed, _) = added((A, B), Wanted(A.id, ("w", "v"), "Y", Format.XML))
     assert changed == replace(A, editor="Y", format=Format.XML, vhosts=("v", "w"), receives=("v",))
 
 
-def test_another_naming_is_refused() -> None:
+def test_clients_add_refuses_to_change_the_naming_scheme_of_a_client() -> None:
     with pytest.raises(NotPossible, match="naming flat"):
         added((C,), Wanted(C.id, ("v",), naming=Naming.IN_OUT))
 
 
-def test_a_real_client_is_not_made_a_test_client() -> None:
+def test_clients_add_refuses_to_turn_a_real_client_into_a_test_client() -> None:
     with pytest.raises(NotPossible, match="is a real one"):
         added((C,), Wanted(C.id, ("v",), test=True))
     assert added((A,), Wanted(A.id, ("v",), test=True)) == (A,)
 
 
-def test_clients_are_taken_out_all_or_none() -> None:
+def test_removing_several_clients_fails_entirely_if_one_is_unknown() -> None:
     assert without_clients((A, B, C), [A.id, C.id], ()) == (B,)
     assert without_clients((A, B), [B.id, C.id], [C.id]) == (A,), "one that was removed before may be removed again"
     with pytest.raises(NotPossible, match=f"not in the directory: {B.id}, {C.id}$"):
         without_clients((A,), [C.id, A.id, B.id], ())
 
 
-def test_a_block_stays_whatever_else_is_told() -> None:
+def test_clients_add_keeps_a_blocked_client_blocked() -> None:
     blocked = replace(A, blocked=True)
     assert added((blocked, B), Wanted(A.id, ("v",))) == (blocked, B)

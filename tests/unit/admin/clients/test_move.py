@@ -21,7 +21,7 @@ A = Client("fr.health.a", vhosts=("old", "new", "fire", "gps"), receives=("old",
         ("fire", "old", ("fire", "gps")),
     ],
 )
-def test_a_move_changes_one_perimeter_keeps_all_rights_and_goes_back(
+def test_moving_a_client_changes_only_its_receiving_vhost_and_is_reversible(
     to: str, away_from: str, receives: tuple[str, ...]
 ) -> None:
     there = with_receiving_vhost(Content((A,), vhosts=VHOSTS), A.id, to, away_from)
@@ -39,6 +39,8 @@ def test_a_move_changes_one_perimeter_keeps_all_rights_and_goes_back(
         (A.id, "new", "typo", "new cannot take the place of 'typo'"),
     ],
 )
-def test_a_move_that_would_leave_it_without_a_route_is_refused(client: str, to: str, away_from: str, why: str) -> None:
+def test_a_move_that_would_leave_a_client_without_a_route_is_refused(
+    client: str, to: str, away_from: str, why: str
+) -> None:
     with pytest.raises(NotPossible, match=why):
         with_receiving_vhost(Content((A,), vhosts=VHOSTS), client, to, away_from)

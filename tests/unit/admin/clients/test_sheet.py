@@ -28,7 +28,9 @@ CLIENTS = (
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
 @pytest.mark.parametrize("client", CLIENTS, ids=lambda client: client.id)
-def test_the_sample_is_forwarded(client: Client, name: str, tmp_path: Path) -> None:
+def test_the_sample_message_on_the_connection_sheet_is_accepted_by_the_router(
+    client: Client, name: str, tmp_path: Path
+) -> None:
     pack = load_pack(pack_folder(name, tmp_path))
     sample = sample_for(client, SAMU.id, pack, "1", AT)
     assert sample is not None
@@ -39,7 +41,7 @@ def test_the_sample_is_forwarded(client: Client, name: str, tmp_path: Path) -> N
     assert decision.queue == f"{SAMU.id}.in.{sample.kind}" and decision.client == client
 
 
-def test_every_name_and_limit_is_told() -> None:
+def test_the_connection_sheet_lists_the_address_queue_names_and_limits() -> None:
     config = Config()
     told = sheet(config, "15-15", SAMU, None)
     for text in (
@@ -64,7 +66,7 @@ def test_every_name_and_limit_is_told() -> None:
     assert "application/xml" in sheet(config, "v", CLIENTS[2], None)
 
 
-def test_a_password_is_named_and_never_shown(tmp_path: Path) -> None:
+def test_the_connection_sheet_mentions_password_login_but_never_shows_the_password(tmp_path: Path) -> None:
     secret = tmp_path / "clients"
     secret.write_text("geheim")
     told = sheet(Config(directory=DirectoryConfig(clients_password_file=str(secret))), "v", SAMU, None)

@@ -19,7 +19,7 @@ QUEUES = [
 ]
 
 
-def test_all_that_the_broker_tells() -> None:
+def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry() -> None:
     (state,) = states_of(
         "v", [A], [OVER_TLS, {**OVER_TLS, "user": "fr.health.aa"}, {**OVER_TLS, "vhost": "w"}], QUEUES, NOW
     )
@@ -38,14 +38,14 @@ def test_all_that_the_broker_tells() -> None:
     )  # fmt: skip
 
 
-def test_a_client_without_connection_has_a_line_and_what_is_not_counted_is_not_nothing() -> None:
+def test_the_client_list_shows_a_disconnected_client_and_leaves_an_unknown_depth_blank() -> None:
     a, b = states_of("v", [A, B], [], QUEUES, NOW)
     assert (a.connected_at, a.waiting) == (None, 3) and b.waiting is None
     assert b.row() == ("fr.health.b", "v", "not connected", "-", "-", "-", "-", "-", "256 MiB")
     assert [state.client_id for state in states_of("w", [A, B], [], [], NOW)] == ["fr.health.a"]
 
 
-def test_without_statistics_who_is_connected_is_still_said() -> None:
+def test_the_client_list_shows_who_is_connected_even_without_broker_statistics() -> None:
     """All that the broker lists then, of a connection and of a queue."""
     connection = {"name": "10.0.0.7:4711 -> 10.0.0.1:5671", "vhost": "v", "user": "fr.health.a", "node": "n"}
     a, b = states_of("v", [A, B], [connection], [{"name": queue["name"]} for queue in QUEUES], NOW)
@@ -55,7 +55,9 @@ def test_without_statistics_who_is_connected_is_still_said() -> None:
 
 @pytest.mark.parametrize(("budget_bytes", "shown"), [(16 << 30, "16384 MiB"), (5000, "5000 bytes")])
 @pytest.mark.parametrize("connections", [[], [OVER_TLS]], ids=["away", "connected"])
-def test_a_row_ends_with_the_clients_budget(budget_bytes: int, shown: str, connections: list[Any]) -> None:
+def test_the_client_list_shows_the_budget_in_its_last_column(
+    budget_bytes: int, shown: str, connections: list[Any]
+) -> None:
     (state,) = states_of("v", [Client(A.id, budget_bytes=budget_bytes)], connections, QUEUES, NOW)
     assert state.row()[-1] == shown
 
@@ -66,7 +68,7 @@ def test_a_shared_login_is_shown_for_each_of_its_clients_that_is_not_blocked() -
     assert [state.address for state in found] == ["10.0.0.7:4711 as platform"] * 2 + [""]
 
 
-def test_several_connections_are_several_lines_the_oldest_first() -> None:
+def test_the_client_list_has_one_row_per_connection_with_the_oldest_first() -> None:
     old = {"user": "fr.health.a", "vhost": "v", "connected_at": 1_000, "name": "h:1 -> b:5672"}
     found = states_of("v", [A], [OVER_TLS, old], QUEUES, NOW)
     assert [state.address for state in found] == ["h:1", "10.0.0.7:4711"]
@@ -85,7 +87,7 @@ def test_several_connections_are_several_lines_the_oldest_first() -> None:
         {"ssl": False, "ssl_protocol": ""},
     ],
 )
-def test_whatever_a_client_announces_is_one_plain_line(more: dict[str, Any]) -> None:
+def test_hostile_client_properties_are_shown_as_one_short_printable_row(more: dict[str, Any]) -> None:
     (state,) = states_of("v", [A], [OVER_TLS | more], QUEUES, NOW)
     line = "  ".join(state.row())
     assert len(state.row()) == len(HEADING) and len(line) < 200 and line.isprintable()

@@ -9,19 +9,19 @@ PARKED = Parked(
 )  # fmt: skip
 
 
-def test_a_row_stands_under_its_heading() -> None:
+def test_the_columns_of_the_parked_list_match_their_headings() -> None:
     cells = dict(zip(HEADING, row(PARKED), strict=True))
     assert (cells["ID"], cells["BYTES"], cells["PARKED (UTC)"]) == ("0123456789ab", "3312", "2023-11-14 22:13:20Z")
 
 
-def test_others_cannot_forge_a_row() -> None:
+def test_control_characters_in_a_parked_message_cannot_forge_output_lines() -> None:
     values = (getattr(PARKED, name) for name in PARKED.__struct_fields__[1:])  # the id is ours
     forged = Parked(PARKED.id, *("a\nb\x1b[2J" if isinstance(value, str) else value for value in values))
     assert "".join(row(forged)).isprintable()
     assert len(details(forged).splitlines()) == len(details(PARKED).splitlines())
 
 
-def test_details_say_all_but_the_payload() -> None:
+def test_parked_message_details_show_history_expiry_size_and_hash() -> None:
     text = details(PARKED)
     assert "history         2023-11-14 22:13:20Z nacked" in text
     assert "kept until      24 h after it was parked" in text
@@ -31,10 +31,10 @@ def test_details_say_all_but_the_payload() -> None:
 @pytest.mark.parametrize(
     ("ms", "text"), [(0, "?"), (-1, "?"), (10**18, "?"), (1_700_000_000_000, "2023-11-14 22:13:20Z")]
 )
-def test_moments(ms: int, text: str) -> None:
+def test_timestamps_of_parked_messages_are_formatted_as_utc_dates(ms: int, text: str) -> None:
     assert moment(ms) == text
 
 
-def test_a_history_of_another_shape_is_left_as_it_is() -> None:
+def test_malformed_history_entries_of_a_parked_message_are_shown_unchanged() -> None:
     assert history("") == ""
     assert history("broken 12;1700000000000 x;34") == "broken 12; 2023-11-14 22:13:20Z x; 34"

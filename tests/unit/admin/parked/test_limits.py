@@ -28,17 +28,17 @@ def theirs(priority: int, limit: int = 5, pattern: str = ".*", apply_to: str = "
         ((), (theirs(0, NO_DELIVERY_LIMIT), theirs(0)), True),
     ),
 )
-def test_each_policy_that_the_broker_may_have_chosen_counts(
+def test_the_delivery_limit_check_considers_every_policy_that_the_broker_may_have_applied(
     policies: tuple[Policy, ...], operators: tuple[Policy, ...], is_dangerous: bool
 ) -> None:
     danger = explain_danger({"arguments": {}}, (*OURS, *policies), operators)
     assert "'theirs'" in danger if is_dangerous else danger == ""
 
 
-def test_the_brokers_own_answer_counts_where_python_reads_a_pattern_otherwise() -> None:
+def test_the_delivery_limit_check_trusts_the_policy_that_the_broker_says_it_applied() -> None:
     queue = {"arguments": {}, "policy": "hub-parked", "operator_policy": "theirs"}
     assert "'theirs'" in explain_danger(queue, OURS, (theirs(0, pattern="^[[:alpha:]]+"),))
 
 
-def test_a_negative_argument_is_a_limit() -> None:
+def test_a_negative_x_delivery_limit_argument_on_the_parking_queue_counts_as_dangerous() -> None:
     assert "x-delivery-limit=-1" in explain_danger({"arguments": {"x-delivery-limit": -1}}, OURS, ())

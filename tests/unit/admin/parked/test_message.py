@@ -51,14 +51,14 @@ def replayed(delivery: Delivery) -> Output:
     return output
 
 
-def test_the_id_is_stable_and_depends_on_body_moment_and_client() -> None:
+def test_a_parked_message_id_is_stable_and_depends_on_body_time_and_client() -> None:
     assert parked_id(b"x", 1, "k") == parked_id(b"x", 1, "k")
     others = {parked_id(b"y", 1, "k"), parked_id(b"x", 2, "k"), parked_id(b"x", 1, "l")}
     assert len(others) == 3 and parked_id(b"x", 1, "k") not in others
     assert len(parked_id(b"x", 1, "k")) == 12
 
 
-def test_what_is_known_of_it() -> None:
+def test_a_parked_message_is_described_from_its_hub_headers() -> None:
     parked = describe(held(HUB, b"body", content_type="application/json", expiration="60000"), "v")
     assert parked.id == parked_id(b"body", HUB["x-hub-parked-at"], HUB["x-hub-client"])
     assert (parked.vhost, parked.client, parked.reason) == ("v", "fr.health.a", "inbox_full")
@@ -70,7 +70,7 @@ def test_what_is_known_of_it() -> None:
     assert describe(held(HUB, expiration="x²"), "v").expires_at_ms == 0
 
 
-def test_a_message_whose_properties_cannot_be_read_is_still_seen() -> None:
+def test_a_parked_message_with_unreadable_properties_is_listed_but_not_replayed() -> None:
     delivery = as_delivery(1, False, b"\xff", b"body")
     parked = describe(delivery, "v")
     assert parked.reason == "?" and parked.body_bytes == 4
@@ -85,7 +85,7 @@ def test_a_message_whose_properties_cannot_be_read_is_still_seen() -> None:
     ],
     ids=("in-out", "flat"),
 )
-def test_it_goes_to_the_shard_of_its_client_and_tells_how_it_was_published(
+def test_a_replay_goes_to_the_shard_of_its_client_with_the_original_publish_details(
     headers: dict[str, str], client: str, published: str | None
 ) -> None:
     others = {name: value for name, value in HUB.items() if name not in ("x-hub-client", "x-hub-published")}
@@ -96,7 +96,7 @@ def test_it_goes_to_the_shard_of_its_client_and_tells_how_it_was_published(
     assert (told["x-hub-client"], told.get("x-hub-published")) == (client, published)
 
 
-def test_it_carries_the_mark_and_no_other_hub_header_than_the_law_says() -> None:
+def test_a_replay_carries_the_possible_duplicate_header_and_only_the_documented_hub_headers() -> None:
     headers = properties_of(replayed(held(HUB | {"mine": "x"}))).headers
     assert headers == {
         "mine": "x",
@@ -110,7 +110,7 @@ def test_it_carries_the_mark_and_no_other_hub_header_than_the_law_says() -> None
     }
 
 
-def test_the_clients_properties_travel_and_the_brokers_do_not() -> None:
+def test_a_replay_keeps_client_properties_and_drops_those_that_the_broker_acts_on() -> None:
     forbidden = {"CC": ["x"], "BCC": ["x"], "x-death": [{"a": 1}], "x-first-death-queue": "q",
                  "x-last-death-queue": "q", "x-delivery-count": 4}  # fmt: skip
     client = {"content_type": "application/json", "correlation_id": "c", "message_id": "m", "delivery_mode": 2}
@@ -122,17 +122,17 @@ def test_the_clients_properties_travel_and_the_brokers_do_not() -> None:
     assert {name: properties.headers[name] for name in mine} == mine
 
 
-def test_a_replay_tells_what_the_client_published_with() -> None:
+def test_a_replay_remembers_that_the_original_had_a_cc_header() -> None:
     properties = properties_of(replayed(held(HUB | {"x-hub-published": "copies"})))
     assert properties.headers is not None and properties.headers["x-hub-published"] == "copies"
 
 
-def test_what_nobody_sent_stays_parked() -> None:
+def test_a_parked_message_of_an_unknown_client_is_not_replayed() -> None:
     why = replay_of(held(HUB | {"x-hub-client": "fr.health.z"}), DIRECTORY, SHARDS)
     assert isinstance(why, str) and why.startswith("fr.health.z is no client")
 
 
-def test_a_converted_copy_that_died_in_an_inbox_is_replayed_for_its_report() -> None:
+def test_a_parked_dead_letter_is_replayed_to_the_dead_letter_queue() -> None:
     """Its sender need not be a client of this vhost."""
     said = {"x-hub-client": "fr.health.z", "x-hub-vhost": "w", names.HEADER_DEATH: "expired fr.health.a.in.message"}
     output = replayed(held(HUB | said))
@@ -140,6 +140,6 @@ def test_a_converted_copy_that_died_in_an_inbox_is_replayed_for_its_report() -> 
     assert said.items() <= (properties_of(output).headers or {}).items()
 
 
-def test_what_a_removed_client_sent_is_replayed() -> None:
+def test_a_parked_message_of_a_removed_client_can_be_replayed() -> None:
     removed = Directory([], "v", [Client("fr.health.a")])
     assert isinstance(replay_of(held(HUB), removed, SHARDS), Output)

@@ -16,7 +16,7 @@ def api() -> FakeManagement:
     return fake
 
 
-def test_fields_that_newer_brokers_add_are_let_pass(api: FakeManagement) -> None:
+def test_reading_the_broker_state_ignores_fields_added_by_newer_rabbitmq_versions(api: FakeManagement) -> None:
     api.vhosts["v"]["queues"]["q"] = {
         "name": "q",
         "vhost": "v",
@@ -33,12 +33,12 @@ def test_fields_that_newer_brokers_add_are_let_pass(api: FakeManagement) -> None
     )
 
 
-def test_the_default_exchanges_bindings_and_those_to_exchanges_are_not_ours(api: FakeManagement) -> None:
+def test_reading_the_broker_state_skips_default_and_exchange_to_exchange_bindings(api: FakeManagement) -> None:
     api.vhosts["v"]["bindings"]["e", "q", "k"] = True
     assert read_vhost(api, "v").bindings == {Binding("e", "q", "k")}
 
 
-def test_a_vhost_that_is_not_there_is_empty(api: FakeManagement) -> None:
+def test_reading_the_broker_state_marks_a_missing_vhost_as_absent(api: FakeManagement) -> None:
     actual = read_actual(api, ["v", "w"])
     assert actual.vhosts["v"].exists and not actual.vhosts["w"].exists
 
@@ -47,7 +47,9 @@ def test_a_vhost_that_is_not_there_is_empty(api: FakeManagement) -> None:
     "tags, read",
     [(["a", "b"], ("a", "b")), ("a,b", ("a", "b")), ("", ()), ([], ()), ([""], ()), (None, ())],
 )
-def test_tags_in_the_writings_of_all_versions(api: FakeManagement, tags: Any, read: tuple[str, ...]) -> None:
+def test_user_tags_are_read_in_the_format_of_each_rabbitmq_version(
+    api: FakeManagement, tags: Any, read: tuple[str, ...]
+) -> None:
     api.users["u"] = {"name": "u", "tags": tags}
     assert read_actual(api, ["v"]).users["u"] == read
 
@@ -64,12 +66,14 @@ def test_tags_in_the_writings_of_all_versions(api: FakeManagement, tags: Any, re
         ([{"running": True, "disk_free": 9, "disk_free_limit": 4}, {"running": True}], 5),
     ],
 )
-def test_the_fullest_running_node_counts(api: FakeManagement, nodes: list[dict[str, Any]], free: int | None) -> None:
+def test_free_disk_space_is_that_of_the_fullest_running_node(
+    api: FakeManagement, nodes: list[dict[str, Any]], free: int | None
+) -> None:
     api.nodes = nodes
     assert read_actual(api, ["v"]).disk_free_bytes == free
 
 
-def test_a_depth_not_known_is_not_zero(api: FakeManagement) -> None:
+def test_an_unreported_queue_depth_is_read_as_unknown_and_not_as_zero(api: FakeManagement) -> None:
     api.vhosts["v"]["queues"]["q"] = {"name": "q"}
     assert read_depth(api, "v", "q") is None and read_depth(api, "v", "absent") == 0
     api.depth("v", "q", 4)

@@ -8,12 +8,12 @@ from router.names import LOCAL_CLUSTER_NAME
 
 
 @pytest.mark.parametrize("version", ["3.10.8", "3.13.7", "3.9.0+dfsg"])
-def test_a_broker_before_4_is_refused_with_the_reason_unless_it_is_local(version: str) -> None:
+def test_rabbitmq_before_version_4_is_refused_unless_it_is_the_local_test_broker(version: str) -> None:
     (fault,) = version_faults(version, "rabbit@localhost")
     assert all(words in str(fault) for words in (version, "BCC", "RabbitMQ 4.3"))
     assert version_faults(version, LOCAL_CLUSTER_NAME) == []
 
 
 @pytest.mark.parametrize("version", ["4.0.0", "4.1.0-rc.1", pinned_version(), "4.3.6"])
-def test_a_broker_from_4_on_is_accepted(version: str) -> None:
+def test_rabbitmq_4_and_later_is_accepted(version: str) -> None:
     assert version_faults(version, "rabbit@mq1") == []

@@ -48,7 +48,7 @@ def test_every_queue_falls_under_exactly_one_policy(desired: DesiredVhost) -> No
 
 
 @pytest.mark.parametrize(("name", "bound"), ((names.DIRECTORY, False), (names.CASES, True)))
-def test_a_stream_forgets_the_oldest_and_has_no_policy(name: str, bound: bool) -> None:
+def test_each_hub_stream_has_a_size_limit_argument_and_no_policy(name: str, bound: bool) -> None:
     vhosts = desired_vhosts(config_in(), version(A))
     ((desired, stream),) = ((vhost, queue) for vhost in vhosts for queue in vhost.queues if queue.name == name)
     assert stream.arguments["x-queue-type"] == "stream"
@@ -58,11 +58,11 @@ def test_a_stream_forgets_the_oldest_and_has_no_policy(name: str, bound: bool) -
 
 
 @pytest.mark.parametrize("name", ["hub.x.message", "dispatch.message", "message", "fr.x.other"])
-def test_the_inbox_policy_keeps_to_inboxes(desired: DesiredVhost, name: str) -> None:
+def test_the_inbox_policy_matches_no_queue_other_than_inboxes(desired: DesiredVhost, name: str) -> None:
     assert not any(policy.name == "hub-inbox" and re.search(policy.pattern, name) for policy in desired.policies)
 
 
-def test_every_queue_refuses_when_full_and_says_how_often_it_delivers(desired: DesiredVhost) -> None:
+def test_every_queue_has_reject_publish_a_size_limit_and_a_delivery_limit(desired: DesiredVhost) -> None:
     for queue in queues_of(desired):
         definition = policy_of(desired, queue.name).definition
         assert definition["overflow"] == "reject-publish"
@@ -76,7 +76,7 @@ def _loops(queue: str) -> bool:
     return bool(re.search(r"^dispatch\.|^hub\.retry|^(?!hub\.|dispatch\.)", queue))
 
 
-def test_what_dead_letters_does_so_at_least_once_and_the_rest_not_at_all(desired: DesiredVhost) -> None:
+def test_every_queue_with_a_dead_letter_exchange_uses_the_at_least_once_strategy(desired: DesiredVhost) -> None:
     targets = {}
     for queue in queues_of(desired):
         definition = policy_of(desired, queue.name).definition
@@ -94,7 +94,7 @@ def test_what_dead_letters_does_so_at_least_once_and_the_rest_not_at_all(desired
     assert {target for target in targets.values() if target} <= exchanges
 
 
-def test_no_dead_letter_can_be_unroutable(desired: DesiredVhost) -> None:
+def test_every_dead_letter_exchange_has_a_bound_queue(desired: DesiredVhost) -> None:
     """A dead letter that no queue takes stays in its queue for ever (at-least-once)."""
     fanouts = {exchange.name for exchange in desired.exchanges if exchange.type == "fanout"}
     bound = {binding.source for binding in desired.bindings}
@@ -105,7 +105,7 @@ def test_no_dead_letter_can_be_unroutable(desired: DesiredVhost) -> None:
         assert Binding(names.SHARD_EXCHANGE, queue, queue) in desired.bindings
 
 
-def test_times_to_live(desired: DesiredVhost) -> None:
+def test_inbox_parking_and_retry_queues_have_a_ttl_and_dispatch_queues_have_none(desired: DesiredVhost) -> None:
     def ttl(queue: str) -> object:
         return policy_of(desired, queue).definition.get("message-ttl")
 
@@ -115,19 +115,19 @@ def test_times_to_live(desired: DesiredVhost) -> None:
     assert ttl("dispatch.00") is ttl(names.UNKNOWN_QUEUE) is ttl(names.DEAD_INBOX) is None
 
 
-def test_policies_are_those_that_the_oldest_broker_knows(desired: DesiredVhost) -> None:
+def test_hub_policies_use_only_keys_known_to_rabbitmq_3_10(desired: DesiredVhost) -> None:
     assert {key for policy in desired.policies for key in policy.definition} <= POLICY_KEYS_OF_3_10
     assert {policy.apply_to for policy in desired.policies} == {"queues", "exchanges"}
 
 
-def test_the_entrance_sends_what_it_does_not_know_to_the_unknown_queue(desired: DesiredVhost) -> None:
+def test_the_entry_exchange_has_an_alternate_exchange_for_unknown_routing_keys(desired: DesiredVhost) -> None:
     (policy,) = (policy for policy in desired.policies if policy.apply_to == "exchanges")
     assert [e.name for e in desired.exchanges if re.search(policy.pattern, e.name)] == [names.ENTRANCE]
     assert policy.definition == {"alternate-exchange": names.UNKNOWN_EXCHANGE}
     assert Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "") in desired.bindings
 
 
-def test_only_what_never_changes_is_an_argument(desired: DesiredVhost) -> None:
+def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_arguments(desired: DesiredVhost) -> None:
     single = {queue.name for queue in desired.queues if queue.single_active}
     assert single == {f"dispatch.{n:02d}" for n in range(8)} | {*names.DEAD_QUEUES, names.OVERDUE}
     for queue in queues_of(desired):
@@ -135,7 +135,7 @@ def test_only_what_never_changes_is_an_argument(desired: DesiredVhost) -> None:
         assert queue.arguments["x-queue-type"] == "quorum"
 
 
-def test_clients_are_bound_by_their_keys_to_their_shard(desired: DesiredVhost) -> None:
+def test_the_routing_keys_of_each_client_are_bound_to_its_dispatch_queue(desired: DesiredVhost) -> None:
     entrance = {binding for binding in desired.bindings if binding.source == names.ENTRANCE}
     a_shard, b_shard, odd_shard = (shard_queue(shard_of(client.id, 8)) for client in (A, B, ODD))
     assert entrance == {
@@ -152,7 +152,7 @@ def test_every_inbox_is_bound_by_its_own_name(desired: DesiredVhost) -> None:
     }
 
 
-def test_a_client_of_another_vhost_has_nothing_here(desired: DesiredVhost) -> None:
+def test_the_topology_of_a_vhost_has_nothing_for_clients_of_other_vhosts(desired: DesiredVhost) -> None:
     assert ELSEWHERE.id not in repr(desired)
 
 
@@ -163,7 +163,9 @@ NEIGHBOURS = [("fr.x.samu57", "fr.x.samu570"), ("fr.x.samu.57", "fr.x.samux57"),
 
 @pytest.mark.parametrize("naming", Naming)
 @pytest.mark.parametrize("one, other", [pair for p in NEIGHBOURS for pair in (p, p[::-1])])
-def test_a_neighbour_is_never_touched(naming: Naming, one: str, other: str) -> None:
+def test_the_permissions_of_a_client_do_not_match_the_names_of_a_similar_client_id(
+    naming: Naming, one: str, other: str
+) -> None:
     mine, theirs = Client(one, naming=naming), Client(other, naming=naming)
     desired = desired_vhost(config_in(), VHOST, version(mine, theirs))
     (rights,) = (rights for rights in desired.rights if rights.user == one)
@@ -174,7 +176,9 @@ def test_a_neighbour_is_never_touched(naming: Naming, one: str, other: str) -> N
     assert not any(re.search(topic.write, key) for key in theirs.publish_keys)
 
 
-def test_a_client_declares_nothing_and_writes_to_the_entrance_only(desired: DesiredVhost) -> None:
+def test_client_permissions_allow_only_writing_to_the_entry_exchange_and_reading_own_inboxes(
+    desired: DesiredVhost,
+) -> None:
     objects = [e.name for e in desired.exchanges] + [q.name for q in desired.queues] + ["amq.default", "hubsante2"]
     for client in (A, B, ODD):
         (rights,) = (rights for rights in desired.rights if rights.user == client.id)
@@ -183,7 +187,7 @@ def test_a_client_declares_nothing_and_writes_to_the_entrance_only(desired: Desi
         assert not any(re.search(rights.configure, name) for name in objects)
 
 
-def test_the_router_reads_what_it_consumes_and_writes_to_what_clients_cannot(desired: DesiredVhost) -> None:
+def test_router_permissions_cover_only_the_internal_queues_and_exchanges(desired: DesiredVhost) -> None:
     (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
     readable = {queue.name for queue in desired.queues if re.search(rights.read, queue.name)}
     shards = {f"dispatch.{n:02d}" for n in range(8)}
@@ -193,7 +197,7 @@ def test_the_router_reads_what_it_consumes_and_writes_to_what_clients_cannot(des
     assert rights.configure == "^$"
 
 
-def test_the_hubs_own_vhost_has_the_directory_and_the_events_and_least_rights() -> None:
+def test_the_internal_vhost_has_the_directory_and_event_streams_with_minimal_permissions() -> None:
     own, other = desired_vhosts(config_in(), version(A, B))
     assert (own.name, [queue.name for queue in own.queues]) == (names.HUB_VHOST, [names.DIRECTORY, names.EVENTS])
     admin, router, watch = own.rights

@@ -70,11 +70,11 @@ def refusals(result: Plan) -> list[str]:
     return [str(fault) for fault in result.faults]
 
 
-def test_what_is_as_it_should_be_is_not_touched(config: Config) -> None:
+def test_the_topology_plan_is_empty_when_the_broker_is_up_to_date(config: Config) -> None:
     assert repaired(config, applied(config, version(A, B)), A, B) == Plan()
 
 
-def test_an_empty_broker_gets_everything_in_a_safe_order(config: Config) -> None:
+def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_order(config: Config) -> None:
     missing = {name: ActualVhost(name, False) for name in (config.hub.vhost, VHOST)}
     actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
@@ -95,7 +95,7 @@ def test_an_empty_broker_gets_everything_in_a_safe_order(config: Config) -> None
     assert all(len(text.splitlines()) == 1 for text in texts(result.operations))
 
 
-def test_a_new_client_is_just_the_difference(config: Config) -> None:
+def test_the_topology_plan_for_a_new_client_touches_only_that_client(config: Config) -> None:
     result = planned(config, version(A), A, C)
     assert [type(each) for each in result.make] == [CreateQueue] * 3 + [Bind] * 3
     assert [type(each) for each in result.let_in] == [Bind] * 3 + [CreateUser, SetTopicRights, SetRights]
@@ -110,7 +110,7 @@ def with_own(config: Config, *queues: ActualQueue, **parts: Any) -> Actual:
     return replace(actual, vhosts={**actual.vhosts, own.name: replace(own, queues=there, **parts)})
 
 
-def test_a_quorum_queue_of_events_is_replaced_by_the_stream_although_it_is_in_use(config: Config) -> None:
+def test_the_topology_plan_replaces_an_old_events_quorum_queue_with_a_stream(config: Config) -> None:
     old = ActualQueue(names.EVENTS, arguments=Queue(names.EVENTS, True).arguments, messages=7, consumers=1)
     policy = Policy("hub-events", names.exactly(names.EVENTS), "queues", 100, {"overflow": "drop-head"})
     result = repaired(config, with_own(config, old, policies=(policy,)), A)
@@ -123,28 +123,28 @@ def test_a_quorum_queue_of_events_is_replaced_by_the_stream_although_it_is_in_us
     ]
 
 
-def test_a_directory_of_another_kind_is_refused_and_not_replaced(config: Config) -> None:
+def test_the_topology_plan_refuses_a_directory_queue_of_the_wrong_type(config: Config) -> None:
     result = repaired(config, with_own(config, ActualQueue(names.DIRECTORY)), A)
     assert result.operations == () and names.DIRECTORY in refusals(result)[0]
 
 
-def test_a_plan_says_nothing_of_the_locks_of_the_watch_and_of_commands(config: Config) -> None:
+def test_the_topology_plan_ignores_the_lock_queues(config: Config) -> None:
     locks = (ActualQueue(name, durable=False) for name in (names.EVENTS_LOCK, names.DIRECTORY_LOCK))
     assert repaired(config, with_own(config, *locks), A) == Plan()
 
 
-def test_a_user_of_two_vhosts_is_made_once() -> None:
+def test_the_topology_plan_creates_a_user_of_two_vhosts_only_once() -> None:
     operations = planned(config_in(), version(A, vhosts=TWO), A, C).operations
     assert sum(isinstance(operation, CreateUser) for operation in operations) == 1
     assert {o.vhost for o in operations if isinstance(o, SetRights)} == {"v", "w"}
 
 
-def test_a_changed_limit_is_one_policy(config: Config) -> None:
+def test_changing_the_inbox_size_limit_updates_exactly_one_policy(config: Config) -> None:
     (operation,) = repaired(config_in(inbox_max_bytes=GIB // 2), applied(config, version(A)), A).operations
     assert str(operation) == "~ [v] policy hub-inbox: max-length-bytes 1073741824 -> 536870912"
 
 
-def test_wrong_rights_and_lost_bindings_are_mended(config: Config) -> None:
+def test_the_topology_plan_repairs_excess_permissions_and_missing_bindings(config: Config) -> None:
     actual = applied(config, version(A))
     vhost = actual.vhosts[VHOST]
     lost = Binding(names.INBOX_EXCHANGE, A.inboxes[0], A.inboxes[0])
@@ -159,7 +159,7 @@ def test_wrong_rights_and_lost_bindings_are_mended(config: Config) -> None:
     assert isinstance(narrow, Narrow) and narrow.rights in vhost.rights, "and it stops reading the hub's queues"
 
 
-def test_stray_bindings_of_the_hubs_exchanges_go_and_others_stay(config: Config) -> None:
+def test_the_topology_plan_removes_stray_bindings_but_keeps_those_of_foreign_queues(config: Config) -> None:
     actual = applied(config, version(A))
     stray = Binding(names.ENTRANCE, "dispatch.00", "#")
     wrong = Binding(names.INBOX_EXCHANGE, A.inboxes[0], "other")
@@ -174,7 +174,7 @@ def test_stray_bindings_of_the_hubs_exchanges_go_and_others_stay(config: Config)
     assert result.left_alone == ("[v] queue tap: not the hub's",)
 
 
-def test_an_old_policy_of_the_hub_goes_and_a_weak_foreign_one_stays(config: Config) -> None:
+def test_the_topology_plan_deletes_an_obsolete_hub_policy_and_keeps_a_harmless_foreign_one(config: Config) -> None:
     actual = applied(config, version(A))
     old = Policy("hub-old", "^x$", "queues", 1, {})
     foreign = Policy("ours", ".*", "all", 0, {"max-length": 1})
@@ -185,7 +185,7 @@ def test_an_old_policy_of_the_hub_goes_and_a_weak_foreign_one_stays(config: Conf
 # ---- limits of users ------------------------------------------------------------------------------
 
 
-def test_each_client_is_limited_once_before_it_has_rights_and_the_hubs_own_users_are_not() -> None:
+def test_user_limits_are_set_for_clients_only_and_before_their_permissions() -> None:
     config = config_in()
     result = plan(
         config, version(A, B, vhosts=TWO), None, replace(applied(config, version(vhosts=TWO)), user_limits={})
@@ -201,21 +201,21 @@ def _user_of(operation: Operation) -> str:
     return operation.rights.user if isinstance(operation, SetRights | SetTopicRights) else ""
 
 
-def test_a_changed_limit_is_one_change_and_a_foreign_one_is_put_right(config: Config) -> None:
+def test_the_topology_plan_corrects_user_limits_that_differ_from_the_configuration(config: Config) -> None:
     actual = replace(applied(config, version(A)), user_limits={A.id: UserLimits(20, 5)})
     assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 20 connections, 100 channels"]
     config = config_in(client_max_connections=3, client_max_channels=5)
     assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 3 connections, 5 channels"]
 
 
-def test_a_broker_without_limits_is_asked_for_none(config: Config) -> None:
+def test_no_user_limits_are_planned_on_a_broker_that_does_not_support_them(config: Config) -> None:
     assert not any(isinstance(each, SetUserLimits) for each in planned(config, version(A), A, C).operations)
 
 
 # ---- shards ---------------------------------------------------------------------------------------
 
 
-def test_resharding_binds_every_key_anew_and_takes_leftover_queues_away(config: Config) -> None:
+def test_resharding_rebinds_every_routing_key_and_deletes_surplus_dispatch_queues(config: Config) -> None:
     now, after = version(A, B), version(A, B, shards=5)
     result = plan(config, after, now, applied(config, now), resharding=True)
     assert {each.binding for each in result.let_in if isinstance(each, Bind)} == {
@@ -227,7 +227,7 @@ def test_resharding_binds_every_key_anew_and_takes_leftover_queues_away(config: 
     assert gone == ["dispatch.05", "dispatch.06", "dispatch.07"]
 
 
-def test_a_leftover_dispatch_queue_goes_once_it_is_idle_and_keeps_no_command_from_working(config: Config) -> None:
+def test_a_surplus_dispatch_queue_is_deleted_only_once_it_is_empty(config: Config) -> None:
     actual = applied(config, version(A))
     for messages, operations in ((0, (DeleteQueue(VHOST, "dispatch.08"),)), (1, ()), (None, ())):
         left = ActualQueue("dispatch.08", messages=messages)
@@ -238,7 +238,9 @@ def test_a_leftover_dispatch_queue_goes_once_it_is_idle_and_keeps_no_command_fro
 
 @pytest.mark.parametrize("shards", (5, 9))
 @pytest.mark.parametrize("before", (None, version(vhosts=["w"])), ids=("no directory", "a new vhost"))
-def test_a_vhost_in_use_keeps_its_number_of_shards(config: Config, shards: int, before: Version | None) -> None:
+def test_changing_the_shard_count_is_refused_outside_topology_reshard(
+    config: Config, shards: int, before: Version | None
+) -> None:
     """But for resharding, which wants it at rest."""
     actual, after = applied(config, version(A, vhosts=TWO)), version(A, vhosts=TWO, shards=shards)
     refusal = refusals(plan(config, after, before, actual))[0]
@@ -250,7 +252,7 @@ def test_a_vhost_in_use_keeps_its_number_of_shards(config: Config, shards: int, 
 # ---- vhosts ---------------------------------------------------------------------------------------
 
 
-def test_a_new_vhost_changes_nothing_in_the_others(config: Config) -> None:
+def test_the_topology_plan_for_a_new_vhost_changes_no_other_vhost(config: Config) -> None:
     here = replace(A, vhosts=(VHOST,))
     now = version(here)
     actual = applied(config, now)
@@ -260,7 +262,7 @@ def test_a_new_vhost_changes_nothing_in_the_others(config: Config) -> None:
     assert all("[w]" in text for text in texts(result.operations[1:]))
 
 
-def test_a_vhost_with_clients_is_not_dropped(config: Config) -> None:
+def test_a_vhost_with_clients_cannot_be_removed_from_the_directory(config: Config) -> None:
     now = version(A, B, vhosts=TWO)
     (refusal,) = refusals(plan(config, version(A, B, after=now, vhosts=["w"]), now, applied(config, now)))
     assert refusal.startswith(f"vhost v: is missing, but has clients ({A.id}, {B.id})")
@@ -270,7 +272,9 @@ def test_a_vhost_with_clients_is_not_dropped(config: Config) -> None:
     ("queue", "is_refused"),
     [(names.PARKED, True), ("dispatch.03", True), (names.CASES, False), (names.DIRECTORY, False)],
 )
-def test_a_vhost_is_dropped_once_no_message_waits_in_it(config: Config, queue: str, is_refused: bool) -> None:
+def test_a_vhost_can_be_removed_from_the_directory_only_when_no_message_waits_in_it(
+    config: Config, queue: str, is_refused: bool
+) -> None:
     now = version(vhosts=TWO)
     actual, after = applied(config, now), version(after=now, vhosts=["w"])
     assert plan(config, after, now, actual) == Plan(), "nothing in it is deleted"
@@ -312,27 +316,27 @@ def repaired_by(config: Config, now: Version, actual: Actual) -> Plan:
 
 
 @pytest.mark.parametrize("busy", ({"messages": 1}, {"messages": None}, {"consumers": 1}))
-def test_an_inbox_that_is_nobodys_stays_while_it_is_in_use(config: Config, busy: dict[str, Any]) -> None:
+def test_an_orphaned_inbox_is_not_deleted_while_it_is_in_use(config: Config, busy: dict[str, Any]) -> None:
     actual = applied(config, version(A))
     queues = (*actual.vhosts[VHOST].queues, replace(ActualQueue("fr.health.x.in.ack", messages=0), **busy))
     result = repaired(config, changed(actual, queues=queues), A)
     assert result.operations == () and "fr.health.x.in.ack" in result.left_alone[0]
 
 
-def test_a_client_with_rights_only_is_locked_out_and_removed(config: Config) -> None:
+def test_a_leftover_client_user_without_queues_is_locked_out_and_deleted(config: Config) -> None:
     actual = applied(config, version(A), C.id)
     more = changed(actual, rights=actual.vhosts[VHOST].rights | {login_rights(C.id, [C])})
     assert repaired(config, more, A).operations == (LockOut(C.id, VHOST), DeleteUser(C.id))
 
 
-def test_a_foreign_user_is_left_alone(config: Config) -> None:
+def test_the_topology_plan_leaves_foreign_users_alone(config: Config) -> None:
     actual = applied(config, version(A), "monitoring")
     right = Rights("monitoring", "", "", ".*")
     assert repaired(config, changed(actual, rights=actual.vhosts[VHOST].rights | {right}), A) == Plan()
 
 
 @pytest.mark.parametrize("tags, elsewhere", [(("monitoring",), ()), ((), (B.id,))])
-def test_a_user_with_more_than_the_hub_gave_it_is_not_deleted(
+def test_a_removed_client_keeps_its_user_if_that_has_other_tags_or_permissions(
     config: Config, tags: tuple[str, ...], elsewhere: tuple[str, ...]
 ) -> None:
     now = version(A, B)
@@ -342,14 +346,14 @@ def test_a_user_with_more_than_the_hub_gave_it_is_not_deleted(
     assert result.lock_out and not any(isinstance(each, DeleteUser) for each in result.take_away)
 
 
-def test_a_client_that_leaves_one_vhost_keeps_its_user_and_the_other() -> None:
+def test_a_client_that_leaves_one_vhost_keeps_its_user_and_its_other_vhost() -> None:
     result = planned(config_in(), version(A, B, vhosts=TWO), A, replace(B, vhosts=("w",)))
     assert result.lock_out == (LockOut(B.id, "v"),)
     assert {type(each) for each in result.take_away} == {Unbind}
     assert all(isinstance(each, Unbind) and each.vhost == "v" for each in result.take_away)
 
 
-def test_a_client_with_another_naming_has_both_for_a_day(config: Config) -> None:
+def test_a_client_that_changes_naming_scheme_keeps_both_sets_of_names_for_a_day(config: Config) -> None:
     renamed = replace(B, naming=Naming.IN_OUT)
     now = version(A, B)
     after = version(A, renamed, after=now)
@@ -371,7 +375,7 @@ def test_a_client_with_another_naming_has_both_for_a_day(config: Config) -> None
 # ---- blocked clients ------------------------------------------------------------------------------
 
 
-def test_a_blocked_client_loses_its_rights_before_all_else_and_nothing_more(config: Config) -> None:
+def test_blocking_a_client_first_revokes_its_permissions_and_keeps_its_queues(config: Config) -> None:
     blocked = replace(A, blocked=True)
     result = planned(config, version(A), blocked, C)
     assert result.operations[0] == LockOut(A.id, VHOST)
@@ -382,7 +386,7 @@ def test_a_blocked_client_loses_its_rights_before_all_else_and_nothing_more(conf
     assert A.id not in {rights.user for rights in (*kept.rights, *kept.topic_rights)}
 
 
-def test_a_blocked_client_gets_nothing_back_but_by_its_mark(config: Config) -> None:
+def test_the_topology_plan_restores_permissions_only_when_the_client_is_unblocked(config: Config) -> None:
     blocked = replace(A, blocked=True)
     now = version(blocked)
     for users in ((A.id,), ()):
@@ -393,7 +397,7 @@ def test_a_blocked_client_gets_nothing_back_but_by_its_mark(config: Config) -> N
         assert {SetRights, SetTopicRights} <= {type(each) for each in back.operations}
 
 
-def test_a_blocked_client_with_another_naming_gets_no_rights(config: Config) -> None:
+def test_changing_the_naming_scheme_of_a_blocked_client_grants_no_permissions(config: Config) -> None:
     result = planned(config, version(B), replace(B, naming=Naming.IN_OUT, blocked=True))
     assert result.lock_out and not any(isinstance(each, SetRights | SetTopicRights) for each in result.operations)
 
@@ -401,14 +405,14 @@ def test_a_blocked_client_with_another_naming_gets_no_rights(config: Config) -> 
 # ---- refusals -------------------------------------------------------------------------------------
 
 
-def test_clients_on_the_broker_that_the_first_version_does_not_name_are_a_fault(config: Config) -> None:
+def test_the_first_directory_is_refused_if_it_omits_a_client_that_the_broker_has(config: Config) -> None:
     actual = applied(config, version(A, B))
     (refusal,) = refusals(plan(config, version(A), None, actual))
     assert refusal.startswith(f"[v] client {B.id}: is on the broker, and not in the directory here")
     assert not plan(config, version(A, B), None, actual).faults
 
 
-def test_a_link_on_the_broker_that_the_first_version_does_not_name_is_a_fault(config: Config) -> None:
+def test_the_first_directory_is_refused_if_it_omits_a_link_that_the_broker_has(config: Config) -> None:
     linked = version(FIRE, links=(LINK,))
     (refusal,) = refusals(plan(config, version(FIRE), None, applied(config, linked)))
     assert refusal.startswith("[v] a link: is on the broker, and not in the directory here")
@@ -424,7 +428,9 @@ def test_a_link_on_the_broker_that_the_first_version_does_not_name_is_a_fault(co
         {"durable": False},
     ],
 )
-def test_a_queue_with_other_arguments_is_refused_by_name(config: Config, wrong: dict[str, Any]) -> None:
+def test_the_topology_plan_refuses_an_existing_queue_with_other_arguments(
+    config: Config, wrong: dict[str, Any]
+) -> None:
     actual = applied(config, version(A))
     queues = tuple(
         replace(queue, **wrong) if queue.name == A.inboxes[0] else queue for queue in actual.vhosts[VHOST].queues
@@ -434,7 +440,9 @@ def test_a_queue_with_other_arguments_is_refused_by_name(config: Config, wrong: 
 
 
 @pytest.mark.parametrize("wrong", [{"type": "direct"}, {"internal": True}, {"arguments": {"alternate-exchange": "x"}}])
-def test_an_exchange_of_another_kind_is_refused_by_name(config: Config, wrong: dict[str, Any]) -> None:
+def test_the_topology_plan_refuses_an_existing_exchange_with_other_properties(
+    config: Config, wrong: dict[str, Any]
+) -> None:
     actual = applied(config, version(A))
     exchanges = tuple(
         replace(each, **wrong) if each.name == names.ENTRANCE else each for each in actual.vhosts[VHOST].exchanges
@@ -456,7 +464,7 @@ def test_an_exchange_of_another_kind_is_refused_by_name(config: Config, wrong: d
         (".*", "exchanges", 99, False),
     ],
 )
-def test_a_foreign_policy_that_would_rule_is_refused(
+def test_the_topology_plan_refuses_a_foreign_policy_that_would_override_a_hub_policy(
     config: Config, pattern: str, apply_to: str, priority: int, caught: bool
 ) -> None:
     actual = applied(config, version(A))
@@ -467,7 +475,7 @@ def test_a_foreign_policy_that_would_rule_is_refused(
         assert "[v] policy foreign: would rule " in refusals(result)[0]
 
 
-def test_clients_that_cannot_be_are_refused(config: Config) -> None:
+def test_a_client_named_like_a_hub_user_or_a_tagged_broker_user_is_refused(config: Config) -> None:
     clients = (
         Client("hubex-router"),
         Client("hubex-monitor"),
@@ -484,7 +492,7 @@ def test_clients_that_cannot_be_are_refused(config: Config) -> None:
 
 
 @pytest.mark.parametrize("tags", ((), ("administrator",), ("administrator", "monitoring"), ("monitoring",)))
-def test_a_monitoring_user_that_may_more_or_less_is_refused(config: Config, tags: tuple[str, ...]) -> None:
+def test_the_monitoring_user_must_have_exactly_the_monitoring_tag(config: Config, tags: tuple[str, ...]) -> None:
     actual = applied(config, version())
     actual = replace(actual, users={**actual.users, "hubex-monitor": tags})
     assert not repaired(config, actual).faults  # nobody logs in as it
@@ -494,7 +502,7 @@ def test_a_monitoring_user_that_may_more_or_less_is_refused(config: Config, tags
     assert [fault.path for fault in result.faults] == ([] if tags == ("monitoring",) else ["monitor.user"])
 
 
-def test_a_monitoring_user_is_made_where_it_has_a_secret(config: Config) -> None:
+def test_the_monitoring_user_is_created_only_when_its_password_is_configured(config: Config) -> None:
     actual = applied(config, version())
     assert repaired(config, actual).operations == ()
     config = replace(config, monitor=replace(config.monitor, password="secret"))
@@ -505,7 +513,7 @@ def test_a_monitoring_user_is_made_where_it_has_a_secret(config: Config) -> None
     assert str(made) == "+ user hubex-monitor (with a password, monitoring)"
 
 
-def test_the_disk_is_asked_only_when_limits_change(config: Config) -> None:
+def test_the_disk_budget_is_checked_only_when_hub_queues_or_limits_change(config: Config) -> None:
     now = version(A)
     poor = replace(applied(config, now), disk_free_bytes=0)
     assert not plan(config, version(A, C, after=now), now, poor).faults

@@ -41,12 +41,14 @@ def faults(*clients: Client, former: tuple[Former, ...] = (), **others: Any) -> 
         ("v", "w", "receives on 'w', which is not in its vhosts"),
     ],
 )
-def test_a_client_must_say_where_it_receives_in_each_of_its_perimeters(vhosts: str, receives: str, fault: str) -> None:
+def test_a_client_needs_an_unambiguous_receiving_vhost_in_each_of_its_perimeters(
+    vhosts: str, receives: str, fault: str
+) -> None:
     client = replace(A, vhosts=tuple(vhosts.split()), receives=tuple(receives.split()))
     assert faults(client) == ([f"client {A.id}: {fault}"] if fault else [])
 
 
-def test_all_faults_are_named_at_once() -> None:
+def test_all_vhost_and_client_errors_of_a_directory_are_reported_together() -> None:
     vhosts = (*VHOSTS, VHOSTS[0], Vhost("x", "v3"), Vhost("y", "v3", "15-X"), Vhost(HUB_VHOST, "v3", HEALTH))
     *of_vhosts, of_id, of_route = faults(Client("a_", vhosts=("v", "w")), vhosts=vhosts)
     assert of_vhosts == [
@@ -58,7 +60,7 @@ def test_all_faults_are_named_at_once() -> None:
     assert of_id.startswith("client 'a_': an id matches") and of_route.startswith("client a_: may connect to v and w")
 
 
-def test_a_key_is_refused_while_another_client_has_it_or_had_it_lately() -> None:
+def test_a_routing_key_used_now_or_recently_by_another_client_is_refused() -> None:
     keyed, other = replace(A, key="fr.fire.sga", vhosts=("v",)), Client("fr.health.b", vhosts=("v",))
     assert faults(keyed, other) == []
     assert "is also the id or key of client" in faults(keyed, replace(other, key="fr.fire.sga"))[0]
@@ -75,12 +77,12 @@ def test_a_misspelt_declined_use_case_is_refused() -> None:
     assert "declines the unknown 'RS-dr'" in str(fault)
 
 
-def test_a_directory_needs_a_vhost_and_may_have_perimeters_of_its_own() -> None:
+def test_a_directory_must_have_a_vhost_and_may_define_custom_perimeters() -> None:
     assert faults(vhosts=()) == ["vhost: the directory has none"]
     assert faults(vhosts=(Vhost("y", "v3", "15-X"),), perimeters=(Perimeter("15-X", ("RS-EDA",)),)) == []
 
 
-def test_a_link_needs_its_vhost_and_there_a_client_that_speaks_for_others() -> None:
+def test_a_link_must_be_unique_and_name_a_known_vhost_and_a_partner_hub_client() -> None:
     partner, place = replace(FIRE, vhosts=("v",)), "link fr.fire.hub (v)"
     assert faults(partner, links=(LINK,)) == []
     assert faults(partner, links=(LINK, LINK)) == [f"{place}: is listed more than once"]
@@ -101,19 +103,21 @@ def test_a_link_needs_its_vhost_and_there_a_client_that_speaks_for_others() -> N
         (Naming.FLAT, {"far_key": "k", "way": "fetch"}, "but only fetches"),
     ],
 )
-def test_far_queues_and_key_must_fit_the_way_and_the_client(naming: Naming, keys: dict[str, Any], fault: str) -> None:
+def test_the_remote_queues_and_key_of_a_link_must_match_its_direction_and_client(
+    naming: Naming, keys: dict[str, Any], fault: str
+) -> None:
     found = faults(replace(FIRE, vhosts=("v",), naming=naming), links=(replace(LINK, **keys),))
     assert [fault in each for each in found] == [True] * bool(fault)
 
 
-def test_nobody_gets_the_inboxes_of_a_removed_client_but_another_partner_gets_its_parties() -> None:
+def test_inbox_names_of_a_removed_client_stay_reserved_but_its_speaks_for_prefixes_do_not() -> None:
     former = (Former(replace(FIRE, vhosts=("v",)), AT),)
     (fault,) = faults(Client(f"{FIRE.id}.in", vhosts=("v",)), former=former)[:1]
     assert "is also that of client" in fault
     assert faults(replace(FIRE, id="fr.fire.other", vhosts=("v",)), former=former) == []
 
 
-def test_a_client_that_is_kept_on_its_last_vhost_of_a_perimeter_stops_no_other_change() -> None:
+def test_a_client_whose_removal_from_a_vhost_is_pending_does_not_block_other_changes() -> None:
     kept = replace(A, vhosts=("gps", "v"), receives=("v",))
     in_force = Content((kept,), vhosts=VHOSTS)
     for other, count in ((Client("fr.health.b", vhosts=("v",)), 0), (replace(kept, id="fr.health.b"), 1)):
@@ -122,7 +126,7 @@ def test_a_client_that_is_kept_on_its_last_vhost_of_a_perimeter_stops_no_other_c
 
 
 @pytest.mark.parametrize("party", (A.id, "group:out"))
-def test_a_removed_client_is_not_kept_without_the_rules_that_restrict_it(party: str) -> None:
+def test_a_client_whose_removal_is_pending_must_keep_the_sharing_rules_that_restrict_it(party: str) -> None:
     client, rule = replace(A, groups=("out",)), SharingRule("no-patients", False, recipients=(party,))
     in_force = Content((client,), Policy(rule=(rule,)))
     (fault,) = kept_faults(in_force, Content(), [client, client])
@@ -131,6 +135,6 @@ def test_a_removed_client_is_not_kept_without_the_rules_that_restrict_it(party: 
     assert not list(kept_faults(in_force, Content((client,)), [client])), "it only leaves a vhost"
 
 
-def test_a_removed_partner_is_not_kept_beside_its_successor() -> None:
+def test_a_partner_whose_removal_is_pending_cannot_share_prefixes_with_its_successor() -> None:
     (fault,) = kept_faults(Content((FIRE,)), Content((replace(FIRE, id="fr.fire.other"),)), [FIRE])
     assert "with the parties of fr.fire.other" in str(fault)

@@ -24,18 +24,18 @@ def refusals(config: Config, free: int | None, *queues: ActualQueue) -> list[str
     return [fault.path for fault in budget_faults(config, content(shards=4), actual)]
 
 
-def test_all_of_the_hubs_own_queues_of_all_vhosts_count() -> None:
+def test_the_disk_budget_counts_the_internal_queues_of_all_vhosts() -> None:
     assert own_max_bytes(config_in(**LIMITS), content(shards=4)) == WHOLE
     assert own_max_bytes(config_in(**LIMITS), content(shards=4, vhosts="vw")) == 2 * ONE_VHOST + OWN_VHOST
 
 
-def test_they_fit_in_half_of_the_free_disk_or_are_refused() -> None:
+def test_queue_limits_above_half_of_the_free_disk_are_refused() -> None:
     config = config_in(**LIMITS)
     assert refusals(config, 2 * WHOLE) == []
     assert refusals(config, 2 * WHOLE - 2) == ["topology"]
 
 
-def test_what_already_lies_in_them_counts_as_free() -> None:
+def test_bytes_already_stored_in_hub_queues_count_as_available_disk() -> None:
     config = config_in(**LIMITS)
     stored = ActualQueue("dispatch.00", message_bytes=90 * MIB), ActualQueue("hub.parked", message_bytes=10 * MIB)
     inbox = ActualQueue("fr.x.message", message_bytes=1000 * MIB)
@@ -43,17 +43,17 @@ def test_what_already_lies_in_them_counts_as_free() -> None:
     assert refusals(config, 2 * WHOLE - 100 * MIB, inbox, ActualQueue("hub.probe")) == ["topology"]
 
 
-def test_one_full_inbox_fits_too_though_all_together_need_not() -> None:
+def test_the_disk_budget_must_have_room_for_one_full_inbox() -> None:
     config = config_in(**{**LIMITS, "inbox_max_bytes": 800 * MIB})
     assert refusals(config, 1600 * MIB) == []
     assert refusals(config, 1599 * MIB) == ["topology.inbox_max_bytes"]
 
 
-def test_a_budget_of_ones_own_wins_over_the_disk() -> None:
+def test_a_configured_disk_budget_overrides_the_measured_free_disk() -> None:
     assert refusals(config_in(**LIMITS, disk_budget_bytes=WHOLE), None) == []
     assert refusals(config_in(**LIMITS, disk_budget_bytes=WHOLE - 1), 1 << 50) == ["topology"]
 
 
-def test_a_broker_that_does_not_know_its_disk_is_refused() -> None:
+def test_a_disk_budget_must_be_configured_when_the_broker_reports_no_free_disk() -> None:
     (fault,) = budget_faults(config_in(), content(), Actual({}, {}))
     assert "disk_budget_bytes" in fault.allowed

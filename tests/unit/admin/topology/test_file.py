@@ -52,13 +52,13 @@ def applied(config: Config, file: DirectoryFile, before: Version | None, others:
     return edit_of(config, file, others)(before).clients
 
 
-def test_a_file_that_knows_the_version_in_force_is_applied_as_it_is(config: Config) -> None:
+def test_an_up_to_date_directory_file_is_applied_as_it_is(config: Config) -> None:
     for before in (None, SECOND):
         for others in Others:
             assert applied(config, file_of(2, B), before, others) == (B,)
 
 
-def test_an_old_file_is_refused_with_who_changed_what_and_when(config: Config) -> None:
+def test_an_outdated_directory_file_is_refused_with_who_changed_what_and_when(config: Config) -> None:
     with pytest.raises(Outdated) as refused:
         applied(config, file_of(1, A, B), SECOND, Others.REFUSE)
     text = str(refused.value)
@@ -70,13 +70,15 @@ def test_an_old_file_is_refused_with_who_changed_what_and_when(config: Config) -
 
 @pytest.mark.parametrize("others", (Others.REFUSE, Others.TAKE))
 @pytest.mark.parametrize("number", (0, 3), ids=["of no version", "of a version that is gone"])
-def test_a_file_without_a_base_is_refused_where_it_differs(config: Config, number: int, others: Others) -> None:
+def test_a_directory_file_of_unknown_version_is_refused_if_it_differs_from_the_hub(
+    config: Config, number: int, others: Others
+) -> None:
     with pytest.raises(Outdated, match=f"{A.id}, blocked: the file has false, the hub has true .last changed by some"):
         applied(config, file_of(number, A, B, C), SECOND, others)
     assert applied(config, file_of(number, *SECOND.content.clients), SECOND, others) == SECOND.content.clients
 
 
-def test_an_older_file_that_takes_a_block_out_is_refused(config: Config, stream: dict[int, Version]) -> None:
+def test_an_outdated_directory_file_that_removes_a_block_is_refused(config: Config, stream: dict[int, Version]) -> None:
     stream[2] = SECOND
     now = version(*SECOND.content.clients, NEW, after=SECOND)
     with pytest.raises(Outdated, match=f"{A.id} is blocked on the hub and not in the file.*hubex clients unblock"):
@@ -84,19 +86,19 @@ def test_an_older_file_that_takes_a_block_out_is_refused(config: Config, stream:
     assert applied(config, file_of(3, A, B, C), now, Others.TAKE) == (A, B, C)
 
 
-def test_a_file_with_a_table_twice_is_refused_before_a_merge_drops_one(config: Config) -> None:
+def test_a_directory_file_with_a_duplicate_client_is_refused_before_merging(config: Config) -> None:
     config.directory.file.write_text('[[client]]\nid = "a"\nblocked = true\n[[client]]\nid = "a"\n')
     with pytest.raises(DirectoryFileError, match="a: is listed more than once"):
         read_file(config, Others.TAKE)
 
 
-def test_an_old_file_takes_what_others_did_or_undoes_it(config: Config) -> None:
+def test_take_merges_newer_changes_into_an_outdated_directory_file_and_replace_discards_them(config: Config) -> None:
     old = file_of(1, A, replace(B, editor="X"), NEW)
     assert applied(config, old, SECOND, Others.TAKE) == (SECOND.content.clients[0], replace(B, editor="X"), NEW, C)
     assert applied(config, old, SECOND, Others.REPLACE) == old.content.clients
 
 
-def test_an_old_file_that_undoes_nothing_is_applied(config: Config) -> None:
+def test_an_outdated_directory_file_that_reverts_nothing_is_applied(config: Config) -> None:
     same = file_of(1, *SECOND.content.clients, NEW)
     assert applied(config, same, SECOND, Others.REFUSE) == same.content.clients
 
@@ -109,7 +111,7 @@ def test_an_old_file_that_undoes_nothing_is_applied(config: Config) -> None:
         ({"perimeters": (Perimeter("15-X", ("RS-EDA",)),)}, "perimeter 15-X"),
     ],
 )
-def test_an_old_file_does_not_undo_a_vhost_a_link_or_a_perimeter(
+def test_an_outdated_directory_file_does_not_silently_remove_a_vhost_link_or_perimeter(
     config: Config, stream: dict[int, Version], theirs: dict[str, Any], name: str
 ) -> None:
     partner = replace(FIRE, vhosts=(VHOST,))
@@ -121,7 +123,7 @@ def test_an_old_file_does_not_undo_a_vhost_a_link_or_a_perimeter(
     assert edit_of(config, old, Others.REPLACE)(now) == old.content
 
 
-def test_an_old_file_does_not_move_a_client_back(config: Config, stream: dict[int, Version]) -> None:
+def test_an_outdated_directory_file_does_not_revert_a_client_move(config: Config, stream: dict[int, Version]) -> None:
     both = replace(A, vhosts=(VHOST, "w"), receives=(VHOST,))
     stream[1] = version(both, vhosts=both.vhosts)
     now = version(replace(both, receives=("w",)), after=stream[1], vhosts=both.vhosts)
@@ -137,13 +139,13 @@ def test_only_reshard_changes_the_number_of_shards(config: Config) -> None:
     assert edit_of(config, file_of(1, A, B), Others.TAKE)(resharded).shards == 5
 
 
-def test_a_file_that_is_not_there_can_take_what_is_in_force(config: Config) -> None:
+def test_apply_take_recreates_a_missing_directory_file_from_the_hub(config: Config) -> None:
     with pytest.raises(DirectoryFileError, match=r"clients\.toml: does not exist; allowed: --take"):
         read_file(config, Others.REFUSE)
     assert applied(config, read_file(config, Others.TAKE), SECOND, Others.TAKE) == SECOND.content.clients
 
 
-def test_before_the_first_version_the_clients_are_the_files(config: Config) -> None:
+def test_clients_are_read_from_the_file_only_until_a_first_directory_version_exists(config: Config) -> None:
     assert first_content(config, None).clients == ()
     written(config, 0, A)
     assert first_content(config, None).clients == (A,)
@@ -168,31 +170,31 @@ def done_from(before: Version | None, after: Version) -> Applied:
 ADDED = done_from(FIRST, version(A, B, C, after=FIRST))
 
 
-def test_a_file_that_was_up_to_date_is_so_again_with_what_is_not_applied_yet(config: Config) -> None:
+def test_a_command_updates_the_directory_file_and_keeps_its_unapplied_edits(config: Config) -> None:
     written(config, 1, B, replace(A, editor="not applied yet"))
     assert followed(config, ADDED, C.id) == (file_of(2, B, replace(A, editor="not applied yet"), C), [])
 
 
-def test_an_older_file_gets_what_others_did_too(config: Config) -> None:
+def test_a_command_adds_the_changes_of_other_operators_to_an_outdated_directory_file(config: Config) -> None:
     written(config, 1, A, B, NEW)
     removed = done_from(ADDED.version, version(A, C, after=ADDED.version))
     assert followed(config, removed, B.id) == (file_of(3, A, NEW, C), [])
 
 
-def test_an_edit_of_the_same_client_stays_and_is_told_of(config: Config) -> None:
+def test_a_command_keeps_and_reports_an_unapplied_file_edit_of_the_same_client(config: Config) -> None:
     written(config, 1, replace(A, blocked=True), B)
     file, (line,) = followed(config, done_from(FIRST, version(replace(A, editor="X"), B, after=FIRST)), A.id)
     assert file == file_of(2, replace(A, blocked=True, editor="X"), B)
     assert f"has an edit of {A.id} that is not applied yet" in line
 
 
-def test_an_edit_of_the_same_key_leaves_the_file_as_it_is(config: Config) -> None:
+def test_a_command_leaves_the_directory_file_unchanged_when_an_edit_conflicts(config: Config) -> None:
     before = written(config, 1, replace(A, editor="mine"), B)
     file, (line,) = followed(config, done_from(FIRST, version(replace(A, editor="X"), B, after=FIRST)), A.id)
     assert file == before and f'{A.id}, editor: the file has "mine", the hub has "X"' in line
 
 
-def test_the_comment_of_a_rule_stays_when_another_rule_comes(config: Config) -> None:
+def test_a_comment_on_a_sharing_rule_survives_merging_another_rule_into_the_file(config: Config) -> None:
     path = config.directory.file
     written(config, 1, A, B)
     path.write_text(path.read_text() + '\n# by order of the ARS\n[[sharing.rule]]\nname = "mine"\nallow = false\n')
@@ -201,24 +203,24 @@ def test_the_comment_of_a_rule_stays_when_another_rule_comes(config: Config) -> 
     assert len(file.content.sharing.rule) == 2 and "# by order of the ARS\n[[sharing.rule]]" in path.read_text()
 
 
-def test_after_the_first_version_the_file_knows_it(config: Config) -> None:
+def test_the_first_directory_change_writes_its_version_number_into_the_file(config: Config) -> None:
     written(config, 0, A, B)
     assert followed(config, done_from(None, version(A, B, C)), C.id)[0] == file_of(1, A, B, C)
 
 
-def test_a_command_that_died_before_is_made_up_for(config: Config) -> None:
+def test_rerunning_an_interrupted_command_updates_the_directory_file(config: Config) -> None:
     """The second time there is no new version."""
     written(config, 1, A, B)
     done = done_from(ADDED.version, ADDED.version)
     assert followed(config, done, C.id) == (file_of(2, A, B, C), [])
 
 
-def test_a_file_that_is_not_there_is_written_whole(config: Config) -> None:
+def test_a_command_writes_the_whole_directory_file_if_it_is_missing(config: Config) -> None:
     assert followed(config, ADDED, C.id) == (file_of(2, A, B, C), [])
 
 
 @pytest.mark.parametrize("text", ["[[client", "client = [{ id = 'a' }]\n", "[[client]]\nid = 'a_b'\n"])
-def test_a_file_that_cannot_be_changed_is_left_and_told_of(config: Config, text: str) -> None:
+def test_a_command_warns_when_it_cannot_update_the_directory_file(config: Config, text: str) -> None:
     path = config.directory.file
     path.write_text(text)
     said: list[str] = []

@@ -32,7 +32,7 @@ def shovels(config: Config, client: Client = FIRE, **keys: object) -> dict[str, 
     return {shovel.name: shovel for shovel in desired_vhost(config, VHOST, now).shovels}
 
 
-def test_what_is_for_the_partner_goes_to_its_entrance_and_back(config: Config) -> None:
+def test_a_hub_link_has_a_shovel_for_each_message_kind_in_each_direction(config: Config) -> None:
     made = shovels(config)
     assert len(made) == 6 and not desired_vhost(config, "w", linked(A, FIRE)).shovels
     out, back = made["hub-link-to-fr.fire.hub-ack"].value, made["hub-link-from-fr.fire.hub-ack"].value
@@ -46,13 +46,13 @@ def test_what_is_for_the_partner_goes_to_its_entrance_and_back(config: Config) -
     assert (options["verify"], options["auth_mechanism"]) == ("verify_peer", "external")
 
 
-def test_strict_order_has_one_message_under_way(config: Config) -> None:
+def test_shovels_of_a_strict_order_partner_use_a_prefetch_of_one(config: Config) -> None:
     assert {shovel.value["src-prefetch-count"] for shovel in shovels(config).values()} == {100}
     strict = shovels(config, replace(FIRE, ordering=Ordering.STRICT))
     assert {shovel.value["src-prefetch-count"] for shovel in strict.values()} == {1}
 
 
-def test_a_flat_partner_publishes_with_its_one_key(config: Config) -> None:
+def test_shovels_of_a_flat_naming_partner_publish_with_its_single_routing_key(config: Config) -> None:
     made = shovels(config, replace(FIRE, naming=Naming.FLAT))
     assert made["hub-link-from-fr.fire.hub-info"].value["dest-exchange-key"] == FIRE.id
 
@@ -61,7 +61,7 @@ def ends(made: dict[str, Shovel]) -> list[tuple[object, object]]:
     return [(shovel.value["src-queue"], shovel.value["dest-exchange-key"]) for shovel in made.values()]
 
 
-def test_a_link_fetches_a_named_queue_with_the_clients_login_and_key(config: Config) -> None:
+def test_a_fetch_link_shovels_the_named_remote_queues_with_the_login_and_key_of_the_client(config: Config) -> None:
     nexsis = replace(FIRE, naming=Naming.FLAT, key="fr.fire.sga", logins=("sga 1", "other"))
     made = shovels(config, nexsis, way="fetch", far_vhost="a/b", far_queues=("out", "urgent"))
     assert ends(made) == [("out", "fr.fire.sga"), ("urgent", "fr.fire.sga")]
@@ -70,17 +70,17 @@ def test_a_link_fetches_a_named_queue_with_the_clients_login_and_key(config: Con
         assert value["src-predeclared"] is True
 
 
-def test_three_far_queues_get_the_keys_of_the_three_kinds(config: Config) -> None:
+def test_three_remote_queues_of_a_link_map_to_the_message_ack_and_info_routing_keys(config: Config) -> None:
     made = shovels(config, replace(FIRE, key="k"), way="fetch", far_queues=("z", "y", "x"))
     assert ends(made) == [("z", "k.out.message"), ("y", "k.out.ack"), ("x", "k.out.info")]
 
 
-def test_a_link_sends_with_the_far_key_and_no_reports_to_who_reads_none(config: Config) -> None:
+def test_a_send_link_uses_the_remote_key_and_has_no_info_shovel_when_reports_are_disabled(config: Config) -> None:
     made = shovels(config, replace(FIRE, reports=False), way="send", far_key="health")
     assert ends(made) == [("fr.fire.hub.in.message", "health"), ("fr.fire.hub.in.ack", "health")]
 
 
-def test_shovels_come_after_the_rights_and_once(config: Config) -> None:
+def test_shovels_are_planned_in_the_last_phase_and_only_when_missing(config: Config) -> None:
     now = linked(A, FIRE)
     without = applied(config, linked(A, FIRE, links=()))
     todo = plan(config, now, now, without)
@@ -93,7 +93,7 @@ def test_shovels_come_after_the_rights_and_once(config: Config) -> None:
 
 
 @pytest.mark.parametrize("why", ("link", "blocked"))
-def test_a_link_that_is_taken_out_and_a_blocked_partner_have_no_shovel(config: Config, why: str) -> None:
+def test_removing_a_link_or_blocking_its_partner_deletes_its_shovels(config: Config, why: str) -> None:
     now = linked(A, FIRE)
     then = linked(A, replace(FIRE, blocked=why == "blocked"), links=() if why == "link" else (LINK,), after=now)
     foreign = Shovel("somebody-elses", {})

@@ -25,7 +25,7 @@ def _api() -> FakeManagement:
     return api
 
 
-def test_rights_in_every_vhost_first_then_the_connections_and_nobody_elses() -> None:
+def test_locking_out_a_user_removes_only_its_own_permissions_and_connections_in_all_vhosts() -> None:
     api = _api()
     assert len(lock_out(api, A, sleep=lambda _: None)) == 2
     assert [api.rights(vhost, A) for vhost in ("v", "w")] == [None, None]
@@ -38,7 +38,7 @@ def test_rights_in_every_vhost_first_then_the_connections_and_nobody_elses() -> 
     assert len(lock_out(api, A, sleep=lambda _: None)) == 0
 
 
-def test_a_connection_that_the_api_learns_of_late_is_closed_too() -> None:
+def test_lockout_also_closes_a_connection_that_the_management_api_lists_late() -> None:
     api = _api()
     late = [{"name": "late", "user": A, "vhost": "v"}]
 
@@ -50,14 +50,14 @@ def test_a_connection_that_the_api_learns_of_late_is_closed_too() -> None:
     assert A not in {each["user"] for each in api.connections}
 
 
-def test_a_connection_at_whose_closing_the_api_fails_is_tried_again() -> None:
+def test_lockout_retries_closing_a_connection_after_a_management_api_error() -> None:
     api = _api()
     api.on_request = failing_at("connections")
     assert len(lock_out(api, A, sleep=lambda _: None)) == 2
     assert A not in {each["user"] for each in api.connections}
 
 
-def test_a_connection_that_is_listed_until_its_client_agrees_is_closed_once() -> None:
+def test_lockout_closes_a_connection_only_once_even_if_it_stays_listed() -> None:
     api = _api()
     api.on_request = lambda call: "connections" in call
     closed = lock_out(api, A, sleep=lambda _: None)
@@ -65,7 +65,7 @@ def test_a_connection_that_is_listed_until_its_client_agrees_is_closed_once() ->
     assert len([call for call in api.calls if "connections" in call]) == 2
 
 
-def test_connections_that_stay_are_an_error() -> None:
+def test_lockout_fails_when_connections_remain_open() -> None:
     api = _api()
     api.on_request = failing_at("connections", times=100)
     seconds = iter(range(100))
@@ -73,7 +73,7 @@ def test_connections_that_stay_are_an_error() -> None:
         lock_out(api, A, clock=lambda: next(seconds), sleep=lambda _: None)
 
 
-def test_a_stranger_has_nothing_to_lose() -> None:
+def test_locking_out_an_unknown_user_changes_nothing() -> None:
     api = _api()
     assert len(lock_out(api, "fr.health.stranger", sleep=lambda _: None)) == 0
     assert api.calls == []

@@ -38,7 +38,7 @@ def only(client: Client, lost: Client, vhost: str = VHOST) -> Narrow:
     )
 
 
-def test_a_login_may_use_the_names_of_all_its_clients_and_their_ids_are_no_users() -> None:
+def test_a_shared_login_gets_permissions_for_all_its_clients_and_their_ids_get_none() -> None:
     desired = desired_vhost(CONFIG, VHOST, version(A, B, C))
     rights, keys = {each.user: each for each in desired.rights}, {each.user: each for each in desired.topic_rights}
     assert keys.keys() == {LOGIN, C.id} == rights.keys() - {*CONFIG.own_users}
@@ -49,7 +49,9 @@ def test_a_login_may_use_the_names_of_all_its_clients_and_their_ids_are_no_users
 
 @pytest.mark.parametrize(("gone", "stays"), [(A, B), (B, A)])
 @pytest.mark.parametrize("odd", ["", "|(?#)\\$"])
-def test_a_client_is_taken_out_of_the_patterns_with_its_former_keys(gone: Client, stays: Client, odd: str) -> None:
+def test_removing_a_client_from_login_permissions_also_removes_its_former_routing_keys(
+    gone: Client, stays: Client, odd: str
+) -> None:
     gone, stays = replace(gone, id=gone.id + odd), replace(stays, id=odd + stays.id)
     namings = [gone, replace(gone, key="fr.health.former"), stays]
     rights, topic = without_client(login_rights(LOGIN, namings), login_topic_rights(LOGIN, namings), gone.id)
@@ -59,7 +61,7 @@ def test_a_client_is_taken_out_of_the_patterns_with_its_former_keys(gone: Client
 
 
 @pytest.mark.parametrize("pattern", ["", "^$", ".*", r"^fr\.health\..*$", r"fr\.health\.a\.message"])
-def test_a_pattern_of_somebody_else_names_nothing(pattern: str) -> None:
+def test_no_queue_names_are_extracted_from_a_foreign_permission_pattern(pattern: str) -> None:
     assert named_in(pattern) == ()
 
 
@@ -68,24 +70,24 @@ def test_a_pattern_of_somebody_else_names_nothing(pattern: str) -> None:
     [(A,), (A, replace(B, blocked=True)), (A, replace(B, logins=())), (A, replace(B, logins=("other",)))],
     ids=["removed", "blocked", "its id again", "another login"],
 )
-def test_a_login_that_loses_one_client_is_narrowed_first_and_stays(left: tuple[Client, ...]) -> None:
+def test_a_shared_login_that_loses_one_client_has_its_permissions_reduced_first(left: tuple[Client, ...]) -> None:
     result = planned(version(A, B), *left)
     assert result.lock_out == (only(A, lost=B),)
     assert not any(LOGIN in str(each) for each in result.operations[1:])
 
 
-def test_a_client_that_leaves_a_vhost_narrows_its_login_only_there() -> None:
+def test_a_client_leaving_a_vhost_reduces_the_permissions_of_its_login_only_there() -> None:
     result = planned(version(A, B, vhosts=(VHOST, "w")), A, replace(B, vhosts=(VHOST,)))
     assert result.lock_out == (only(A, lost=B, vhost="w"),)
 
 
-def test_closing_the_inboxes_of_one_client_leaves_its_login_the_others() -> None:
+def test_closing_the_inboxes_of_one_client_keeps_the_other_clients_of_its_login() -> None:
     actual = applied(CONFIG, version(A, B, C))
     for client, taken in ((B, only(A, lost=B)), (C, LockOut(C.id, VHOST))):
         assert next(iter(closing(actual, replace(client, vhosts=(VHOST,))))) == taken
 
 
-def test_a_login_gains_a_client_only_after_the_routers_know_it() -> None:
+def test_a_login_gets_permissions_for_a_new_client_only_after_the_routers_know_it() -> None:
     new = replace(C, logins=(LOGIN,))
     for clients, loss in (((A, B, new), ()), ((A, new), (only(A, lost=B),)), ((new,), (LockOut(LOGIN, VHOST),))):
         result = planned(version(A, B), *clients)
@@ -94,14 +96,14 @@ def test_a_login_gains_a_client_only_after_the_routers_know_it() -> None:
         assert given == [login_topic_rights(LOGIN, clients), login_rights(LOGIN, clients)]
 
 
-def test_a_login_gains_a_key_only_after_the_routers_know_it() -> None:
+def test_a_login_may_use_a_new_routing_key_only_after_the_routers_know_it() -> None:
     """A message with a key that they do not know is parked, and its sender is not told."""
     result = planned(version(A, B), replace(A, key="fr.health.new"), B)
     assert not result.lock_out and not result.make
     assert isinstance(result.let_in[-1], SetTopicRights)
 
 
-def test_the_end_of_a_former_naming_closes_no_connection() -> None:
+def test_expiring_the_former_queue_names_of_a_client_closes_no_connection() -> None:
     renamed = version(replace(A, naming=Naming.FLAT), B, after=version(A, B))
     assert not plan(CONFIG, replace(renamed, former=()), renamed, applied(CONFIG, renamed)).lock_out
 
@@ -115,20 +117,20 @@ def test_a_login_is_deleted_with_its_last_client_and_a_user_named_like_the_id_is
         assert [each.user for each in result.operations if isinstance(each, DeleteUser)] == deleted
 
 
-def test_a_client_that_gets_logins_loses_the_user_of_its_id() -> None:
+def test_giving_a_client_explicit_logins_deletes_the_user_named_after_its_id() -> None:
     result = planned(version(C), replace(C, logins=("one", "two")))
     assert result.lock_out == (LockOut(C.id, VHOST),) and result.take_away == (DeleteUser(C.id),)
     assert [each.user for each in result.let_in if isinstance(each, CreateUser)] == ["one", "two"]
 
 
-def test_a_login_has_the_limits_of_all_its_clients() -> None:
+def test_the_connection_limits_of_a_shared_login_are_the_sum_for_its_clients() -> None:
     now = version(A, B, C)
     result = plan(CONFIG, now, now, replace(applied(CONFIG, now), user_limits={}))
     assert result.operations == (SetUserLimits(LOGIN, UserLimits(40, 200)), SetUserLimits(C.id, UserLimits(20, 100)))
 
 
 @pytest.mark.parametrize("login", ["hubex-router", "hubex-admin", "somebody"])
-def test_a_login_that_is_the_hubs_or_has_tags_is_refused(login: str) -> None:
+def test_a_login_named_like_a_hub_user_or_a_tagged_broker_user_is_refused(login: str) -> None:
     now = version()
     actual = applied(CONFIG, now)
     actual = replace(actual, users={**actual.users, "somebody": ("administrator",)})
@@ -145,7 +147,7 @@ def test_a_login_that_is_the_hubs_or_has_tags_is_refused(login: str) -> None:
         ((replace(A, logins=()), replace(B, logins=())), [f"[v] login {LOGIN}"]),
     ],
 )
-def test_a_first_version_must_name_the_logins_and_clients_that_the_broker_has(
+def test_the_first_directory_must_list_all_logins_and_clients_that_the_broker_has(
     first: tuple[Client, ...], unknown: list[str]
 ) -> None:
     faults = plan(CONFIG, version(*first), None, applied(CONFIG, version(A, B))).faults

@@ -38,7 +38,7 @@ def config(tmp_path: Path) -> Config:
     return load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "clients.toml")})
 
 
-def test_it_asks_once_and_then_has_nothing_to_do(config: Config, tmp_path: Path) -> None:
+def test_repairing_missing_queue_replicas_is_requested_once_and_audited(config: Config, tmp_path: Path) -> None:
     api, said = Api(is_able=True), list[str]()
     assert repair_members(config, api, said.append) and not repair_members(config, api, said.append)
     assert said == ["+ [v] members on a: 2, such as that of hub.cases"]
@@ -46,7 +46,9 @@ def test_it_asks_once_and_then_has_nothing_to_do(config: Config, tmp_path: Path)
     assert said[0] in (tmp_path / "audit.log").read_text()
 
 
-def test_a_node_that_makes_no_progress_fails_the_command(config: Config, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_repairing_queue_replicas_fails_when_a_node_makes_no_progress(
+    config: Config, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(members, "STALL_SECONDS", -1.0)
     with pytest.raises(ManagementError, match=r"not made yet: .*members on a: 2"):
         repair_members(config, Api(is_able=False), lambda _: None)

@@ -21,13 +21,13 @@ def places(merged: Merged) -> list[tuple[str, str]]:
     return [(each.entry, each.key) for each in merged.conflicts]
 
 
-def test_edits_of_different_keys_of_one_client_are_both_kept() -> None:
+def test_a_directory_merge_keeps_edits_to_different_fields_of_one_client() -> None:
     theirs = version(replace(A, editor="Y", budget_bytes=1 << 34), C, after=BASE)
     merged = merge(BASE, content(replace(A, blocked=True), B), theirs)
     assert merged == Merged(content(replace(A, editor="Y", budget_bytes=1 << 34, blocked=True), C), ())
 
 
-def test_a_conflict_shows_entry_key_both_values_author_and_time() -> None:
+def test_a_directory_merge_conflict_shows_the_field_both_values_the_author_and_the_time() -> None:
     theirs = version(replace(A, groups=("x", "y")), B, after=BASE, hours=1)
     (conflict,) = merge(BASE, content(replace(A, groups=("é",)), B), theirs).conflicts
     assert str(conflict) == (
@@ -37,30 +37,30 @@ def test_a_conflict_shows_entry_key_both_values_author_and_time() -> None:
 
 
 @pytest.mark.parametrize("is_mine", (True, False), ids=["I remove it", "they remove it"])
-def test_a_removal_conflicts_with_a_change(is_mine: bool) -> None:
+def test_a_directory_merge_conflicts_when_one_side_removes_a_client_that_the_other_changed(is_mine: bool) -> None:
     removed, changed = (B,), (replace(A, blocked=True), B)
     mine, theirs = (removed, changed) if is_mine else (changed, removed)
     assert places(merge(BASE, content(*mine), version(*theirs, after=BASE))) == [(A.id, "")]
 
 
-def test_a_client_that_both_add_must_be_the_same() -> None:
+def test_a_directory_merge_conflicts_when_both_sides_add_a_client_differently() -> None:
     theirs = version(A, B, replace(C, test=True), after=BASE)
     assert places(merge(BASE, content(A, B, C), theirs)) == [(C.id, "test")]
     assert merge(BASE, theirs.content, theirs) == Merged(theirs.content, ())
 
 
-def test_a_table_that_leaves_out_its_vhosts_is_no_edit_of_them() -> None:
+def test_a_directory_merge_does_not_treat_omitted_vhosts_as_an_edit() -> None:
     theirs = version(replace(A, vhosts=(VHOST, "w"), receives=("w",)), B, after=BASE, vhosts=(VHOST, "w"))
     mine = replace(BASE.content, clients=(Client(A.id), Client(B.id)))
     assert merge(BASE, mine, theirs) == Merged(theirs.content, ())
 
 
-def test_without_its_base_each_difference_of_a_file_is_a_conflict() -> None:
+def test_a_directory_merge_without_a_base_version_treats_each_difference_as_a_conflict() -> None:
     merged = merge(None, content(replace(A, editor="X"), C), BASE)
     assert places(merged) == [(A.id, "editor"), (C.id, ""), (B.id, "")]
 
 
-def test_a_file_that_was_never_applied_adds_and_removes_nothing_that_the_hub_has_known() -> None:
+def test_merging_a_never_applied_directory_file_removes_no_client_and_revives_no_removed_one() -> None:
     theirs = version(A, after=BASE, shards=4, sharing=policy("a"))
     assert merge_new(Content(), theirs) == Merged(theirs.content, ())
     assert merge_new(content(C), theirs).content.clients == (C, A)
@@ -103,13 +103,13 @@ def merged_rules(base: str, mine: str, theirs: str) -> str | None:
         ("", "xY", "Yx", None),
     ],
 )
-def test_rules_are_merged_only_where_their_order_is_certain(
+def test_sharing_rules_are_merged_only_when_their_order_is_unambiguous(
     base: str, mine: str, theirs: str, expected: str | None
 ) -> None:
     assert merged_rules(base, mine, theirs) == expected
 
 
-def test_edits_of_different_keys_of_one_rule_conflict() -> None:
+def test_a_directory_merge_conflicts_when_both_sides_edit_the_same_sharing_rule() -> None:
     rule = SharingRule("r", False, recipients=(A.id,))
     base = version(A, B, sharing=Policy(rule=(rule,)))
     theirs = version(A, B, after=base, sharing=Policy(rule=(replace(rule, allow=True),)))
@@ -121,7 +121,7 @@ letters = st.lists(st.sampled_from("aAbcDE"), unique_by=str.lower, max_size=4).m
 
 
 @given(letters, letters, letters)
-def test_a_merge_of_rules_keeps_each_edit_of_both_sides(base: str, mine: str, theirs: str) -> None:
+def test_merging_sharing_rules_keeps_every_edit_of_both_sides(base: str, mine: str, theirs: str) -> None:
     assert merged_rules(base, base, theirs) == theirs and merged_rules(base, mine, base) == mine
     merged = merged_rules(base, mine, theirs)
     assert (merged is None) == (merged_rules(base, theirs, mine) is None)
