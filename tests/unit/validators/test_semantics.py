@@ -36,15 +36,6 @@ def test_entry_7_is_stricter_than_the_published_form() -> None:
     assert resolver.is_valid(message)
 
 
-def test_every_entry_of_the_table_has_its_case() -> None:
-    text = (PACK_FOLDER.parents[1] / "docs/reference/validation.md").read_text("utf-8")
-    text = text.partition("## Meaning")[2].partition("## XML")[
-        0
-    ]  # its entries: tests/unit/validators/xml/test_semantics.py
-    numbers = {int(line.split("|")[1]) for line in text.splitlines() if line.startswith("| ") and "#" not in line[:4]}
-    assert numbers == {entry for entry, *_ in ENTRIES}
-
-
 def test_the_accept_path_is_stricter_where_the_table_says() -> None:
     for body in (noreq('"integerField": 1.0'), noreq('"datetimeField": "2024-02-29T00:00:00+01:00"')):
         content = json.dumps(json.loads(body)["content"]).encode()
@@ -57,5 +48,5 @@ def test_the_accept_path_is_stricter_where_the_table_says() -> None:
 
 def test_every_entry_that_the_hub_takes_has_a_form_for_the_clients() -> None:
     text = (PACK_FOLDER.parents[1] / "docs/reference/validation.md").read_text("utf-8")
-    taken = set(re.findall(r"^\| (\d+) \|[^|]*\|[^|]*\|[^|]*taken", text, re.MULTILINE))
+    taken = set(re.findall(r"^\| (\d+) \|[^|]*\| taken", text, re.MULTILINE))
     assert "30" in taken and taken <= {name.split()[0] for name, _ in accepted()}

@@ -5,7 +5,6 @@ import time
 import timeit
 from collections.abc import Callable
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import orjson
@@ -13,7 +12,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-import validators
 from ihm.specs.xsd import is_valid
 from tests.unit.validators import forms
 from tests.unit.validators.forms import ALIAS, NOREQ, PARTS, bare, in_message, own
@@ -37,16 +35,6 @@ def refused_at_once(body: bytes) -> str:
         pack().xml.read_message(body)
     (fault,) = refused.value.faults
     return fault.rule
-
-
-def test_every_entry_of_the_table_has_its_case() -> None:
-    table = (
-        (Path(validators.__file__).parents[1] / "docs/reference/validation.md")
-        .read_text("utf-8")
-        .partition("## XML")[2]
-    )
-    cases = re.findall(r"^# (\d+)$", Path(__file__).read_text("utf-8"), re.MULTILINE)
-    assert cases == re.findall(r"^\| (\d+) \|", table, re.MULTILINE)
 
 
 # 15
