@@ -56,7 +56,7 @@ def _links(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(amqp, "Link", FakeLink)
 
 
-def test_a_property_list_is_what_the_router_reads() -> None:
+def test_the_router_parses_the_properties_encoded_by_the_load_generator() -> None:
     read = parse(properties("application/json", 2, "fr.health.a_7"))
     assert read.content_type == "application/json" and read.persistent
     assert not parse(properties("application/json", 1, "x")).persistent
@@ -92,7 +92,7 @@ async def published(count: int) -> tuple[Publisher[int], FakeLink, list[tuple[in
         ),
     ],
 )
-def test_each_publish_is_answered_once_however_confirms_come(
+def test_the_bench_publisher_settles_each_publish_once_for_single_and_multiple_confirms(
     confirms: list[tuple[int, bool, bool]], answers: list[tuple[int, bool]]
 ) -> None:
     async def play() -> None:
@@ -106,7 +106,7 @@ def test_each_publish_is_answered_once_however_confirms_come(
     asyncio.run(play())
 
 
-def test_publishes_are_written_together_at_the_flush() -> None:
+def test_the_bench_publisher_writes_buffered_publishes_in_one_flush() -> None:
     async def play() -> None:
         publisher, link, _, _ = await published(3)
         assert link.written == []
@@ -117,7 +117,7 @@ def test_publishes_are_written_together_at_the_flush() -> None:
     asyncio.run(play())
 
 
-def test_a_loss_is_told_once_and_not_when_we_close() -> None:
+def test_the_bench_publisher_reports_a_lost_connection_once_and_not_after_its_own_close() -> None:
     async def play() -> None:
         _, link, _, losses = await published(1)
         link.lost("gone")
@@ -132,7 +132,7 @@ def test_a_loss_is_told_once_and_not_when_we_close() -> None:
     asyncio.run(play())
 
 
-def test_a_channel_that_the_broker_closes_is_a_loss() -> None:
+def test_the_bench_publisher_treats_a_closed_channel_as_a_lost_connection() -> None:
     async def play() -> None:
         _, link, _, losses = await published(1)
         link.channels[0].closing.set_result(None)
@@ -142,7 +142,9 @@ def test_a_channel_that_the_broker_closes_is_a_loss() -> None:
     asyncio.run(play())
 
 
-def test_silence_is_counted_from_the_last_answer_while_one_is_owed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_bench_publisher_times_broker_silence_only_while_confirms_are_outstanding(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     now = 100.0
     monkeypatch.setattr(amqp.time, "monotonic", lambda: now)
 
@@ -165,7 +167,7 @@ def test_silence_is_counted_from_the_last_answer_while_one_is_owed(monkeypatch: 
     assert asyncio.run(play()) == [0.0, 20.0, 0.0, 5.0, 0.0, 0.0]
 
 
-def test_a_full_socket_makes_it_unwritable() -> None:
+def test_the_bench_publisher_is_unwritable_while_its_socket_is_full() -> None:
     async def play() -> None:
         publisher, link, _, _ = await published(0)
         link.writable(False)
@@ -176,7 +178,7 @@ def test_a_full_socket_makes_it_unwritable() -> None:
     asyncio.run(play())
 
 
-def test_a_reader_hands_on_and_acknowledges_the_newest_of_each_channel() -> None:
+def test_the_bench_consumer_acks_the_newest_delivery_of_each_channel_in_one_write() -> None:
     async def play() -> None:
         taken: list[tuple[str, bytes]] = []
         reader = Reader(URL_, lambda queue, _raw, body, _again: taken.append((queue, body)), lambda _: None)
@@ -192,7 +194,7 @@ def test_a_reader_hands_on_and_acknowledges_the_newest_of_each_channel() -> None
     asyncio.run(play())
 
 
-def test_a_reader_whose_channel_is_closed_is_lost() -> None:
+def test_the_bench_consumer_reports_a_closed_channel() -> None:
     async def play() -> None:
         losses: list[str] = []
         reader = Reader(URL_, lambda *_: None, losses.append)

@@ -32,26 +32,26 @@ def content(body: bytes) -> dict[str, Any]:
 # ---- distinct, seeded, sized ---------------------------------------------------------------------------
 
 
-def test_at_least_five_thousand_bodies_differ_beyond_their_ids(headline: Bodies) -> None:
+def test_the_load_generator_makes_at_least_five_thousand_distinct_bodies(headline: Bodies) -> None:
     bodies = {re.sub(rb"_\d+", b"", headline.message(1, A, B, n).body) for n in range(BODIES_MIN)}
     assert len(bodies) == BODIES_MIN >= 5_000
 
 
-def test_the_headline_is_rc_eda_of_3300_bytes(headline: Bodies) -> None:
+def test_the_default_bench_message_is_a_case_of_about_3300_bytes(headline: Bodies) -> None:
     bodies = [headline.message(0, A, B, n).body for n in range(1000)]
     assert 3200 < mean(map(len, bodies)) < 3400
     assert all("createCase" in content(body) for body in bodies[:50])
 
 
 @pytest.mark.parametrize("xml", [False, True])
-def test_a_message_is_dated_when_it_is_sent_in_any_zone_and_format(xml: bool) -> None:
+def test_a_bench_message_carries_its_send_time_in_any_time_zone_and_format(xml: bool) -> None:
     bodies = Bodies(1, STARTED, count=20, xml=xml)
     sent = [bodies.message(0, A, B, number, xml=xml, sent_at=STARTED + 40.5).body.decode() for number in range(20)]
     dates = {date for body in sent for date in re.findall(r'(?:dateTimeSent|sentAt)(?:>|": ?")(2[^<"]+)', body)}
     assert len(dates) == 3 and {parse_date_time(date) for date in dates} == {STARTED + 40}
 
 
-def test_a_seed_a_client_and_a_number_give_the_same_message_again() -> None:
+def test_a_bench_message_is_determined_by_seed_client_and_number() -> None:
     headline, again, other = (Bodies(seed, STARTED, count=100) for seed in (1, 1, 2))
     assert again.message(3, A, B, 17) == headline.message(3, A, B, 17)
     assert other.message(3, A, B, 17) != headline.message(3, A, B, 17)
@@ -60,20 +60,20 @@ def test_a_seed_a_client_and_a_number_give_the_same_message_again() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(MIXES))
-def test_a_mix_has_all_its_shapes(name: str) -> None:
+def test_a_bench_message_mix_contains_all_its_message_types(name: str) -> None:
     bodies = Bodies(5, STARTED, MIXES[name], count=1000)
     samples = load_samples()
     wanted = {samples[shape].model for shape in MIXES[name] or samples}
     assert {template.model for template in bodies.templates} == wanted
 
 
-def test_the_mix_of_everything_reaches_every_kind_of_inbox() -> None:
+def test_the_full_bench_message_mix_reaches_every_kind_of_inbox() -> None:
     bodies = Bodies(5, STARTED, MIXES["all"], count=1000)
     kinds = Counter(bodies.message(0, A, B, n).kind for n in range(1000))
     assert set(kinds) == {"message", "ack", "info"}
 
 
-def test_envelope_says_who_to_whom_and_which(headline: Bodies) -> None:
+def test_a_bench_message_envelope_has_its_sender_recipient_and_numbered_id(headline: Bodies) -> None:
     envelope = json.loads(headline.message(0, A, B, 42).body)
     assert next(iter(envelope)) == "distributionID"
     assert envelope["distributionID"] == f"{A}_42" and envelope["senderID"] == A
@@ -82,7 +82,7 @@ def test_envelope_says_who_to_whom_and_which(headline: Bodies) -> None:
     assert b"@" not in re.sub(rb"[a-z]@exemple", b"", headline.message(0, A, B, 42).body)
 
 
-def test_what_is_asked_to_be_larger_grows_and_stays_valid() -> None:
+def test_a_bench_message_padded_to_a_given_size_stays_valid() -> None:
     pack = load_pack(PACK)
     large = Bodies(5, STARTED, count=60, size_bytes=20_000)
     for number in range(60):
@@ -94,7 +94,7 @@ def test_what_is_asked_to_be_larger_grows_and_stays_valid() -> None:
     assert same.templates == small.templates, "no free text, nothing to grow"
 
 
-def test_a_writer_of_xml_says_the_same_in_xml_and_what_is_invalid_in_json() -> None:
+def test_bench_xml_messages_match_their_json_form_and_invalid_ones_stay_json() -> None:
     pack = load_pack(PACK)
     bodies = Bodies(5, STARTED, MIXES["all"], invalid_share=0.2, count=60, xml=True)
     types = Counter()
@@ -112,7 +112,7 @@ def test_a_writer_of_xml_says_the_same_in_xml_and_what_is_invalid_in_json() -> N
 # ---- samples -------------------------------------------------------------------------------------------
 
 
-def test_every_convention_of_every_sample_resolves() -> None:
+def test_filled_bench_templates_contain_no_leftover_placeholder() -> None:
     for name, sample in load_samples().items():
         for seed in range(50):
             text = json.dumps(fill(sample.message, Random(seed)))
@@ -120,7 +120,7 @@ def test_every_convention_of_every_sample_resolves() -> None:
             assert not re.search(r'[?*]":', text), name
 
 
-def test_conventions() -> None:
+def test_bench_templates_expand_optional_fields_lists_choices_and_numbers() -> None:
     seen: set[str] = set()
     for seed in range(200):
         made = fill({"a?": 1, "b*": ["x", "y"], "c": "{p|q}-{digits4}", "d": "{#lat}", "e": True}, Random(seed))
@@ -131,7 +131,7 @@ def test_conventions() -> None:
     assert len(seen) == 12
 
 
-def test_pools_make_what_their_names_say() -> None:
+def test_bench_value_generators_return_values_of_the_named_form() -> None:
     chance = Random(1)
     for count in (2, 4, 5, 8, 9, 14):
         assert re.fullmatch(rf"\d{{{count}}}", POOLS[f"digits{count}"](chance))
@@ -142,7 +142,7 @@ def test_pools_make_what_their_names_say() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(load_samples()))
-def test_every_body_of_every_sample_is_valid_in_the_v3_pack(name: str) -> None:
+def test_every_generated_bench_message_is_valid_against_the_v3_schemas(name: str) -> None:
     pack = load_pack(PACK)
     bodies = Bodies(7, STARTED, {name: 1}, count=60)
     for number in range(60):
@@ -150,7 +150,7 @@ def test_every_body_of_every_sample_is_valid_in_the_v3_pack(name: str) -> None:
 
 
 @pytest.mark.parametrize("way", [way for way, code in INVALID.items() if code in (102, 300)])
-def test_what_a_pack_must_refuse_it_refuses(way: str) -> None:
+def test_deliberately_invalid_bench_messages_fail_schema_validation(way: str) -> None:
     pack = load_pack(PACK)
     for shape in ("rc-eda-fire", "rc-ref", "rs-error"):
         bodies = Bodies(7, STARTED, {shape: 1}, count=20)
@@ -161,13 +161,13 @@ def test_what_a_pack_must_refuse_it_refuses(way: str) -> None:
 # ---- invalid ones --------------------------------------------------------------------------------------
 
 
-def test_ten_ways_of_being_invalid() -> None:
+def test_the_load_generator_has_ten_kinds_of_invalid_message() -> None:
     assert len(INVALID) == 10
 
 
 @pytest.mark.parametrize("way", INVALID)
 @pytest.mark.parametrize("shape", ["rc-eda-road", "rc-ref", "rs-error"])
-def test_a_spoiled_message_still_shows_its_id(way: str, shape: str) -> None:
+def test_an_invalid_bench_message_still_contains_its_distribution_id(way: str, shape: str) -> None:
     for message in (Bodies(9, STARTED, {shape: 1}, count=20).message(0, A, B, n) for n in range(20)):
         spoiled = spoil(message, way)
         assert spoiled.refusal == INVALID[way] and spoiled.kind == message.kind
@@ -180,7 +180,7 @@ def _fields(message: Message) -> dict[str, Any]:
     return {name: getattr(message, name) for name in message.__struct_fields__}
 
 
-def test_what_each_way_changes() -> None:
+def test_each_kind_of_invalid_bench_message_has_its_intended_defect() -> None:
     message = Bodies(9, STARTED, HEADLINE, count=1).message(0, A, B, 7)
     good = json.loads(message.body)
     assert spoil(message, "content_type").content_type == "application/octet-stream"
@@ -195,7 +195,7 @@ def test_what_each_way_changes() -> None:
     assert json.loads(spoil(message, "expired").body)["dateTimeExpires"] < "2021"
 
 
-def test_the_invalid_share_is_spread_over_clients_numbers_and_ways() -> None:
+def test_invalid_bench_messages_are_spread_evenly_over_clients_and_defects() -> None:
     bodies = Bodies(1, STARTED, HEADLINE, invalid_share=0.1, count=200)
     ways: Counter[int] = Counter()
     nobody = 0
@@ -209,24 +209,24 @@ def test_the_invalid_share_is_spread_over_clients_numbers_and_ways() -> None:
     assert nobody == ways[501] > 50
 
 
-def test_without_a_share_all_are_valid(headline: Bodies) -> None:
+def test_the_load_generator_makes_no_invalid_message_by_default(headline: Bodies) -> None:
     assert not any(headline.message(0, A, B, n).refusal for n in range(500))
 
 
 # ---- mixes by name -------------------------------------------------------------------------------------
 
 
-def test_a_mix_is_a_name_or_weights() -> None:
+def test_the_bench_mix_option_accepts_a_name_or_a_list_of_weights() -> None:
     assert parse_mix("rc-eda") == HEADLINE
     assert parse_mix("rc-ref=2.5, rs-error") == {"rc-ref": 2.5, "rs-error": 1.0}
 
 
 @pytest.mark.parametrize("text", ["rc-ref=-1", "rc-ref=x", "rc-ref=0"])
-def test_a_wrong_mix_is_refused_with_what_is_allowed(text: str) -> None:
+def test_an_invalid_bench_mix_is_refused_with_the_allowed_values(text: str) -> None:
     with pytest.raises(ValueError, match="rc-eda, first, all"):
         parse_mix(text)
 
 
-def test_an_unknown_sample_is_named() -> None:
+def test_an_unknown_bench_sample_is_refused_with_the_list_of_samples() -> None:
     with pytest.raises(ValueError, match="no sample called rc-nothing; there are .*rc-ref"):
         Bodies(1, STARTED, {"rc-nothing": 1}, count=1)

@@ -41,13 +41,15 @@ HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
         (["run", "--nodes", "3", "--cluster", "mine"], "hubex: bench run: --nodes applies to a new cluster only"),
     ],
 )
-def test_what_it_cannot_do_is_one_line_and_exit_2(arguments: list[str], expected: str) -> None:
+def test_hubex_bench_reports_invalid_arguments_in_one_line_and_exits_with_2(
+    arguments: list[str], expected: str
+) -> None:
     done = subprocess.run([*HUBEX, *arguments], capture_output=True, text=True, timeout=60)
     assert done.returncode == 2 and done.stdout == ""
     assert done.stderr.startswith(expected) and done.stderr.count("\n") == 1
 
 
-def test_a_kept_cluster_with_certificates_is_refused_before_it_is_started(
+def test_hubex_bench_refuses_a_local_cluster_with_tls_before_starting_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """What `hubex local up` makes by default."""

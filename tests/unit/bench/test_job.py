@@ -14,7 +14,7 @@ A, B = Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT)
 TARGET = Target(Address("127.0.0.1", 1, "v/h"), "clients' secret", "router", "router's secret")
 
 
-def test_a_line_has_the_sender_s_keys_and_the_recipient_s_inboxes() -> None:
+def test_a_bench_route_has_the_routing_keys_of_its_sender_and_the_inboxes_of_its_recipient() -> None:
     to_flat, to_in_out = routes_of([(A, B), (B, A)])
     assert to_flat.keys == {kind: f"fr.health.a.out.{kind}" for kind in ("message", "ack", "info")}
     assert to_flat.inboxes == {kind: f"fr.health.b.{kind}" for kind in ("message", "ack", "info")}
@@ -23,20 +23,20 @@ def test_a_line_has_the_sender_s_keys_and_the_recipient_s_inboxes() -> None:
     assert to_in_out.inboxes["ack"] == "fr.health.a.in.ack" and to_in_out.reports == "fr.health.b.info"
 
 
-def test_a_ring_gives_each_client_one_recipient_and_one_sender() -> None:
+def test_the_bench_ring_gives_each_client_one_recipient_and_one_sender() -> None:
     clients = make_clients(7)
     pairs = ring(clients)
     assert sorted(c.id for c, _ in pairs) == sorted(c.id for _, c in pairs) == sorted(c.id for c in clients)
     assert all(sender != recipient for sender, recipient in pairs)
 
 
-def test_mailboxes_are_everybody_s_once() -> None:
+def test_the_bench_lists_the_inboxes_of_each_client_once() -> None:
     pairs = [(A, B), (B, A)]
     assert mailboxes_of(pairs) == {"fr.health.a": A.inboxes, "fr.health.b": B.inboxes}
     assert len(set(inboxes_of(pairs))) == 6
 
 
-def test_bench_clients_fit_a_directory_and_markers_cover_every_shard() -> None:
+def test_bench_clients_form_a_valid_directory_with_a_marker_client_on_every_shard() -> None:
     for shards in (1, 8, 13):
         markers = make_markers(shards)
         assert [shard_of(client.id, shards) for client in markers] == list(range(shards))
@@ -45,7 +45,7 @@ def test_bench_clients_fit_a_directory_and_markers_cover_every_shard() -> None:
     assert len(Directory(everybody, "bench")) == len(everybody)
 
 
-def test_a_share_of_the_clients_reads_xml_and_what_goes_to_them_is_not_compared() -> None:
+def test_the_requested_share_of_bench_clients_receives_xml() -> None:
     assert [sum(c.wire_format is Format.XML for c in make_clients(10, share)) for share in (0.0, 0.3, 1.0)] == [
         0,
         3,
@@ -55,13 +55,13 @@ def test_a_share_of_the_clients_reads_xml_and_what_goes_to_them_is_not_compared(
     assert [line.converted for line in lines] == [True, False, True, False]
 
 
-def test_a_share_of_the_clients_writes_xml_to_readers_of_both_formats() -> None:
+def test_the_requested_share_of_bench_clients_sends_xml_to_recipients_of_both_formats() -> None:
     lines = routes_of(ring(make_clients(8, 0.5)), 0.5)
     assert [line.xml for line in lines] == [True] * 4 + [False] * 4
     assert [line.converted for line in lines] == [False, True] * 2 + [True, False] * 2
 
 
-def test_jobs_survive_their_way_to_a_process() -> None:
+def test_bench_job_descriptions_survive_a_json_round_trip() -> None:
     routes, mailboxes = routes_of([(A, B), (B, A)]), mailboxes_of([(A, B)])
     inboxes = inboxes_of([(A, B)])
     sending = SendJob(TARGET, routes, inboxes, "/tmp/j", 1, 2.0, HEADLINE, first_number=10**15)
@@ -70,12 +70,12 @@ def test_jobs_survive_their_way_to_a_process() -> None:
     assert msgspec.json.decode(msgspec.json.encode(reading), type=ReadJob) == reading
 
 
-def test_an_address_quotes_what_a_url_cannot_hold() -> None:
+def test_the_bench_amqp_url_escapes_the_vhost_and_password() -> None:
     url = TARGET.address.url("fr.health.a", "p@ss/word:%")
     assert url.path[1:] == "v%2Fh" and url.password == "p@ss/word:%" and url.user == "fr.health.a"
 
 
-def test_an_address_with_certificates_names_the_users_own() -> None:
+def test_the_bench_amqp_url_with_tls_uses_the_certificate_of_the_user() -> None:
     url = Address("127.0.0.1", 1, "v", "/pki/ca.pem", "/pki/clients").url("fr.health.a", "not sent")
     assert (url.scheme, url.password, url.query["auth"]) == ("amqps", None, "external")
     assert (url.query["cafile"], url.query["certfile"]) == ("/pki/ca.pem", "/pki/clients/fr.health.a.pem")

@@ -10,7 +10,7 @@ INBOXES = ["b.in.message", "a.in.info"]
 BIG = 1_800_000_000_000_000
 
 
-def test_records_come_back_as_written(tmp_path: Path) -> None:
+def test_bench_journal_records_are_read_back_as_written(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     writer = JournalWriter(path)
     writer.add(
@@ -32,7 +32,7 @@ def test_records_come_back_as_written(tmp_path: Path) -> None:
     assert second.kind == RecordKind.CONFIRMED and not (second.marked or second.redelivered) and second.nanoseconds > 0
 
 
-def test_a_journal_in_the_making_is_read_as_far_as_it_is_whole(tmp_path: Path) -> None:
+def test_reading_a_bench_journal_ignores_an_incomplete_last_record(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     writer = JournalWriter(path)
     for number in range(3):
@@ -43,7 +43,7 @@ def test_a_journal_in_the_making_is_read_as_far_as_it_is_whole(tmp_path: Path) -
     assert [record.number for record in records(path, RECORD_BYTES)] == [1]
 
 
-def test_nothing_is_on_disk_before_a_flush_and_all_after_many(tmp_path: Path) -> None:
+def test_the_bench_journal_buffers_records_until_flushed_or_full(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     writer = JournalWriter(path)
     writer.add(RecordKind.CONFIRMED, 0, 1)
@@ -57,7 +57,7 @@ def test_nothing_is_on_disk_before_a_flush_and_all_after_many(tmp_path: Path) ->
     assert len(list(records(path))) == 20_001
 
 
-def test_the_ledger_hears_every_kind(tmp_path: Path) -> None:
+def test_the_loss_check_counts_every_kind_of_journal_record(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     writer = JournalWriter(path)
     writer.add(RecordKind.PUBLISHED, 0, 1, place=0, digest=11)

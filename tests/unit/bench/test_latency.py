@@ -7,7 +7,7 @@ from bench.latency import REPORT, by_name, measure, merged
 from tests.support.bench_results import FORMATS, MS, record
 
 
-def test_it_runs_from_due_to_the_first_copy_by_format() -> None:
+def test_latency_runs_from_the_scheduled_send_to_the_first_delivery_for_each_format() -> None:
     sent = [
         record(RecordKind.PUBLISHED, 1, 100),
         record(RecordKind.PUBLISHED, 2, 100, client=1),
@@ -24,14 +24,14 @@ def test_it_runs_from_due_to_the_first_copy_by_format() -> None:
     assert found["xml"].percentiles_ms["50"] == pytest.approx(20, rel=1e-3)
 
 
-def test_only_what_was_due_in_the_window_counts() -> None:
+def test_latency_counts_only_messages_scheduled_within_the_measurement_window() -> None:
     sent = [record(RecordKind.PUBLISHED, number, number) for number in range(10)]
     read = [record(RecordKind.RECEIVED, number, number + 50) for number in range(10)]
     found = measure(sent, read, FORMATS, 3 * MS, 7 * MS)
     assert found["json"].count == 4 and found["json"].lowest_ms == pytest.approx(50, rel=1e-3)
 
 
-def test_a_stalled_load_hides_nothing() -> None:
+def test_latency_measurement_does_not_suffer_from_coordinated_omission() -> None:
     """A hub that stands for a second delays a thousand messages of a load at 1000/s, not the one in its hand."""
     sent = [record(RecordKind.PUBLISHED, number, number) for number in range(2000)]
     read = [record(RecordKind.RECEIVED, number, max(number + 1, 1000 + number / 1000)) for number in range(2000)]
@@ -39,13 +39,13 @@ def test_a_stalled_load_hides_nothing() -> None:
     assert found.percentiles_ms["50"] == pytest.approx(1, abs=2) and found.percentiles_ms["90"] > 700
 
 
-def test_a_message_sent_again_waits_since_it_was_due() -> None:
+def test_the_latency_of_a_resent_message_counts_from_its_first_scheduled_time() -> None:
     sent = [record(RecordKind.PUBLISHED, 1, 100), record(RecordKind.RESENT, 2, 100)]
     found = measure(sent, [record(RecordKind.RECEIVED, 2, 400)], FORMATS, 0, 1000 * MS)
     assert found["json"].count == 1 and found["json"].highest_ms == pytest.approx(300, rel=1e-3)
 
 
-def test_a_refusal_has_a_latency_and_a_dead_letter_has_none() -> None:
+def test_report_latency_is_measured_for_refusals_but_not_for_dead_letters() -> None:
     sent = [record(RecordKind.PUBLISHED, 1, 100), record(RecordKind.PUBLISHED, 2, 100)]
     read = [record(RecordKind.REPORTED, 1, 108, place=300), record(RecordKind.REPORTED, 2, 9000, place=500)]
     found = measure(sent, read, FORMATS, 0, 1000 * MS)
@@ -53,11 +53,11 @@ def test_a_refusal_has_a_latency_and_a_dead_letter_has_none() -> None:
     assert found[REPORT].mean_ms == pytest.approx(8, rel=1e-3)
 
 
-def test_strangers_have_none() -> None:
+def test_latency_ignores_messages_that_the_bench_did_not_send() -> None:
     assert measure([], [record(RecordKind.RECEIVED, 1, 5), record(RecordKind.PARKED, 2, 5)], FORMATS, 0, 10 * MS) == {}
 
 
-def test_rounds_add_up_to_what_one_histogram_would_say() -> None:
+def test_latency_histograms_of_several_rounds_merge_correctly() -> None:
     def one(first: int) -> dict[str, object]:
         numbers = range(first, first + 500)
         sent = [record(RecordKind.PUBLISHED, number, 0) for number in numbers]

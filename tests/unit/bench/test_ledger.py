@@ -27,7 +27,7 @@ def arrive(ledger: Ledger, *numbers: int, marked: bool = False, client: str = A,
         ledger.received(client, number, marked, inbox, digest=number)
 
 
-def test_everything_delivered_once_in_order_is_clean() -> None:
+def test_the_loss_check_passes_when_every_message_arrives_once_and_in_order() -> None:
     ledger = run(10)
     arrive(ledger, *range(1, 11))
     verdict = ledger.verdict()
@@ -36,7 +36,7 @@ def test_everything_delivered_once_in_order_is_clean() -> None:
     assert verdict.lost == verdict.reported == verdict.resent == verdict.unconfirmed == 0
 
 
-def test_nothing_at_all_is_clean_and_empty() -> None:
+def test_the_loss_check_passes_an_empty_run() -> None:
     verdict = Ledger().verdict()
     assert verdict.ok and verdict.published == 0
 
@@ -73,7 +73,9 @@ def swaps_two_messages(ledger: Ledger, numbers: list[int]) -> None:
         (swaps_two_messages, ("disorder=1",)),
     ],
 )
-def test_controls(router: Callable[[Ledger, list[int]], None], faults: tuple[str, ...]) -> None:
+def test_the_loss_check_detects_each_simulated_router_defect(
+    router: Callable[[Ledger, list[int]], None], faults: tuple[str, ...]
+) -> None:
     ledger = run(10)
     router(ledger, list(range(1, 11)))
     assert ledger.verdict().faults == faults
@@ -82,7 +84,7 @@ def test_controls(router: Callable[[Ledger, list[int]], None], faults: tuple[str
 # ---- lost --------------------------------------------------------------------------------------------
 
 
-def test_confirmed_and_gone_is_lost_and_named() -> None:
+def test_the_loss_check_names_a_confirmed_message_that_never_arrives() -> None:
     ledger = run(3)
     arrive(ledger, 1, 3)
     assert ledger.missing() == 1
@@ -91,7 +93,7 @@ def test_confirmed_and_gone_is_lost_and_named() -> None:
     assert verdict.examples == {"lost": (f"{A}_2",)}
 
 
-def test_nothing_is_owed_for_what_was_never_confirmed() -> None:
+def test_the_loss_check_does_not_count_an_unconfirmed_publish_as_lost() -> None:
     ledger = Ledger()
     ledger.published(A, 1, INBOX)
     ledger.published(A, 2, INBOX)
@@ -101,7 +103,7 @@ def test_nothing_is_owed_for_what_was_never_confirmed() -> None:
     assert (verdict.unconfirmed, verdict.delivered, verdict.delivered_unconfirmed) == (2, 1, 1)
 
 
-def test_a_report_settles_a_publish() -> None:
+def test_the_loss_check_accepts_an_error_report_in_place_of_a_delivery() -> None:
     ledger = run(2, inbox="")
     arrive(ledger, 1)
     ledger.reported(A, 2, 300, marked=False)
@@ -110,7 +112,7 @@ def test_a_report_settles_a_publish() -> None:
     assert verdict.reports_by_code == {300: 1}
 
 
-def test_parked_and_reported_is_not_lost_but_parked_in_silence_is() -> None:
+def test_the_loss_check_counts_a_parked_message_as_lost_unless_it_was_reported() -> None:
     ledger = run(2)
     ledger.parked(A, 1)
     ledger.reported(A, 1, 500, marked=True)
@@ -120,7 +122,7 @@ def test_parked_and_reported_is_not_lost_but_parked_in_silence_is() -> None:
     assert verdict.examples["lost"] == (f"{A}_2",)
 
 
-def test_reports_about_one_client_do_not_settle_another_s() -> None:
+def test_the_loss_check_does_not_credit_a_report_to_another_client() -> None:
     ledger = run(1, A)
     ledger.published(B, 1, INBOX)
     ledger.confirmed(B, 1)
@@ -146,7 +148,9 @@ def test_reports_about_one_client_do_not_settle_another_s() -> None:
         ((False, False, False), 2, 0),
     ],
 )
-def test_at_most_one_copy_may_lack_the_mark(marks: tuple[bool, ...], unmarked: int, marked: int) -> None:
+def test_the_loss_check_allows_only_one_copy_without_the_possible_duplicate_header(
+    marks: tuple[bool, ...], unmarked: int, marked: int
+) -> None:
     ledger = run(1)
     for mark in marks:
         arrive(ledger, 1, marked=mark)
@@ -155,7 +159,7 @@ def test_at_most_one_copy_may_lack_the_mark(marks: tuple[bool, ...], unmarked: i
     assert verdict.ok is (unmarked == 0) and verdict.delivered == 1
 
 
-def test_two_equal_reports_are_duplicates_too() -> None:
+def test_the_loss_check_counts_a_repeated_error_report_as_a_duplicate() -> None:
     ledger = run(2)
     for marked in (False, False):
         ledger.reported(A, 1, 300, marked)
@@ -165,7 +169,7 @@ def test_two_equal_reports_are_duplicates_too() -> None:
     assert (verdict.unmarked_duplicates, verdict.marked_duplicates, verdict.reported) == (1, 1, 2)
 
 
-def test_delivered_and_refused_is_a_copy_too_many_unless_one_is_marked() -> None:
+def test_the_loss_check_counts_a_message_both_delivered_and_refused_as_a_duplicate() -> None:
     ledger = run(2, inbox="")
     arrive(ledger, 1, 2)
     ledger.reported(A, 1, 400, marked=False)
@@ -174,7 +178,7 @@ def test_delivered_and_refused_is_a_copy_too_many_unless_one_is_marked() -> None
     assert (verdict.unmarked_duplicates, verdict.marked_duplicates) == (1, 1)
 
 
-def test_a_500_and_a_late_delivery_are_no_copies_of_each_other() -> None:
+def test_the_loss_check_does_not_count_a_delivery_after_a_500_report_as_a_duplicate() -> None:
     """Parked and reported, then replayed: both are promised."""
     ledger = run(1)
     ledger.reported(A, 1, 500, marked=False)
@@ -186,7 +190,7 @@ def test_a_500_and_a_late_delivery_are_no_copies_of_each_other() -> None:
 # ---- order -------------------------------------------------------------------------------------------
 
 
-def test_order_is_judged_on_first_arrivals_only() -> None:
+def test_the_order_check_considers_only_the_first_arrival_of_each_message() -> None:
     ledger = run(4)
     arrive(ledger, 1, 2)
     arrive(ledger, 1, 2, marked=True)
@@ -196,14 +200,14 @@ def test_order_is_judged_on_first_arrivals_only() -> None:
     assert verdict.disorder == verdict.marked_disorder == 0 and verdict.in_order
 
 
-def test_each_overtaken_message_counts_once() -> None:
+def test_the_order_check_counts_each_overtaken_message_once() -> None:
     ledger = run(5)
     arrive(ledger, 5, 1, 2, 3, 4)
     assert ledger.verdict().disorder == 4
     assert ledger.verdict().examples["disorder"] == tuple(f"{A}_{number}" for number in (1, 2, 3, 4))
 
 
-def test_a_late_first_arrival_that_is_marked_is_excused_and_listed() -> None:
+def test_the_order_check_tolerates_and_counts_a_late_message_marked_as_a_possible_duplicate() -> None:
     ledger = run(3)
     arrive(ledger, 1, 3)
     arrive(ledger, 2, marked=True)
@@ -212,7 +216,7 @@ def test_a_late_first_arrival_that_is_marked_is_excused_and_listed() -> None:
     assert not verdict.in_order
 
 
-def test_what_the_broker_gives_a_recipient_again_may_be_late_but_is_a_copy_like_all() -> None:
+def test_the_redelivered_flag_excuses_a_late_arrival_but_not_a_duplicate_in_the_loss_check() -> None:
     ledger = run(3)
     arrive(ledger, 1, 3)
     ledger.received(A, 2, False, INBOX, redelivered=True)
@@ -222,14 +226,14 @@ def test_what_the_broker_gives_a_recipient_again_may_be_late_but_is_a_copy_like_
     assert ledger.verdict().unmarked_duplicates == 1, "only the hub's own mark says that it may be a duplicate"
 
 
-def test_an_unmarked_message_behind_a_marked_later_one_is_disorder() -> None:
+def test_the_order_check_fails_an_unmarked_message_overtaken_by_a_marked_one() -> None:
     ledger = run(2)
     arrive(ledger, 2, marked=True)
     arrive(ledger, 1)
     assert ledger.verdict().disorder == 1
 
 
-def test_clients_and_inboxes_have_an_order_of_their_own() -> None:
+def test_the_order_check_is_separate_for_each_client_and_inbox() -> None:
     ledger = Ledger()
     for client in (A, B):
         for number, inbox in ((1, INBOX), (2, OTHER), (3, INBOX)):
@@ -242,7 +246,7 @@ def test_clients_and_inboxes_have_an_order_of_their_own() -> None:
     assert ledger.verdict().ok and ledger.verdict().in_order
 
 
-def test_refusals_are_judged_apart() -> None:
+def test_the_order_check_counts_reordered_refusals_separately_without_failing() -> None:
     ledger = run(4, inbox="")
     arrive(ledger, 1, 4)
     ledger.reported(A, 3, 300, marked=False)
@@ -251,7 +255,7 @@ def test_refusals_are_judged_apart() -> None:
     assert verdict.ok and verdict.in_order and verdict.refused_disorder == 1
 
 
-def test_reports_of_parked_messages_have_no_order() -> None:
+def test_the_order_check_ignores_500_reports() -> None:
     ledger = run(2)
     ledger.reported(A, 2, 500, marked=False)
     ledger.reported(A, 1, 500, marked=False)
@@ -261,7 +265,7 @@ def test_reports_of_parked_messages_have_no_order() -> None:
 # ---- resends, strangers, wrong inboxes, altered bodies -------------------------------------------------
 
 
-def test_a_resend_is_a_publish_of_its_own() -> None:
+def test_the_loss_check_treats_a_resend_as_a_separate_publish() -> None:
     """The broker died before it confirmed 2, the client sent it again as 3; the broker had stored both."""
     ledger = run(1)
     ledger.published(A, 2, INBOX)
@@ -274,7 +278,7 @@ def test_a_resend_is_a_publish_of_its_own() -> None:
     assert verdict.unmarked_duplicates == verdict.marked_duplicates == 0
 
 
-def test_a_lost_resend_is_lost() -> None:
+def test_the_loss_check_counts_a_confirmed_resend_that_never_arrives_as_lost() -> None:
     ledger = run(1)
     arrive(ledger, 1)
     ledger.resent(A, 2, INBOX)
@@ -282,7 +286,7 @@ def test_a_lost_resend_is_lost() -> None:
     assert ledger.verdict().faults == ("lost=1",)
 
 
-def test_a_number_is_used_once() -> None:
+def test_the_loss_check_rejects_a_reused_message_number() -> None:
     ledger = run(1)
     with pytest.raises(ValueError, match="number 1 twice"):
         ledger.published(A, 1)
@@ -290,7 +294,7 @@ def test_a_number_is_used_once() -> None:
         ledger.resent(A, 1)
 
 
-def test_senders_may_be_fed_after_recipients() -> None:
+def test_the_loss_check_accepts_a_delivery_recorded_before_its_publish() -> None:
     ledger = Ledger()
     arrive(ledger, 1)
     assert ledger.verdict().faults == ("strangers=1",)
@@ -299,34 +303,34 @@ def test_senders_may_be_fed_after_recipients() -> None:
     assert ledger.verdict().ok
 
 
-def test_what_nobody_published_is_a_stranger() -> None:
+def test_the_loss_check_fails_on_a_message_that_was_never_published() -> None:
     ledger = run(1)
     arrive(ledger, 1, 7, 7)
     ledger.reported(B, 1, 300, marked=False)
     assert ledger.verdict().faults == ("strangers=3",)
 
 
-def test_a_message_in_the_wrong_inbox_is_misdelivered_not_lost() -> None:
+def test_the_loss_check_counts_a_message_in_the_wrong_inbox_as_misdelivered() -> None:
     ledger = run(1)
     arrive(ledger, 1, inbox=OTHER)
     assert ledger.verdict().faults == ("misdelivered=1",)
 
 
-def test_what_must_be_refused_must_not_arrive() -> None:
+def test_the_loss_check_fails_when_an_invalid_message_is_delivered() -> None:
     ledger = run(2, inbox=REFUSED)
     arrive(ledger, 1)
     ledger.reported(A, 2, 300, marked=False)
     assert ledger.verdict().faults == ("misdelivered=1",)
 
 
-def test_what_must_arrive_must_not_be_refused_but_may_die() -> None:
+def test_the_loss_check_fails_when_a_valid_message_is_refused_but_not_when_dead_lettered() -> None:
     ledger = run(2)
     ledger.reported(A, 1, 501, marked=False)
     ledger.reported(A, 2, 500, marked=False)
     assert ledger.verdict().faults == ("wrongly_refused=1",)
 
 
-def test_a_changed_body_is_altered() -> None:
+def test_the_loss_check_detects_an_altered_body() -> None:
     ledger = run(2)
     arrive(ledger, 1)
     ledger.received(A, 2, False, INBOX, digest=99)
@@ -334,7 +338,7 @@ def test_a_changed_body_is_altered() -> None:
     assert verdict.faults == ("altered=1",) and verdict.examples["altered"] == (f"{A}_2",)
 
 
-def test_without_digest_or_inbox_neither_is_judged() -> None:
+def test_the_loss_check_skips_body_and_inbox_checks_when_none_was_recorded() -> None:
     ledger = Ledger()
     ledger.published(A, 1)
     ledger.confirmed(A, 1)
@@ -345,22 +349,22 @@ def test_without_digest_or_inbox_neither_is_judged() -> None:
 # ---- the verdict itself --------------------------------------------------------------------------------
 
 
-def test_a_verdict_can_be_asked_for_again() -> None:
+def test_the_loss_check_gives_the_same_result_when_evaluated_twice() -> None:
     ledger = run(3)
     arrive(ledger, 2, 1)
     assert ledger.verdict() == ledger.verdict()
 
 
-def test_examples_are_bounded() -> None:
+def test_the_loss_check_lists_a_limited_number_of_example_ids() -> None:
     verdict = run(1000).verdict()
     assert verdict.lost == 1000 and len(verdict.examples["lost"]) == EXAMPLES_MAX
 
 
-def test_every_fault_is_a_count_of_the_verdict() -> None:
+def test_the_loss_check_result_has_a_counter_for_each_kind_of_fault() -> None:
     assert set(FAULTS) <= set(Verdict.__struct_fields__)
 
 
-def test_the_module_is_pure() -> None:
+def test_the_loss_check_module_imports_no_io_and_no_router_code() -> None:
     """No loop, socket, clock, logger, chance or process may come near the ledger; nor the router it judges."""
     imported: set[str] = set()
     for node in ast.walk(ast.parse(Path(module.__file__).read_text(encoding="utf-8"))):
@@ -371,7 +375,7 @@ def test_the_module_is_pure() -> None:
     assert imported <= {"collections", "collections.abc", "typing", "msgspec"}
 
 
-def test_a_publish_may_be_reported_although_its_confirm_never_came() -> None:
+def test_the_loss_check_accepts_a_report_about_an_unconfirmed_publish() -> None:
     ledger = Ledger()
     for number in (1, 2):
         ledger.published("a", number)

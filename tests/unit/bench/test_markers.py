@@ -35,7 +35,7 @@ def arrive(markers: Markers, line: int, which: int) -> None:
     markers._take("queue", b"", body, False)
 
 
-def test_from_the_first_front_to_the_last_back(clock: list[float]) -> None:
+def test_bench_drain_time_runs_from_the_first_start_marker_to_the_last_end_marker(clock: list[float]) -> None:
     cpu = [5.0]
     markers = made(cpu, run_up=6)
     for line in (0, 0, 1, 2, 2):
@@ -57,7 +57,7 @@ def test_from_the_first_front_to_the_last_back(clock: list[float]) -> None:
     assert drain.run_up_left == 6  # one of the run-up, two fronts, three backs
 
 
-def test_a_run_up_that_is_not_whole_is_no_measure(clock: list[float]) -> None:
+def test_the_bench_refuses_to_measure_when_warm_up_messages_are_missing(clock: list[float]) -> None:
     markers = made([0.0])
     for line in range(3):
         arrive(markers, line, FRONT)
@@ -66,7 +66,7 @@ def test_a_run_up_that_is_not_whole_is_no_measure(clock: list[float]) -> None:
         markers.drain()
 
 
-def test_markers_of_another_round_and_other_messages_do_not_count(clock: list[float]) -> None:
+def test_bench_timing_ignores_other_messages_and_markers_of_another_round(clock: list[float]) -> None:
     markers = made([0.0])
     for which in (-11, 2, 10_000, -500_000):
         arrive(markers, 0, which)
@@ -74,5 +74,5 @@ def test_markers_of_another_round_and_other_messages_do_not_count(clock: list[fl
     assert markers._arrived == 0 and markers._begin is None
 
 
-def test_the_run_up_is_the_same_in_each_shard() -> None:
+def test_bench_warm_up_messages_are_split_equally_between_shards() -> None:
     assert made([0.0])._run_up == 10

@@ -8,6 +8,6 @@ pytestmark = pytest.mark.covers("bench/micro")
 
 
 @pytest.mark.parametrize("part", PARTS)
-def test_every_part_works(part: str) -> None:
+def test_every_micro_benchmark_runs_against_the_current_code(part: str) -> None:
     in_use = rules()
     assert PARTS[part](deliveries(3, in_use), in_use)() is not False

@@ -17,14 +17,14 @@ def latency(count: int) -> Latency:
     return measure(sent, read, FORMATS, 0, MS)["json"]
 
 
-def test_a_curve_rises_and_ends_with_the_count() -> None:
+def test_the_latency_percentile_curve_rises_up_to_the_maximum() -> None:
     points = curve(latency(1000))
     assert points == sorted(points) and points[-1][0] == pytest.approx(3)
     assert points[-1][1] == pytest.approx(100.9, rel=1e-2)
     assert all(y == pytest.approx(1 + 100 * (1 - 10**-x), abs=4) for x, y in points)
 
 
-def test_the_page_has_every_curve_and_needs_nothing_else() -> None:
+def test_the_latency_page_has_every_curve_and_no_scripts_or_external_resources() -> None:
     text = page("a <bench>", {"router json": latency(500), "shovel": latency(1)}, ["machine: A & B"])
     svg = ElementTree.fromstring(re.findall(r"<svg.*?</svg>", text, re.DOTALL)[0])
     assert len(svg.findall("polyline")) == 2
@@ -32,6 +32,6 @@ def test_the_page_has_every_curve_and_needs_nothing_else() -> None:
     assert "<script" not in text and "://" not in text and "src=" not in text
 
 
-def test_nothing_to_draw_is_an_error() -> None:
+def test_plotting_without_latency_data_raises_an_error() -> None:
     with pytest.raises(ValueError, match="no latency"):
         page("x", {}, [])

@@ -44,7 +44,9 @@ def until(test: Callable[[], Any]) -> None:
         time.sleep(0.01)
 
 
-def test_it_gets_its_job_whatever_its_size_and_hears_words_behind_it(start: Callable[..., ChildProcess]) -> None:
+def test_a_load_process_receives_a_large_job_and_the_commands_that_follow_it(
+    start: Callable[..., ChildProcess],
+) -> None:
     process = start(clients=500)
     until(lambda: process.counts["published"] == 4)
     assert process.counts["connected"] == 500
@@ -55,13 +57,13 @@ def test_it_gets_its_job_whatever_its_size_and_hears_words_behind_it(start: Call
     assert process.wait_done(15) and process.done
 
 
-def test_words_said_at_once_are_not_lost(start: Callable[..., ChildProcess]) -> None:
+def test_a_stop_command_sent_right_after_the_start_reaches_the_load_process(start: Callable[..., ChildProcess]) -> None:
     process = start()
     process.send(STOP)
     assert process.wait_done(15)
 
 
-def test_an_end_is_not_done(start: Callable[..., ChildProcess]) -> None:
+def test_a_terminated_load_process_is_not_reported_as_done(start: Callable[..., ChildProcess]) -> None:
     process = start()
     until(lambda: process.counts["published"])
     process.end()
@@ -70,17 +72,17 @@ def test_an_end_is_not_done(start: Callable[..., ChildProcess]) -> None:
     process.end()
 
 
-def test_waiting_has_an_end(start: Callable[..., ChildProcess]) -> None:
+def test_waiting_for_a_load_process_times_out(start: Callable[..., ChildProcess]) -> None:
     assert not start().wait_done(0.1)
 
 
-def test_one_that_dies_says_why(start: Callable[..., ChildProcess]) -> None:
+def test_a_crashed_load_process_raises_an_error_with_its_exception(start: Callable[..., ChildProcess]) -> None:
     process = start(seed=13)
     with pytest.raises(LoadError, match="tests.unit.bench.obedient ended with 1: ValueError: an unlucky seed"):
         process.wait_done(15)
 
 
-def test_it_ends_when_its_parent_is_gone(tmp_path: Path) -> None:
+def test_a_load_process_exits_when_its_parent_closes_standard_input(tmp_path: Path) -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "tests.unit.bench.obedient"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as process:
@@ -92,7 +94,7 @@ def test_it_ends_when_its_parent_is_gone(tmp_path: Path) -> None:
         assert process.wait(15) == 0
 
 
-def test_a_load_stays_on_loopback(tmp_path: Path) -> None:
+def test_the_load_generator_refuses_a_broker_that_is_not_on_loopback(tmp_path: Path) -> None:
     away = Target(Address("10.0.0.7", 5672, "v"), "", "", "")
     with pytest.raises(ValueError, match="not a loopback address"):
         LoadRun(away, ring(make_clients(2)), tmp_path)

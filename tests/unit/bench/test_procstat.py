@@ -17,13 +17,13 @@ from bench.procstat import (
 BURN = "import time\nend = time.process_time() + {}\nwhile time.process_time() < end: pass\n"
 
 
-def test_a_process_that_is_gone_has_nothing() -> None:
+def test_an_exited_process_reports_zero_cpu_and_memory() -> None:
     with subprocess.Popen(["true"]) as ended:
         ended.wait()
     assert (tree(ended.pid), cpu_seconds(ended.pid), peak_rss_bytes(ended.pid)) == ((), 0, 0)
 
 
-def test_a_child_s_cpu_counts_while_it_lives_and_after_it_was_waited_for() -> None:
+def test_cpu_time_of_a_process_includes_its_reaped_children() -> None:
     parent = (
         "import subprocess, sys\nsubprocess.run([sys.executable, '-c', sys.argv[1]])\nprint('reaped', flush=True)\n"
     )
@@ -37,7 +37,7 @@ def test_a_child_s_cpu_counts_while_it_lives_and_after_it_was_waited_for() -> No
         assert peak_rss_bytes(process.pid) > 1_000_000
 
 
-def test_a_living_child_is_in_the_tree() -> None:
+def test_the_process_tree_includes_a_running_child() -> None:
     with subprocess.Popen([sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=subprocess.PIPE) as child:
         deadline = time.monotonic() + 5
         while child.pid not in [process.pid for process in tree(os.getpid())]:
@@ -46,13 +46,13 @@ def test_a_living_child_is_in_the_tree() -> None:
         assert me.rss_bytes > 1_000_000
 
 
-def test_the_machine_is_described() -> None:
+def test_the_bench_machine_description_has_cpu_memory_and_software_versions() -> None:
     machine = describe_machine({"rabbitmq": "3.10.8"})
     assert machine.cores >= 1 and machine.memory_bytes > 10**8 and machine.kernel and machine.cpu_model
     assert machine.packages["msgspec"] and machine.python.startswith("3.") and machine.broker == {"rabbitmq": "3.10.8"}
     assert load_average() >= 0
 
 
-def test_the_yardstick_is_the_time_of_one_parse() -> None:
+def test_the_cpu_calibration_time_grows_with_the_size_of_the_parsed_json() -> None:
     small, large = yardstick_us(b"[1]", 0.02), yardstick_us(b"[" + b"1," * 5000 + b"1]", 0.02)
     assert 0 < small * 20 < large

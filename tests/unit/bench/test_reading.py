@@ -26,14 +26,14 @@ def headers(**more: int | bool | str) -> bytes:
     return entry(HEADER_CLIENT, A) + b"".join(entry(named[n], value) for n, value in more.items())
 
 
-def test_every_shape_gives_its_client_and_number() -> None:
+def test_the_bench_reads_client_and_number_from_every_message_type() -> None:
     for number in range(300):
         arrival = read(b"", BODIES.message(0, A, B, number).body)
         assert arrival is not None
         assert (arrival.client, arrival.number, arrival.status_code, arrival.marked) == (A, number, 0, False)
 
 
-def test_converted_messages_and_reports_are_read_alike() -> None:
+def test_the_bench_reads_client_and_number_from_xml_messages_and_reports() -> None:
     pack = load_pack(PACK)
     for number in range(30):
         arrival = read(b"", pack.xml.write_message(BODIES.message(0, A, B, number).body))
@@ -43,7 +43,7 @@ def test_converted_messages_and_reports_are_read_alike() -> None:
     assert arrival is not None and (arrival.client, arrival.number, arrival.status_code) == (A, 77, 300)
 
 
-def test_a_digest_is_the_body_s() -> None:
+def test_the_bench_digest_of_a_delivery_depends_only_on_its_body() -> None:
     body = BODIES.message(0, A, B, 1).body
     first, same, other = read(b"", body), read(b"x", bytes(body)), read(b"", body[:-1])
     assert first is not None and same is not None and other is not None
@@ -51,26 +51,26 @@ def test_a_digest_is_the_body_s() -> None:
 
 
 @pytest.mark.parametrize(("value", "marked"), [(True, True), (False, False)])
-def test_the_mark_is_a_true_boolean(value: bool, marked: bool) -> None:
+def test_the_bench_counts_the_possible_duplicate_header_only_when_it_is_boolean_true(value: bool, marked: bool) -> None:
     arrival = read(headers(mark=value, publish=3), BODIES.message(0, A, B, 1).body)
     assert arrival is not None and arrival.marked is marked
     assert (MARKED in headers(mark=value)) is marked
 
 
-def test_a_report_is_about_its_reference() -> None:
+def test_the_bench_attributes_an_error_report_to_the_message_it_references() -> None:
     body = report_body(A, Code.INVALID_MESSAGE, "cause", f"{A}_77", "fr.health.hub_1", 1.0)
     arrival = read(headers(mark=True), body)
     assert arrival is not None
     assert (arrival.client, arrival.number, arrival.status_code, arrival.marked) == (A, 77, 300, True)
 
 
-def test_a_report_without_a_usable_reference_is_nothing() -> None:
+def test_the_bench_cannot_attribute_an_error_report_without_a_usable_reference() -> None:
     for reference in ("distributionId_could_not_be_extracted", f"{A}_x"):
         body = report_body(A, Code.INVALID_MESSAGE, "cause", reference, "fr.health.hub_123", 1.0)
         assert read(b"", body) is None
 
 
-def test_reports_about_spoiled_messages_can_be_matched() -> None:
+def test_the_bench_matches_error_reports_to_each_kind_of_invalid_message() -> None:
     from router.core.envelope import reference_id
 
     for way in INVALID:
@@ -82,7 +82,7 @@ def test_reports_about_spoiled_messages_can_be_matched() -> None:
 
 
 @pytest.mark.parametrize("body", [b"", b"null", b"[]", b'{"distributionID":"no number_"}', b"\xff" * 50])
-def test_what_cannot_be_told_is_nothing(body: bytes) -> None:
+def test_the_bench_parser_returns_none_for_an_unidentifiable_body(body: bytes) -> None:
     assert read(b"", body) is None
 
 
@@ -92,7 +92,7 @@ def entry_of(raw_properties: bytes, number: int = 1) -> tuple[int, int, int, boo
     return arrival.entry
 
 
-def test_two_readings_of_one_entry_are_one_queue_entry() -> None:
+def test_the_bench_recognises_a_redelivery_despite_its_delivery_count_header() -> None:
     """The broker adds a delivery count when it gives an entry again."""
     assert entry_of(headers(publish=5, first=9)) == entry_of(headers(count=1, publish=5, first=9))
 
@@ -106,9 +106,9 @@ def test_two_readings_of_one_entry_are_one_queue_entry() -> None:
         (headers(publish=5, first=9), 2),
     ],
 )
-def test_two_entries_are_two_entries(raw: bytes, number: int) -> None:
+def test_the_bench_distinguishes_two_separate_publishes_of_the_hub(raw: bytes, number: int) -> None:
     assert entry_of(raw, number) != entry_of(headers(publish=5, first=9))
 
 
-def test_a_cut_header_is_no_number() -> None:
+def test_the_bench_reads_a_truncated_publish_sequence_header_as_zero() -> None:
     assert entry_of(headers(publish=5)[:-3])[0] == 0

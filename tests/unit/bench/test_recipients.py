@@ -53,14 +53,14 @@ def message(number: int, sender: str = A) -> bytes:
     return BODIES.message(0, sender, B, number).body
 
 
-def test_a_message_is_noted_with_its_inbox_and_mark(recipients: Recipients) -> None:
+def test_the_bench_records_a_delivery_with_its_inbox_and_duplicate_flag(recipients: Recipients) -> None:
     recipients._take(f"{B}.in.message", headers(1, marked=True), message(FIRST), False)
     (record,) = noted(recipients)
     assert (record.kind, record.client, record.number, record.marked) == (RecordKind.RECEIVED, 0, FIRST, 1)
     assert recipients.job.inboxes[record.place] == f"{B}.in.message" and record.digest
 
 
-def test_a_report_is_noted_with_its_status_when_its_own_client_gets_it(recipients: Recipients) -> None:
+def test_the_bench_records_an_error_report_as_such_only_in_the_inbox_of_the_sender(recipients: Recipients) -> None:
     body = report_body(A, Code.EXPIRED_MESSAGE_BEFORE_ROUTING, "c", f"{A}_{FIRST}", "fr.health.hub_1", 1.0)
     recipients._take(f"{A}.in.info", headers(1), body, False)
     recipients._take(f"{B}.in.info", headers(2), body, False)
@@ -70,19 +70,21 @@ def test_a_report_is_noted_with_its_status_when_its_own_client_gets_it(recipient
 
 
 @pytest.mark.parametrize("body", [b"", b"null", b'{"distributionID": "x"}'])
-def test_what_cannot_be_told_is_noted_as_nobody_s(recipients: Recipients, body: bytes) -> None:
+def test_the_bench_records_an_unidentifiable_message_without_a_client(recipients: Recipients, body: bytes) -> None:
     recipients._take(f"{B}.in.message", b"", body, False)
     assert [record.client for record in noted(recipients)] == [NOWHERE]
 
 
-def test_strangers_are_noted_and_leftovers_of_earlier_runs_are_not(recipients: Recipients) -> None:
+def test_the_bench_records_messages_of_unknown_senders_but_skips_leftovers_of_earlier_runs(
+    recipients: Recipients,
+) -> None:
     recipients._take(f"{B}.in.message", headers(1), message(FIRST, "fr.health.stranger"), False)
     recipients._take(f"{B}.in.message", headers(2), message(FIRST - 1), False)
     assert [record.client for record in noted(recipients)] == [NOWHERE]
     assert recipients._counts["leftovers"] == 1
 
 
-def test_only_this_run_s_fence_counts(recipients: Recipients) -> None:
+def test_the_bench_consumer_ignores_the_end_marker_of_another_run(recipients: Recipients) -> None:
     recipients._take(f"{B}.in.message", b"", FENCE_BODY + b'"other"}', False)
     assert not recipients._fenced
     recipients._take(f"{B}.in.message", b"", recipients._fence, False)
@@ -93,7 +95,7 @@ def copies(recipients: Recipients) -> int:
     return sum(record.kind == RecordKind.RECEIVED for record in noted(recipients))
 
 
-def test_an_entry_that_the_broker_gives_again_is_no_copy(recipients: Recipients) -> None:
+def test_the_bench_does_not_count_a_broker_redelivery_as_a_hub_duplicate(recipients: Recipients) -> None:
     """On the same connection (its node was frozen, then went on) as on the next one."""
     queue = f"{B}.in.message"
     recipients._take(queue, headers(1), message(FIRST), False)
@@ -118,7 +120,9 @@ def test_an_entry_that_the_broker_gives_again_is_no_copy(recipients: Recipients)
         (headers(1, marked=True), True),
     ],
 )
-def test_a_copy_counts_whatever_its_flag(recipients: Recipients, copy: bytes, redelivered: bool) -> None:
+def test_the_bench_counts_a_hub_duplicate_whatever_its_redelivered_flag(
+    recipients: Recipients, copy: bytes, redelivered: bool
+) -> None:
     queue = f"{B}.in.message"
     recipients._take(queue, headers(1), message(FIRST), False)
     recipients._breaks[queue] += 1
@@ -126,13 +130,13 @@ def test_a_copy_counts_whatever_its_flag(recipients: Recipients, copy: bytes, re
     assert copies(recipients) == 2
 
 
-def test_what_is_given_again_and_was_never_read_here_is_a_first_arrival(recipients: Recipients) -> None:
+def test_the_bench_counts_a_redelivery_that_it_never_saw_before_as_a_first_arrival(recipients: Recipients) -> None:
     recipients._take(f"{B}.in.message", again(headers(1), 1), message(FIRST), True)
     (record,) = noted(recipients)
     assert record.kind == RecordKind.RECEIVED and record.redelivered
 
 
-def test_an_inbox_knows_what_was_read_from_it_alone(recipients: Recipients) -> None:
+def test_the_bench_tracks_redeliveries_separately_for_each_inbox(recipients: Recipients) -> None:
     recipients._take(f"{B}.in.message", headers(1), message(FIRST), False)
     recipients._take(f"{B}.in.ack", headers(1), message(FIRST), True)
     assert copies(recipients) == 2

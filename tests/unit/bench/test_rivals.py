@@ -10,7 +10,7 @@ from bench.rivals.faststream_checking import Checks
 from bench.rivals.null import Settled
 
 
-def test_only_what_has_no_gap_before_it_is_acknowledged() -> None:
+def test_the_baseline_forwarder_acks_only_contiguous_settled_delivery_tags() -> None:
     settled = Settled()
     seen = []
     for tag in (2, 3, 1, 6, 4, 5):
@@ -19,7 +19,7 @@ def test_only_what_has_no_gap_before_it_is_acknowledged() -> None:
     assert seen == [0, 0, 3, 3, 4, 6]
 
 
-def test_the_checking_rival_takes_the_mix_and_refuses_what_a_schema_can_refuse() -> None:
+def test_the_validating_comparison_forwarder_accepts_valid_and_refuses_invalid_messages() -> None:
     checks = Checks(PACK)
     for number in range(20):
         checks.check(Bodies(1, 1.8e9, MIXES["first"], count=20).message(0, "fr.health.a", "fr.health.b", number).body)
@@ -34,5 +34,5 @@ def test_the_checking_rival_takes_the_mix_and_refuses_what_a_schema_can_refuse()
     assert refused > 2
 
 
-def test_every_rival_has_its_program() -> None:
+def test_every_comparison_forwarder_has_a_module() -> None:
     assert set(MODULES) == set(RIVALS) <= set(FORWARDERS)

@@ -123,7 +123,7 @@ def publisher_of(sender: Sender) -> FakePublisher:
 # ---- as fast as confirms come ---------------------------------------------------------------------------
 
 
-def test_a_publish_has_the_true_time_as_its_date(tmp_path: Path) -> None:
+def test_the_load_generator_dates_each_message_with_the_current_time(tmp_path: Path) -> None:
     async def broker(_: Load, commands: Commands) -> None:
         await until(lambda: FakePublisher.made and FakePublisher.made[0].published)
         sent = json.loads(FakePublisher.made[0].published[0][1])["dateTimeSent"]
@@ -134,7 +134,7 @@ def test_a_publish_has_the_true_time_as_its_date(tmp_path: Path) -> None:
     play(make(tmp_path, count=2), broker)
 
 
-def test_a_count_is_shared_out_and_confirmed_to_the_last(tmp_path: Path) -> None:
+def test_the_load_generator_splits_the_message_count_between_its_senders(tmp_path: Path) -> None:
     async def broker(load: Load, _: Commands) -> None:
         await until(lambda: sum(map(lambda p: p.in_flight, FakePublisher.made)) == 7)
         for publisher in FakePublisher.made:
@@ -147,7 +147,7 @@ def test_a_count_is_shared_out_and_confirmed_to_the_last(tmp_path: Path) -> None
     assert numbers(found, RecordKind.PUBLISHED, 1) == [1000, 1001, 1002]
 
 
-def test_no_more_than_the_window_is_in_flight(tmp_path: Path) -> None:
+def test_the_load_generator_keeps_unconfirmed_publishes_within_its_window(tmp_path: Path) -> None:
     async def broker(load: Load, commands: Commands) -> None:
         await until(lambda: load.senders[0].in_flight == 5)
         await asyncio.sleep(0.02)
@@ -161,7 +161,7 @@ def test_no_more_than_the_window_is_in_flight(tmp_path: Path) -> None:
     play(make(tmp_path, window=5), broker)
 
 
-def test_a_full_socket_gets_nothing_more(tmp_path: Path) -> None:
+def test_the_load_generator_stops_publishing_while_its_socket_is_full(tmp_path: Path) -> None:
     async def broker(load: Load, commands: Commands) -> None:
         await until(lambda: load.senders[0].in_flight == 3)
         publisher = publisher_of(load.senders[0])
@@ -177,7 +177,7 @@ def test_a_full_socket_gets_nothing_more(tmp_path: Path) -> None:
 # ---- the broker dies ------------------------------------------------------------------------------------
 
 
-def test_what_was_not_confirmed_is_sent_again_first_in_its_order_under_new_numbers(tmp_path: Path) -> None:
+def test_the_load_generator_resends_unconfirmed_messages_in_order_after_a_reconnect(tmp_path: Path) -> None:
     async def broker(load: Load, commands: Commands) -> None:
         sender = load.senders[0]
         await until(lambda: sender.in_flight == 4)
@@ -205,7 +205,7 @@ def test_what_was_not_confirmed_is_sent_again_first_in_its_order_under_new_numbe
     assert numbers(found, RecordKind.RESENT) == [1005, 1006, 1007, 1008] == numbers(found, RecordKind.CONFIRMED)[1:]
 
 
-def test_a_broker_that_confirms_no_more_is_given_up_and_what_it_owes_is_sent_again(tmp_path: Path) -> None:
+def test_the_load_generator_reconnects_and_resends_when_confirms_stop(tmp_path: Path) -> None:
     async def broker(load: Load, _: Commands) -> None:
         sender = load.senders[0]
         await until(lambda: sender.in_flight == 2)
@@ -220,7 +220,7 @@ def test_a_broker_that_confirms_no_more_is_given_up_and_what_it_owes_is_sent_aga
     assert numbers(found, RecordKind.RESENT) == [1002, 1003] == numbers(found, RecordKind.CONFIRMED)
 
 
-def test_a_nack_is_sent_again_after_a_while(tmp_path: Path) -> None:
+def test_the_load_generator_resends_a_nacked_message(tmp_path: Path) -> None:
     async def broker(load: Load, _: Commands) -> None:
         sender = load.senders[0]
         await until(lambda: sender.in_flight == 2)
@@ -239,7 +239,7 @@ def test_a_nack_is_sent_again_after_a_while(tmp_path: Path) -> None:
     assert numbers(found, RecordKind.CONFIRMED) == [1001, 1002]
 
 
-def test_an_end_leaves_what_is_open(tmp_path: Path) -> None:
+def test_an_aborted_load_generator_does_not_wait_for_outstanding_confirms(tmp_path: Path) -> None:
     async def broker(load: Load, commands: Commands) -> None:
         await until(lambda: load.senders[0].in_flight == 2)
         commands.add(END)
@@ -251,7 +251,7 @@ def test_an_end_leaves_what_is_open(tmp_path: Path) -> None:
 # ---- at a rate ------------------------------------------------------------------------------------------
 
 
-def test_a_rate_is_kept_by_the_clock_whatever_the_broker_does(tmp_path: Path) -> None:
+def test_the_load_generator_schedules_at_a_fixed_rate_regardless_of_the_broker(tmp_path: Path) -> None:
     begun = 0.0
 
     async def broker(load: Load, commands: Commands) -> None:
@@ -279,7 +279,7 @@ def test_a_rate_is_kept_by_the_clock_whatever_the_broker_does(tmp_path: Path) ->
     assert max(abs(gap - 2_500_000) for gap in gaps) < 10_000, "due times are the clock's, not the broker's"
 
 
-def test_a_burst_is_due_at_once_each_time_that_it_is_said(tmp_path: Path) -> None:
+def test_each_burst_command_schedules_all_its_messages_at_the_same_instant(tmp_path: Path) -> None:
     async def broker(load: Load, commands: Commands) -> None:
         await until(lambda: load.all_connected.is_set())
         for bursts in (1, 2):
@@ -300,7 +300,7 @@ def test_a_burst_is_due_at_once_each_time_that_it_is_said(tmp_path: Path) -> Non
 # ---- what is journaled ----------------------------------------------------------------------------------
 
 
-def test_places_are_the_recipient_s_inbox_or_nowhere(tmp_path: Path) -> None:
+def test_the_load_generator_records_the_expected_inbox_of_each_valid_message(tmp_path: Path) -> None:
     async def broker(load: Load, _: Commands) -> None:
         await until(lambda: sum(p.in_flight for p in FakePublisher.made) == 200)
         for publisher in FakePublisher.made:

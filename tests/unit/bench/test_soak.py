@@ -15,14 +15,14 @@ def samples(memory: Callable[[float], float], files: Callable[[float], float] = 
         yield Sample(float(second), 7, int(memory(second / 3600) * MIB), int(files(second / 3600)))
 
 
-def test_noise_and_a_warm_up_are_no_slope() -> None:
+def test_the_leak_detector_ignores_noise_and_warm_up_growth() -> None:
     chance = Random(1)
     assert list(find_growth(samples(lambda hours: 50 + chance.uniform(-3, 3)))) == []
     assert list(find_growth(samples(lambda hours: 50 if hours > 0.1 else 500 * hours))) == []
     assert list(find_growth(samples(lambda hours: 50, lambda hours: 20 + chance.choice((0, 0, 0, 3))))) == []
 
 
-def test_a_slope_is_found_under_noise() -> None:
+def test_the_leak_detector_finds_steady_growth_of_memory_or_file_descriptors() -> None:
     chance = Random(1)
     (told,) = find_growth(samples(lambda hours: 50 + 5 * hours + chance.uniform(-3, 3)))
     assert told.startswith("process 7 grew by ")
@@ -30,18 +30,18 @@ def test_a_slope_is_found_under_noise() -> None:
     assert told.startswith("process 7 opened ")
 
 
-def test_a_small_process_may_grow_by_the_allocator_s_noise() -> None:
+def test_the_leak_detector_tolerates_slight_growth_of_a_small_process() -> None:
     assert list(find_growth(samples(lambda hours: 10 + 1.5 * hours))) == []
 
 
-def test_a_process_that_went_and_one_that_came_are_told() -> None:
+def test_the_leak_detector_reports_processes_that_exited_or_started_during_the_run() -> None:
     gone = [sample for sample in samples(lambda _: 50) if sample.seconds < 2000]
     other = [Sample(s.seconds, 8, s.rss_bytes, 20) for s in samples(lambda _: 50) if s.seconds >= 2000]
     assert [text.split(" was ")[0] for text in find_growth(gone + other)] == ["process 7", "process 8"]
     assert list(find_growth([])) == ["no samples"]
 
 
-def test_descriptors_are_counted(tmp_path: Path) -> None:
+def test_the_leak_detector_counts_the_open_file_descriptors_of_a_process(tmp_path: Path) -> None:
     before = descriptors(os.getpid())
     with (tmp_path / "one").open("w"), (tmp_path / "two").open("w"):
         assert descriptors(os.getpid()) == before + 2

@@ -12,7 +12,7 @@ from tests.support.shell import Shell
 
 
 @pytest.mark.parametrize("user", [0, 1000])
-def test_where_no_namespace_can_be_made_it_runs_without_cuts_between_nodes_and_says_so(
+def test_bench_chaos_skips_partitions_with_a_warning_when_namespaces_are_unavailable(
     shell: Shell, monkeypatch: pytest.MonkeyPatch, user: int
 ) -> None:
     """As for root in a container."""

@@ -87,7 +87,7 @@ def route(version: Version, sent_on: str, party: str) -> str:
 # ---- the forms -----------------------------------------------------------------------------------
 
 
-def test_a_clients_file_makes_vhosts_clients_and_routes_of_nothing(shell: Shell) -> None:
+def test_clients_import_creates_vhosts_clients_and_routes_in_an_empty_directory(shell: Shell) -> None:
     first = entry(A, V3, V1, common_name=f"{A}.fr", editor="X", useXml=True, inhibitedUseCases=["ResourcesInfoWrapper"])
     said = imports(shell, file_of(first, entry("fr.fire.sdisZ", RC), majorModelVersionPerVhost={V1: "v1", V2: "v2"}))
     assert content(shell).vhosts == (
@@ -107,7 +107,7 @@ def test_a_clients_file_makes_vhosts_clients_and_routes_of_nothing(shell: Shell)
     assert [route(version, sent_on, A) for sent_on in (V1, V2, V3, RC)] == [V1, V1, V3, V1]
 
 
-def test_versions_that_yaml_would_read_as_numbers_stay_text(shell: Shell) -> None:
+def test_clients_import_keeps_yaml_versions_that_look_like_numbers_as_text(shell: Shell) -> None:
     text = f"""
         usual: &usual {{editor: 007, perimeters: [{{name: 15-15, versions: [2.0, 1.10]}}]}}
         clients: [{{<<: *usual, CLIENT_ID: {A}}}]
@@ -118,7 +118,7 @@ def test_versions_that_yaml_would_read_as_numbers_stay_text(shell: Shell) -> Non
     assert content(shell).vhost(ACTIVE) == Vhost(ACTIVE, "v3", FIRE)
 
 
-def test_a_wide_csv_gives_versions_and_makes_no_test_client(shell: Shell) -> None:
+def test_clients_import_reads_vhosts_from_csv_version_columns_and_ignores_the_test_flag(shell: Shell) -> None:
     assert "lrm_test" in imports(shell, WIDE)
     vhosts = (V3, V1, SMUR)
     assert client(shell, A) == Client(A, "X", Naming.FLAT, Format.XML, vhosts=vhosts, receives=vhosts, notices=False)
@@ -127,7 +127,7 @@ def test_a_wide_csv_gives_versions_and_makes_no_test_client(shell: Shell) -> Non
 @pytest.mark.parametrize(
     "header", ["", "client_id;useXML;directCISU;editor\n", "CLIENT_ID;usexml;DirectCisu;editor;\n"]
 )
-def test_a_narrow_csv_puts_new_clients_on_the_given_vhost(shell: Shell, header: str) -> None:
+def test_clients_import_puts_clients_of_a_csv_without_versions_on_the_given_vhost(shell: Shell, header: str) -> None:
     write_directory(shell.directory, (), vhosts=(Vhost("v", "v3", HEALTH), Vhost("fire", "v3", FIRE)))
     text = f"{header}{A};non;TRUE;X\n\n{B};1;false;Y\n"
     assert "give --vhost" in run(shell, text)[2] and "unknown vhost 'y'" in run(shell, text, vhost="y")[2]
@@ -139,7 +139,7 @@ def test_a_narrow_csv_puts_new_clients_on_the_given_vhost(shell: Shell, header: 
     assert "--vhost is for" in run(shell, WIDE, vhost="v")[2]
 
 
-def test_helm_values_give_clients_and_the_public_list(shell: Shell) -> None:
+def test_clients_import_reads_clients_and_the_public_listing_from_helm_values(shell: Shell) -> None:
     said = imports(shell, HELM)
     assert content(shell).listings == (
         Listing(A, "SAMU 76 A", "SAMU", ("15-15", "15-cap")),
@@ -150,7 +150,7 @@ def test_helm_values_give_clients_and_the_public_list(shell: Shell) -> None:
     assert f"- listing {A}" in imports(shell, HELM.replace("annuaire: {lrm: true, cap: true, cisu: false}", ""))
 
 
-def test_supported_messages_restrict_vhosts_and_warn_of_refused_vehicles(shell: Shell) -> None:
+def test_clients_import_restricts_vhosts_to_their_supported_messages_and_warns_about_vehicles(shell: Shell) -> None:
     text = "vhost;supported_messages\n" + SUPPORTED.replace("ErrorWrapper", "ErrorWrapper,EmsiWrapper")
     said = imports(shell, file_of(entry(A, V1)), f"{text}15-15_v9;EmsiWrapper")
     assert {each.name: each.use_cases for each in content(shell).vhosts} == {
@@ -163,7 +163,7 @@ def test_supported_messages_restrict_vhosts_and_warn_of_refused_vehicles(shell: 
     assert content(shell).vhosts[0].use_cases == ("RC-REF", "RS-ERROR")
 
 
-def test_files_give_the_same_directory_together_and_in_any_order(shell: Shell) -> None:
+def test_clients_import_gives_the_same_directory_for_files_imported_in_any_order(shell: Shell) -> None:
     first = entry(A, V3, V1, SMUR, common_name="a", useXML=True, inhibitedUseCases=["EmsiWrapper"])
     files = (file_of(first, entry(NEXSIS, RC), **TO_ACTIVE), WIDE, HELM, SUPPORTED)
     imports(shell, *files)
@@ -178,7 +178,7 @@ def test_files_give_the_same_directory_together_and_in_any_order(shell: Shell) -
 # ---- vhosts --------------------------------------------------------------------------------------
 
 
-def test_a_vhost_keeps_an_imported_pack_of_the_right_generation(shell: Shell) -> None:
+def test_clients_import_keeps_a_custom_schema_pack_of_the_matching_major_version(shell: Shell) -> None:
     (folder := shell.folder / "packs" / "3.4.1").mkdir(parents=True)
     (folder / "manifest.json").write_bytes((shipped_packs() / "v3" / "manifest.json").read_bytes())
     write_directory(shell.directory, (), vhosts=(Vhost(V3, "3.4.1", HEALTH),))
@@ -187,7 +187,7 @@ def test_a_vhost_keeps_an_imported_pack_of_the_right_generation(shell: Shell) ->
     assert "says v2, but its pack 3.4.1 is v3" in run(shell, file_of(majorModelVersionPerVhost={V3: "v2"}))[2]
 
 
-def test_clients_of_a_hub_with_one_vhost_stay_on_it(shell: Shell) -> None:
+def test_clients_import_leaves_existing_clients_on_their_only_vhost(shell: Shell) -> None:
     write_directory(shell.directory, [Client(B)], vhosts=(Vhost("v", "v3", HEALTH),))
     imports(shell, WIDE)
     assert client(shell, B) == Client(B, vhosts=("v",))
@@ -207,7 +207,9 @@ def test_clients_of_a_hub_with_one_vhost_stay_on_it(shell: Shell) -> None:
     ],
     ids=["named", "not listed there", "not listed", "last listed", "active"],
 )
-def test_nexsis_becomes_the_fire_services_hub(shell: Shell, text: str, vhosts: tuple[str, ...], said: str) -> None:
+def test_clients_import_makes_nexsis_the_partner_hub_of_the_fire_services(
+    shell: Shell, text: str, vhosts: tuple[str, ...], said: str
+) -> None:
     assert said in imports(shell, text)
     nexsis = client(shell, NEXSIS)
     assert (nexsis.vhosts, nexsis.publish_keys, nexsis.users) == (vhosts, ("fr.fire.sga",), (NEXSIS,))
@@ -217,7 +219,7 @@ def test_nexsis_becomes_the_fire_services_hub(shell: Shell, text: str, vhosts: t
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_nexsis_gets_a_partners_budget_and_keeps_one_that_the_operator_set(shell: Shell) -> None:
+def test_clients_import_gives_nexsis_the_partner_budget_unless_one_is_already_set(shell: Shell) -> None:
     text = file_of(entry(NEXSIS, ACTIVE))
     imports(shell, text)
     assert client(shell, NEXSIS).budget_bytes == PARTNER_BUDGET_BYTES
@@ -226,7 +228,7 @@ def test_nexsis_gets_a_partners_budget_and_keeps_one_that_the_operator_set(shell
     assert client(shell, NEXSIS).budget_bytes == 1 << 30
 
 
-def test_the_entry_of_nexsis_routing_key_is_a_login_of_nexsis(shell: Shell) -> None:
+def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis_login(shell: Shell) -> None:
     text = file_of(entry("fr.fire.sga", RC, common_name="sga"), entry(NEXSIS, ACTIVE))
     imports(shell, text)
     assert [(each.id, each.users, each.vhosts) for each in content(shell).clients] == [
@@ -250,7 +252,7 @@ def test_a_fire_service_linked_to_nexsis_is_reached_through_it_unless_it_has_a_l
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_direct_cisu_changes_no_route_and_the_import_says_for_whom_that_matters(shell: Shell) -> None:
+def test_clients_import_ignores_the_direct_cisu_flag_and_names_the_affected_clients(shell: Shell) -> None:
     entries = entry(A, V3, RC), entry(B, V3, directCisu=True), entry(C, V3, RC, directCISU=True)
     said = imports(shell, file_of(*entries, entry("fr.fire.sdis76", RC), **TO_ACTIVE))
     assert [route(applied(shell, None), ACTIVE, each) for each in (A, B, C)] == [RC, V3, RC]
@@ -261,7 +263,7 @@ def test_direct_cisu_changes_no_route_and_the_import_says_for_whom_that_matters(
 # ---- logins --------------------------------------------------------------------------------------
 
 
-def test_additional_permissions_are_given_renamed_and_taken_away(shell: Shell) -> None:
+def test_clients_import_adds_renames_and_removes_logins_from_additional_permissions(shell: Shell) -> None:
     def logins(**platform: object) -> list[tuple[str, ...]]:
         imports(shell, file_of(entry(A, V3, common_name="a"), entry(B, V3), entry(C, V3, **platform)))
         return [each.users for each in content(shell).clients]
@@ -273,7 +275,7 @@ def test_additional_permissions_are_given_renamed_and_taken_away(shell: Shell) -
     assert logins(common_name="d") == [("a",), (B,), ("d",)]
 
 
-def test_the_old_topology_values_and_a_column_give_permissions_by_short_ids(shell: Shell) -> None:
+def test_clients_import_resolves_short_client_ids_in_additional_permissions(shell: Shell) -> None:
     imports(shell, f"client_id;CommonName;additionalPermissions;P: 15-15\n{A};a;;2.1\n{B};;;2.1\n{C};;samu76A;2.1")
     assert [each.users for each in content(shell).clients] == [("a", C), (B,), (C,)]
     imports(shell, file_of({"client_id": "region", "common_name": C, "additional_permissions": ["samu76B"]}))
@@ -283,7 +285,7 @@ def test_the_old_topology_values_and_a_column_give_permissions_by_short_ids(shel
 # ---- a second import -----------------------------------------------------------------------------
 
 
-def test_a_second_import_shows_and_applies_new_versions(shell: Shell) -> None:
+def test_a_second_clients_import_shows_and_writes_the_changed_vhosts(shell: Shell) -> None:
     imports(shell, file_of(entry(A, V1, inhibitedUseCases=["EmsiWrapper"]), entry(B, V1, V3), entry(C, V3)))
     first = applied(shell, None)
     text = file_of(entry(A, V3, GPS, RC), entry(B, V3, V1), entry("fr.health.new", V2))
@@ -302,7 +304,7 @@ def test_a_second_import_shows_and_applies_new_versions(shell: Shell) -> None:
     assert imports(shell, text).endswith("nothing changed") and shell.directory.stat().st_ino == before
 
 
-def test_a_second_import_keeps_what_national_files_cannot_say(shell: Shell) -> None:
+def test_a_second_clients_import_keeps_local_settings_that_the_imported_files_lack(shell: Shell) -> None:
     own = Client(A, test=True, blocked=True, phone="15", groups=("west",), vhosts=(V1, "own"), logins=(A, "spare"))
     write_directory(shell.directory, [own], vhosts=(Vhost(V1, "v1", HEALTH), Vhost("own", "v3", "15-GPS")))
     rule = '\n# ours\n[[sharing.rule]]\nname = "no"\nallow = false\nfrom = ["group:west"]\n'
@@ -313,12 +315,12 @@ def test_a_second_import_keeps_what_national_files_cannot_say(shell: Shell) -> N
     assert f"spare for {A}" in said and 'naming = "flat"' in said and "cannot speak of own" in said
 
 
-def test_three_hundred_new_clients_fit_on_a_screen(shell: Shell) -> None:
+def test_clients_import_summarises_three_hundred_new_clients_on_one_screen(shell: Shell) -> None:
     said = imports(shell, file_of(*(entry(f"fr.health.samu{at}", V1, V3, lrm_test=True) for at in range(300))))
     assert "+ 300 clients" in said and "and 294 more" in said and len(said) < 80 * 15
 
 
-def test_an_import_is_audited_once_or_not_done(shell: Shell) -> None:
+def test_clients_import_is_audited_once_and_refused_if_the_audit_log_is_unwritable(shell: Shell) -> None:
     (audit := shell.folder / "audit.log").mkdir()
     code, _, err = run(shell, file_of(entry(A, V3)))
     assert code == 2 and "audit file" in err and not shell.directory.exists()
@@ -374,13 +376,13 @@ WRONG: list[tuple[str | bytes, str]] = [
 
 
 @pytest.mark.parametrize("text, told", WRONG, ids=[told[:24] for _, told in WRONG])
-def test_a_wrong_file_is_refused_and_nothing_is_written(shell: Shell, text: str | bytes, told: str) -> None:
+def test_clients_import_refuses_an_invalid_file_and_writes_nothing(shell: Shell, text: str | bytes, told: str) -> None:
     code, out, err = run(shell, text)
     assert (code, out) == (2, []) and told in err
     assert not shell.directory.exists() and not (shell.folder / "audit.log").exists()
 
 
-def test_all_faults_are_told_at_once_and_a_repeated_one_once(shell: Shell) -> None:
+def test_clients_import_lists_all_errors_at_once_without_repeats(shell: Shell) -> None:
     imports(shell, WIDE)
     before = shell.directory.read_bytes()
     text = file_of(entry(A, V3, V1, SMUR, useXML=False, x="1"), entry("hub.b", V3, "15-gps_v9", x="1"))

@@ -40,7 +40,7 @@ def rc_eda(**qualification: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("given", ["maps", "maps/Export 2026.CSV"])
-def test_the_national_file_is_read_as_it_is_and_each_odd_line_is_told(shell: Shell, given: str) -> None:
+def test_schemas_codes_imports_the_national_csv_and_reports_each_skipped_line(shell: Shell, given: str) -> None:
     Path("maps").mkdir()
     Path("maps/Export 2026.CSV").write_bytes(NATIONAL.encode())
     code, out, _ = shell("schemas", "codes", given, "--name", "site")
@@ -61,7 +61,7 @@ def test_the_national_file_is_read_as_it_is_and_each_odd_line_is_told(shell: She
     ]
 
 
-def test_an_rc_eda_is_mapped_on_its_way_to_a_vhost_of_the_fire_perimeter(shell: Shell) -> None:
+def test_hubex_convert_applies_the_code_maps_of_the_target_schema_pack(shell: Shell) -> None:
     Path("from_rs_to_cisu_whats_happen.csv").write_text('"from","to","to_label"\n"C02.10.01","C02.10.00","Noyade"\n')
     assert shell("schemas", "codes", ".", "--name", "site")[0] == 0
     sent = rc_eda(whatsHappen={"code": "C02.10.01", "label": "Noyade"})
@@ -75,7 +75,7 @@ def test_an_rc_eda_is_mapped_on_its_way_to_a_vhost_of_the_fire_perimeter(shell: 
 
 
 @pytest.mark.parametrize("to", ["v3", "15-15"])
-def test_a_case_is_mapped_on_its_way_out_of_the_pack_with_maps(shell: Shell, to: str) -> None:
+def test_hubex_convert_applies_the_code_maps_of_the_source_schema_pack(shell: Shell, to: str) -> None:
     Path("from_cisu_to_rs_whats_happen.csv").write_text("\ufefffrom;to;to_label\nC04.07.00;C04.08.00;Incendie\n")
     assert shell("schemas", "codes", "from_cisu_to_rs_whats_happen.csv", "--name", "site")[0] == 0
     case, _ = convert(shell, rc_eda(whatsHappen={"code": "C04.07.00", "label": "Feu"}), "--pack", "site", "--to", to)
@@ -95,7 +95,9 @@ def test_a_case_is_mapped_on_its_way_out_of_the_pack_with_maps(shell: Shell, to:
         ({"all": NATIONAL.replace("$.qualification.", "x")}, "v3", "no line has a code"),
     ],
 )
-def test_wrong_code_maps_make_no_pack(shell: Shell, files: dict[str, str], pack: str, fault: str) -> None:
+def test_schemas_codes_creates_no_pack_from_invalid_code_maps(
+    shell: Shell, files: dict[str, str], pack: str, fault: str
+) -> None:
     for name, text in files.items():
         Path(f"{name}.csv").write_text(text)
     code, _, err = shell("schemas", "codes", ".", "--name", "site", "--pack", pack)

@@ -51,14 +51,14 @@ def objects(out: str) -> list[dict[str, Any]]:
 # ---- validate ------------------------------------------------------------------------------------
 
 
-def test_a_valid_message_and_a_body_alone(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_accepts_a_full_message_and_a_use_case_without_envelope(shell: Shell, tmp_path: Path) -> None:
     body = put(tmp_path / "body", {"reference": own_bodies()["reference"]})
     code, out, err = shell("validate", str(OWN / "rc-eda.json"), body)
     assert (code, err) == (0, "")
     assert out.splitlines() == [f"{OWN / 'rc-eda.json'} : valide, RC-EDA", f"{body} : valide, RC-REF"]
 
 
-def test_each_fault_is_told_in_the_language_and_form_asked_for(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_prints_each_error_in_the_requested_language_and_format(shell: Shell, tmp_path: Path) -> None:
     file = put(tmp_path / "bad", {"technicalNoreq": {"integerField": "x", "beside": 1}})
     code, out, _ = shell("validate", "--lang", "en", file)
     assert code == 1
@@ -79,7 +79,7 @@ def test_each_fault_is_told_in_the_language_and_form_asked_for(shell: Shell, tmp
     assert shown["errors"][0]["message"] == "attendu : un nombre entier, trouvé : un texte"
 
 
-def test_a_code_outside_its_nomenclature_is_a_warning_and_no_refusal(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_only_warns_about_a_code_outside_its_code_list(shell: Shell, tmp_path: Path) -> None:
     message = own_message()
     qualification = message["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["createCase"][
         "qualification"
@@ -92,7 +92,7 @@ def test_a_code_outside_its_nomenclature_is_a_warning_and_no_refusal(shell: Shel
     assert "C99.99.99" not in out
 
 
-def test_a_body_without_its_root_needs_its_model(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_needs_the_model_option_for_a_body_without_a_root_key(shell: Shell, tmp_path: Path) -> None:
     good = put(tmp_path / "good", own_bodies()["reference"])
     bad = put(tmp_path / "bad", {**own_bodies()["reference"], "beside": 1})
     code, out, _ = shell("validate", "--format", "json", "--model", "RC-REF", good, bad)
@@ -102,7 +102,7 @@ def test_a_body_without_its_root_needs_its_model(shell: Shell, tmp_path: Path) -
     assert shell("validate", good)[0] == 1
 
 
-def test_one_file_that_cannot_be_read_does_not_stop_the_others(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_continues_after_an_unreadable_file(shell: Shell, tmp_path: Path) -> None:
     good = put(tmp_path / "good", {"reference": own_bodies()["reference"]})
     code, out, err = shell("validate", "--format", "json", str(tmp_path / "none"), str(tmp_path), good)
     assert code == 2
@@ -112,7 +112,9 @@ def test_one_file_that_cannot_be_read_does_not_stop_the_others(shell: Shell, tmp
     assert len(err.splitlines()) == 2
 
 
-def test_standard_input_and_formats_told_by_content(shell: Shell, tmp_path: Path) -> None:
+def test_validate_and_convert_read_standard_input_and_detect_the_format_from_content(
+    shell: Shell, tmp_path: Path
+) -> None:
     whole = json.dumps(own_message()).encode()
     code, xml, _ = shell("convert", "--to", "xml", "-", stdin=whole)
     assert code == 0 and xml.startswith("<")
@@ -138,13 +140,13 @@ def test_standard_input_and_formats_told_by_content(shell: Shell, tmp_path: Path
         (b"[" * 5_000, "json"),
     ),
 )
-def test_whatever_the_bytes_there_is_a_verdict(body: bytes, rule: str) -> None:
+def test_validation_reports_an_error_instead_of_crashing_on_malformed_bytes(body: bytes, rule: str) -> None:
     document = judge(pack(), body)
     assert rule in {fault.rule for fault in document.faults}
     assert document.warnings == ()
 
 
-def test_misuse_is_said_in_one_line(shell: Shell, tmp_path: Path) -> None:
+def test_validate_and_convert_report_usage_errors_in_one_line(shell: Shell, tmp_path: Path) -> None:
     for arguments in (
         ("validate", "--pack", "v0", "-"),
         ("validate", "--model", "RC-NONE", "-"),
@@ -159,7 +161,7 @@ def test_misuse_is_said_in_one_line(shell: Shell, tmp_path: Path) -> None:
         assert shell(*incomplete)[0] == 2, incomplete
 
 
-def test_closed_and_full_streams_end_in_one_line_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closed_or_full_standard_streams_give_a_one_line_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     valid = str(OWN / "rc-eda.json")
     hubex = shlex.join((sys.executable, "-c", "from cli.app import main; main()"))
@@ -173,12 +175,12 @@ def test_closed_and_full_streams_end_in_one_line_too(tmp_path: Path, monkeypatch
         assert (ended.returncode, ended.stderr.splitlines()) == (2, [told]), command
 
 
-def test_other_packs_judge_by_their_own_models(shell: Shell) -> None:
+def test_hubex_validate_uses_the_schemas_of_the_chosen_pack(shell: Shell) -> None:
     codes = [shell("validate", "--pack", name, str(OWN / "rc-eda.json"))[0] for name in ("v1", "v3")]
     assert codes == [1, 0]
 
 
-def test_thousands_of_files_in_one_call(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_handles_two_thousand_files_in_one_call(shell: Shell, tmp_path: Path) -> None:
     files = [put(tmp_path / f"{number}.json", own_message()) for number in range(2_000)]
     files.append(put(tmp_path / "bad.json", {}))
     code, out, err = shell("validate", "--format", "json", *files)
@@ -191,7 +193,7 @@ def test_thousands_of_files_in_one_call(shell: Shell, tmp_path: Path) -> None:
 # ---- convert -------------------------------------------------------------------------------------
 
 
-def test_there_and_back_again(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_to_xml_and_back_gives_the_original_json(shell: Shell, tmp_path: Path) -> None:
     for folder in ("xml", "json"):
         (tmp_path / folder).mkdir()
     values = {root: {root: body} for root, body in own_bodies().items() if root != "customContent"}
@@ -204,7 +206,7 @@ def test_there_and_back_again(shell: Shell, tmp_path: Path) -> None:
     assert back == values
 
 
-def test_a_body_without_root_comes_back_without_root(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_round_trips_a_body_without_a_root_key(shell: Shell, tmp_path: Path) -> None:
     body = own_bodies()["reference"]
     code, xml, _ = shell("convert", "--to", "xml", "--model", "RC-REF", put(tmp_path / "r", body))
     assert code == 0
@@ -212,12 +214,12 @@ def test_a_body_without_root_comes_back_without_root(shell: Shell, tmp_path: Pat
     assert (code, json.loads(out)) == (0, body)
 
 
-def test_what_is_in_the_wanted_format_keeps_its_bytes(shell: Shell) -> None:
+def test_hubex_convert_leaves_a_file_already_in_the_target_format_unchanged(shell: Shell) -> None:
     text = (OWN / "rc-eda.json").read_bytes()
     assert shell("convert", "--to", "json", "-", stdin=text) == (0, text.decode(), "")
 
 
-def test_what_is_refused_or_not_writable_is_told_and_the_rest_converted(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_reports_unconvertible_files_and_converts_the_rest(shell: Shell, tmp_path: Path) -> None:
     (tmp_path / "out").mkdir()
     refused = put(tmp_path / "refused.json", {"reference": {}})
     unwritable = put(tmp_path / "unwritable.json", {"customContent": {"no name": "x"}})
@@ -228,14 +230,14 @@ def test_what_is_refused_or_not_writable_is_told_and_the_rest_converted(shell: S
     assert "$.reference" in err and "$.customContent" in err
 
 
-def test_a_result_that_cannot_be_written_is_told(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_fails_when_it_cannot_write_an_output_file(shell: Shell, tmp_path: Path) -> None:
     (tmp_path / "good.xml").mkdir()
     good = put(tmp_path / "good.json", {"reference": own_bodies()["reference"]})
     code, _, err = shell("convert", "--to", "xml", "--out", ".", good)
     assert code == 2 and "good.xml" in err
 
 
-def test_another_version_or_perimeter_tells_what_it_has_no_field_for(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_lists_the_fields_lost_in_another_version_or_perimeter(shell: Shell, tmp_path: Path) -> None:
     case = {"createCaseHealth": {**BODIES["RS-EDA"]["createCaseHealth"], "interventionType": "T4"}}
     code, older, err = shell("convert", "--to", "v1", put(tmp_path / "case.json", wrapped(*next(iter(case.items())))))
     assert code == 0 and "interventionType" in err
@@ -245,7 +247,7 @@ def test_another_version_or_perimeter_tells_what_it_has_no_field_for(shell: Shel
     assert code == 0 and "<createCase " in xml and "medicalNote" in err
 
 
-def test_a_status_needs_the_list_of_vehicles_before_it(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_needs_the_vehicle_list_before_a_vehicle_status(shell: Shell, tmp_path: Path) -> None:
     (tmp_path / "out").mkdir()
     (tmp_path / "back").mkdir()
     state = {"datetime": "2024-05-18T18:20:00+02:00", "status": "DEPART"}
@@ -271,20 +273,20 @@ def test_a_status_needs_the_list_of_vehicles_before_it(shell: Shell, tmp_path: P
     assert [list(use_case_in(line.encode())) for line in both.splitlines()] == [["resourcesInfo"], ["resourcesStatus"]]
 
 
-def test_what_has_no_conversion_is_told(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_reports_a_use_case_that_has_no_conversion(shell: Shell, tmp_path: Path) -> None:
     engaged = put(tmp_path / "engaged.json", BODIES["RS-ER"])
     assert "RS-ER has no conversion from v3 15-15 to v1 15-15" in shell("convert", "--to", "v1", engaged)[2]
     assert shell("convert", "--to", "v1", "--to", "v2", engaged)[0] == 2
 
 
-def test_a_bare_use_case_becomes_a_bare_use_case(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_adds_no_envelope_to_a_use_case_without_one(shell: Shell, tmp_path: Path) -> None:
     code, out, err = shell("convert", "--to", "15-18", put(tmp_path / "case.json", BODIES["RS-EDA"]))
     assert (code, list(json.loads(out))) == (0, ["createCase"])
     assert "lost: " in err and "filled: " in err and "location.country" in err
     assert shell("validate", "-", stdin=out.encode())[0] == 0
 
 
-def test_a_character_that_xml_cannot_carry_is_replaced_and_told(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_replaces_and_reports_a_character_that_xml_cannot_carry(shell: Shell, tmp_path: Path) -> None:
     bare = put(tmp_path / "bare.json", {"technicalNoreq": {"optionalStringField": "a\vb"}})
     code, out, err = shell("convert", "--to", "xml", bare)
     assert code == 0 and "a\nb" in out and "lost: optionalStringField" in err
@@ -294,7 +296,7 @@ def test_a_character_that_xml_cannot_carry_is_replaced_and_told(shell: Shell, tm
 
 
 @needs_samples
-def test_every_valid_sample_is_valid(shell: Shell) -> None:
+def test_hubex_validate_accepts_every_valid_published_sample(shell: Shell) -> None:
     files = [path for folder in ("valid", "examples") for path in sorted((SAMPLES / folder).rglob("*.*"))]
     rooted = [str(path) for path in files if path.parent.name != "TECHNICAL"]
     bare = [str(path) for path in files if path.parent.name == "TECHNICAL"]
@@ -324,7 +326,7 @@ FAULTS_OF_SAMPLES = {
 
 
 @needs_samples
-def test_every_failing_sample_is_refused_with_every_fault(shell: Shell) -> None:
+def test_hubex_validate_finds_all_errors_in_each_invalid_published_sample(shell: Shell) -> None:
     found = {}
     for folder, model in (("EDXL-DE", ()), ("TECHNICAL_NOREQ", ("--model", "TECHNICAL_NOREQ"))):
         files = [str(path) for path in sorted((SAMPLES / "failing" / folder).glob("*.json"))]

@@ -63,7 +63,7 @@ def content_beside(path: Path) -> Content:
     return listed_content(load_config(path, {}))
 
 
-def test_an_older_file_is_refused_until_it_is_migrated_and_then_can_be_applied(path: Path) -> None:
+def test_an_old_configuration_file_is_refused_until_topology_migrate_converts_it(path: Path) -> None:
     with pytest.raises(ConfigError, match="vhosts, links, topology.shards: .*`hubex topology migrate`"):
         load_config(path, {})
     said = migrate(path, {})
@@ -76,24 +76,24 @@ def test_an_older_file_is_refused_until_it_is_migrated_and_then_can_be_applied(p
     assert said[:-1] == ["check: fr.health.a will receive only on w; it must read there"]
 
 
-def test_the_operator_is_told_that_the_right_perimeter_for_nexsis_needs_other_routes(path: Path) -> None:
+def test_topology_migrate_warns_that_a_nexsis_vhost_needs_other_routes(path: Path) -> None:
     path.write_text(OLDER.replace('"w"', '"15-nexsis_v1.9"'))
     assert migrate(path, {})[1].endswith("add a vhost of 15-15 to each `receives` that names 15-nexsis_v1.9")
 
 
-def test_comments_stay(path: Path) -> None:
+def test_topology_migrate_keeps_comments(path: Path) -> None:
     migrate(path, {})
     for before, after in zip((OLDER, CLIENTS), texts(path), strict=True):
         assert [line for line in before.splitlines() if "#" in line and line not in after] == []
 
 
-def test_a_second_time_changes_nothing(path: Path) -> None:
+def test_a_second_topology_migrate_changes_nothing(path: Path) -> None:
     migrate(path, {})
     migrated = texts(path)
     assert migrate(path, {}) == ["nothing to change"] and texts(path) == migrated
 
 
-def test_a_directory_that_has_its_vhosts_is_not_changed_by_another_machines_older_file(path: Path) -> None:
+def test_topology_migrate_does_not_change_an_already_migrated_directory_file(path: Path) -> None:
     migrate(path, {})
     _, directory = texts(path)
     path.write_text("[topology]\nshards = 2\n")
@@ -106,7 +106,9 @@ def test_a_directory_that_has_its_vhosts_is_not_changed_by_another_machines_olde
     [("", "15-nexsis_v1.9", 8), ('vhosts = [\n  {name = "x", pack = "v3"},\n]\ntopology.shards = 2\n', "x", 2)],
     ids=("defaults", "inline"),
 )
-def test_other_forms_of_an_older_file(tmp_path: Path, older: str, vhost: str, shards: int) -> None:
+def test_topology_migrate_handles_old_files_with_other_vhost_and_shard_settings(
+    tmp_path: Path, older: str, vhost: str, shards: int
+) -> None:
     path = tmp_path / "hubex.toml"
     path.write_text(older)
     said = migrate(path, {})
@@ -115,7 +117,7 @@ def test_other_forms_of_an_older_file(tmp_path: Path, older: str, vhost: str, sh
 
 
 @pytest.mark.parametrize("older", ['[[vhosts]]\nname = "v"\n', "topology = {shards = 2, inbox_max_bytes = 4096}\n"])
-def test_what_cannot_be_migrated_changes_no_file(path: Path, older: str) -> None:
+def test_a_failed_topology_migrate_changes_no_file(path: Path, older: str) -> None:
     path.write_text(older)
     with pytest.raises(ConfigError):
         migrate(path, {})

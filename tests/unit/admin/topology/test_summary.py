@@ -8,13 +8,13 @@ QUEUE = Queue("q", {"x-queue-type": "quorum"})
 RIGHTS = Rights("a", "", "", "")
 
 
-def test_a_short_plan_is_listed_whole() -> None:
+def test_a_short_topology_plan_lists_every_operation() -> None:
     operations: list[Operation] = [CreateQueue("v", QUEUE)] * SCREEN_LINES
     assert format_operations(operations) == [str(CreateQueue("v", QUEUE))] * SCREEN_LINES
     assert total(operations[:1]) == "1 change on the broker: 1 to make, 0 to change, 0 to take away"
 
 
-def test_a_long_one_has_a_line_a_kind_and_names_what_goes() -> None:
+def test_a_long_topology_plan_groups_additions_and_lists_each_removal() -> None:
     operations: list[Operation] = [
         LockOut("gone", "v"),
         *(Bind(vhost, Binding("e", "q", str(number))) for number in range(9) for vhost in ("v", "w")),
@@ -33,7 +33,7 @@ def test_a_long_one_has_a_line_a_kind_and_names_what_goes() -> None:
     assert total(operations) == "25 changes on the broker: 19 to make, 2 to change, 4 to take away"
 
 
-def test_many_new_clients_are_one_line() -> None:
+def test_a_topology_plan_summarises_many_new_clients_in_one_line() -> None:
     new = [f"+ client {number}" for number in range(SCREEN_LINES + 1)]
     assert listed_clients(new[1:]) == new[1:]
     assert listed_clients([*new, "- client x"]) == [f"+ {len(new)} clients", "- client x"]

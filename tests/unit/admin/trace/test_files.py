@@ -18,7 +18,7 @@ def ids(logs: LocalLogs, *wanted: str) -> list[tuple[str, str]]:
     return [(line.distribution_id, line.action) for line in logs.find(wanted)]
 
 
-def test_by_each_of_its_ids_and_nothing_else(tmp_path: Path) -> None:
+def test_log_search_finds_events_by_distribution_message_or_case_id_only(tmp_path: Path) -> None:
     log = tmp_path / "hub.log"
     write(log, [*passed("a_1", message_id="m_1", case_id="c_1"), *passed("a_11"), *acknowledged("a_1")])
     logs = LocalLogs(log)
@@ -29,7 +29,7 @@ def test_by_each_of_its_ids_and_nothing_else(tmp_path: Path) -> None:
     assert ids(logs, "a_") == ids(logs, "") == []
 
 
-def test_rotated_and_packed_files_are_read_in_their_order(tmp_path: Path) -> None:
+def test_log_search_reads_rotated_and_compressed_files_oldest_first(tmp_path: Path) -> None:
     log = tmp_path / "hub.log"
     for age, name in enumerate(["hub.log.2.gz", "hub.log-20260102", "hub.log"]):
         write(log, passed("a_1", float(age)))
@@ -46,7 +46,7 @@ def test_rotated_and_packed_files_are_read_in_their_order(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("rotated", ["hub.log.1", "hub.log-20260102", "hub.log-20260102-1"])
 @pytest.mark.parametrize("share", [0.0, 0.5, 1.0])
-def test_a_file_that_is_being_compressed_is_read_once(tmp_path: Path, rotated: str, share: float) -> None:
+def test_log_search_reads_a_file_that_is_being_compressed_only_once(tmp_path: Path, rotated: str, share: float) -> None:
     log = tmp_path / "hub.log"
     write(log, passed("a_1"))
     packed = gzip.compress(log.read_bytes())
@@ -58,7 +58,7 @@ def test_a_file_that_is_being_compressed_is_read_once(tmp_path: Path, rotated: s
     assert [len(ids(logs, wanted)) for wanted in ("a_1", "a_2")] == [2, 2] and told == []
 
 
-def test_a_copy_of_the_log_tells_nothing_twice(tmp_path: Path) -> None:
+def test_log_search_returns_no_duplicates_from_a_copied_log_file(tmp_path: Path) -> None:
     log = tmp_path / "hub.log"
     write(log, passed("a_1"))
     (tmp_path / "hub.log-20260102").write_bytes(log.read_bytes())
@@ -66,7 +66,9 @@ def test_a_copy_of_the_log_tells_nothing_twice(tmp_path: Path) -> None:
     assert len(ids(LocalLogs(log), "a_1")) == 2
 
 
-def test_a_file_that_goes_while_the_log_is_searched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_search_finds_events_in_a_file_that_logrotate_replaces_meanwhile(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """logrotate ends a compression: just before the file is opened, and just after."""
     log, old = tmp_path / "hub.log", tmp_path / "hub.log.1"
     write(old, passed("a_1"))
@@ -85,7 +87,7 @@ def test_a_file_that_goes_while_the_log_is_searched(tmp_path: Path, monkeypatch:
 
 
 @pytest.mark.parametrize("damage", ["cut", "changed", "no gzip"])
-def test_a_damaged_file_hides_no_other(tmp_path: Path, damage: str) -> None:
+def test_log_search_warns_about_a_damaged_file_and_reads_the_others(tmp_path: Path, damage: str) -> None:
     log = tmp_path / "hub.log"
     write(log, passed("a_1"))
     packed = gzip.compress(log.read_bytes())
@@ -97,7 +99,7 @@ def test_a_damaged_file_hides_no_other(tmp_path: Path, damage: str) -> None:
     assert len(told) == 1 and "hub.log.2.gz is damaged" in told[0]
 
 
-def test_a_line_that_is_being_written_is_no_line_yet(tmp_path: Path) -> None:
+def test_log_search_ignores_an_incomplete_last_line(tmp_path: Path) -> None:
     log = tmp_path / "hub.log"
     write(log, passed("a_1"))
     whole = log.read_bytes()
@@ -105,19 +107,19 @@ def test_a_line_that_is_being_written_is_no_line_yet(tmp_path: Path) -> None:
     assert ids(LocalLogs(log), "a_1") == [("a_1", "received")]
 
 
-def test_a_line_of_somebody_else_is_passed_over(tmp_path: Path) -> None:
+def test_log_search_skips_lines_of_other_programs(tmp_path: Path) -> None:
     log = tmp_path / "hub.log"
     log.write_bytes(b'not JSON, with :"a_1" in it\n\xff\xfe\n{"x":"a_1"}\n')
     write(log, passed("a_1"))
     assert len(LocalLogs(log).find({"a_1"})) == 2
 
 
-def test_no_log_is_an_error(tmp_path: Path) -> None:
+def test_log_search_fails_when_the_log_file_is_missing(tmp_path: Path) -> None:
     with pytest.raises(EventsError, match="no log at"):
         LocalLogs(tmp_path / "hub.log").find({"a_1"})
 
 
-def test_a_message_is_found_among_many(tmp_path: Path, scale: Scale) -> None:
+def test_log_search_finds_a_message_among_tens_of_thousands_of_lines(tmp_path: Path, scale: Scale) -> None:
     log, lines = tmp_path / "hub.log", scale(40_000, 1_000_000)
     write(log, passed("fr.fire.nexsis.sdis-50_first", case_id="the-case"))
     write(log, (event for n in range(lines // 2) for event in passed(f"fr.fire.nexsis.sdis-50_{n:036d}", case_id="x")))

@@ -18,7 +18,7 @@ def use_watch(monkeypatch: pytest.MonkeyPatch, *events: MessageEvent, hears: boo
     monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], []))
 
 
-def test_the_log_gives_the_end_of_a_message_of_which_the_watch_has_only_the_beginning(
+def test_trace_completes_partial_watch_events_from_the_local_log(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     received = passed("a_1")[0]
@@ -29,7 +29,7 @@ def test_the_log_gives_the_end_of_a_message_of_which_the_watch_has_only_the_begi
     assert message.outcome == "refused" and message.unreported
 
 
-def test_a_search_warns_that_a_watch_which_is_behind_may_lack_the_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_trace_warns_when_the_watch_is_not_up_to_date(monkeypatch: pytest.MonkeyPatch) -> None:
     use_watch(monkeypatch, *passed("a_1"), hears=False)
     notes: list[str] = []
     assert search.find_events(Config(), "a_1", notes.append)

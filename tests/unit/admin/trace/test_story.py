@@ -35,7 +35,7 @@ def only(*events: MessageEvent) -> Message:
     return message
 
 
-def test_a_message_in_its_inbox_is_not_called_delivered() -> None:
+def test_trace_does_not_call_an_unacknowledged_message_delivered() -> None:
     message = only(*passed("a_1", case_id="c_1"))
     assert message.state == "put into its inbox; no acknowledgement"
     assert (message.sender, message.recipient, message.use_case, message.case_id) == (SDIS, SAMU, "createCase", "c_1")
@@ -45,7 +45,7 @@ def test_a_message_in_its_inbox_is_not_called_delivered() -> None:
     assert (confirmed.at - BEGAN).total_seconds() == 0.0025, "the delivery's time and how long it took"
 
 
-def test_what_a_conversion_left_behind_is_told() -> None:
+def test_trace_shows_the_fields_that_a_conversion_lost_and_filled() -> None:
     taken, forwarded = passed("a_1")
     forwarded = msgspec.structs.replace(
         forwarded, converted="v3 15-15 > v3 15-18", lost="patient, medicalNote", filled="location.country"
@@ -58,7 +58,7 @@ def test_a_part_of_a_message_that_a_partner_hub_converted_is_traced_as_acknowled
     assert story("a_1:hub-2", *passed("a_1:hub-2"), *acknowledged("a_1"))[0].outcome == "acknowledged"
 
 
-def test_delivered_when_its_recipient_answers() -> None:
+def test_trace_shows_the_acknowledgement_or_error_that_the_recipient_sent() -> None:
     message, answer = story("a_1", *passed("a_1"), *acknowledged("a_1"))
     assert message.state == "delivered and acknowledged (ack-of-a_1)"
     assert (answer.about, answer.kind) == ("a_1", "Ack")
@@ -73,7 +73,9 @@ def test_delivered_when_its_recipient_answers() -> None:
         ({"ack_step": "ERREUR"}, "delivered and failed at its recipient", "says ERREUR"),
     ],
 )
-def test_an_acknowledgement_that_refuses_is_told_as_what_it_is(says: dict[str, Any], state: str, detail: str) -> None:
+def test_trace_shows_a_negative_acknowledgement_even_among_positive_ones(
+    says: dict[str, Any], state: str, detail: str
+) -> None:
     """Whatever else its recipient said before or afterwards."""
     taken, refusal = acknowledged("a_1", 2.0)
     for event in (taken, refusal):
@@ -88,7 +90,7 @@ def test_an_acknowledgement_that_refuses_is_told_as_what_it_is(says: dict[str, A
     assert answer.stages[-1].detail == detail
 
 
-def test_an_answer_of_somebody_else_or_one_that_was_refused_proves_nothing() -> None:
+def test_trace_ignores_refused_acknowledgements_and_those_of_third_parties() -> None:
     stranger = passed("x_1", 1.0, sender="fr.health.samu770", kind="Ack", references="a_1")
     taken, _ = acknowledged("a_1")
     facts = common("ack-of-a_1", SAMU, SDIS, kind="Ack", references="a_1")
@@ -98,7 +100,7 @@ def test_an_answer_of_somebody_else_or_one_that_was_refused_proves_nothing() -> 
         assert story("a_1", *passed("a_1"), *answer)[0].state.startswith("put into")
 
 
-def test_a_partner_hub_speaks_for_those_behind_it() -> None:
+def test_trace_accepts_acknowledgements_exchanged_through_a_partner_hub() -> None:
     """It answers in the name of one, and is answered what another one asked."""
     hub, behind = "fr.fire.nexsis", "fr.fire.sdis33"
     asked = passed("a_1", sender=SAMU, recipient=hub, client=SAMU)
@@ -109,7 +111,7 @@ def test_a_partner_hub_speaks_for_those_behind_it() -> None:
     assert story("a_1", *asked, *answer)[0].state == "delivered and acknowledged (b_1)"
 
 
-def test_by_any_id_the_whole_life_is_found() -> None:
+def test_trace_finds_a_message_and_its_acknowledgement_by_any_of_their_ids() -> None:
     lines = [*passed("a_1", case_id="c_1", message_id="m_1"), *passed("a_2", 2.0), *acknowledged("a_1")]
     for wanted in ("a_1", "m_1", "c_1", "ack-of-a_1"):
         assert [message.distribution_id for message in story(wanted, *lines)] == ["a_1", "ack-of-a_1"], wanted
@@ -118,7 +120,7 @@ def test_by_any_id_the_whole_life_is_found() -> None:
     assert logs.searches == 1, "a day's log is not read twice for what one look has found"
 
 
-def test_a_sentence_for_an_id_is_found_by_its_stand_in() -> None:
+def test_trace_finds_a_message_with_a_free_text_id_by_its_hash() -> None:
     sentence = "fr.health.samu050_M. Dupont"
     lines = [*passed(as_told(sentence)), *passed("a_2", 2.0), *acknowledged(as_told(sentence))]
     assert [message.kind for message in story(sentence, *lines)] == ["Report", "Ack"]
@@ -128,7 +130,7 @@ def test_a_sentence_for_an_id_is_found_by_its_stand_in() -> None:
     ]  # fmt: skip
 
 
-def test_what_the_broker_gave_back() -> None:
+def test_trace_shows_a_dead_lettered_message_as_not_delivered() -> None:
     back = message_event("received", at=at(60), queue="hub.dead.inbox", **common("a_1"))
     told_500 = message_event(
         "refused", at=at(60), status_code=500, reason="expired", dead_in=INBOX, queue=f"{SDIS}.in.info", **common("a_1")
@@ -139,7 +141,7 @@ def test_what_the_broker_gave_back() -> None:
     assert message.stages[-1].detail == f"500 expired in {INBOX}"
 
 
-def test_retries_parking_and_replay() -> None:
+def test_trace_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
     facts = common("a_1")
     up = [message_event("retried", at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
           message_event("received", at=at(1), queue="dispatch.01", **facts | {"attempt": 1})]  # fmt: skip
@@ -174,18 +176,18 @@ def test_retries_parking_and_replay() -> None:
         ),
     ],
 )
-def test_other_ends(last: MessageEvent, state: str) -> None:
+def test_trace_derives_the_final_state_of_a_message_from_its_last_event(last: MessageEvent, state: str) -> None:
     message = only(passed("a_1")[0], last)
     assert message.state == state and message.sender == SDIS
 
 
-def test_a_text_has_every_stage_and_no_control_character() -> None:
+def test_trace_output_lists_every_stage_and_has_no_control_characters() -> None:
     text = message_text(only(*passed("a_1", case_id="c\x1b[2J\n1")))
     assert "\x1b" not in text and len(text.splitlines()) == 4 + 2 * 2
     assert f"{SDIS} → {SAMU}" in text and "2.5 ms" in text and "2026-01-02 03:04:05.002Z" in text
 
 
-def test_the_cause_of_a_refusal_is_shown_in_english() -> None:
+def test_trace_shows_the_cause_of_a_refusal_in_english() -> None:
     refused = message_event(
         "refused", at=at(1), status_code=300, cause="$.a : absent. / $.a: missing.", **common("a_1")
     )
@@ -193,7 +195,7 @@ def test_the_cause_of_a_refusal_is_shown_in_english() -> None:
     assert only(refused, *passed("a_1", 2.0)).cause == "", "it was corrected and sent again"
 
 
-def test_a_delivered_message_shows_the_report_about_what_it_lacks() -> None:
+def test_trace_shows_the_error_report_of_a_partly_delivered_message() -> None:
     told = {"status_code": 600, "cause": "Sans lui. / Without it.", "queue": INBOX}
     (message,) = describe_messages([message_event("forwarded", at=at(9), **common("a_1") | told)])
     assert (message.cause, message.unreported, message.stages[0].detail) == (told["cause"], "", "600")
@@ -223,7 +225,7 @@ def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any
         ),
     ],
 )
-def test_a_recorded_report_shows_its_code_its_cause_and_who_was_not_told_why(
+def test_trace_shows_the_code_and_cause_of_an_undelivered_report_and_why_it_was_not_sent(
     event: MessageEvent, state: str, what: str
 ) -> None:
     message = only(*passed("a_1"), event)
@@ -234,7 +236,7 @@ def test_a_recorded_report_shows_its_code_its_cause_and_who_was_not_told_why(
         assert sentence in " ".join(text.split()) and "was told" not in text and "report confirmed" not in text
 
 
-def test_a_recorded_error_report_of_the_recipient_shows_in_both_messages() -> None:
+def test_trace_shows_an_undelivered_client_error_report_on_both_messages() -> None:
     way = {"sender": SAMU, "client": SAMU, "recipient": SDIS, "kind": "Error", "references": "a_1"}
     report = recorded("discarded", 1, "e_1", reason="reads_no_reports", status_code=300, cause="", **way)
     case, own = story("a_1", *passed("a_1"), report)
@@ -243,7 +245,7 @@ def test_a_recorded_error_report_of_the_recipient_shows_in_both_messages() -> No
     assert own.state == "only recorded, put into no inbox" and "reads_no_reports" not in message_text(own)
 
 
-def test_a_notice_is_a_stage_with_its_verdict_and_leaves_the_state() -> None:
+def test_trace_shows_an_overdue_notice_as_a_stage_without_changing_the_state() -> None:
     notice = message_event("noticed", at=at(60), reason="not_reading", status_code=500, **common("a_1"))
     message = only(*passed("a_1"), notice)
     assert (message.state, message.stages[-1].what) == (
@@ -253,7 +255,7 @@ def test_a_notice_is_a_stage_with_its_verdict_and_leaves_the_state() -> None:
     assert message.stages[-1].detail == "500, its recipient is connected and does not read"
 
 
-def test_a_lost_message_says_whether_its_sender_was_told() -> None:
+def test_trace_shows_whether_the_sender_of_a_lost_message_was_notified() -> None:
     told = only(*passed("a_1"), message_event("lost", at=at(9), reason="lost", status_code=500, **common("a_1")))
     untold = only(*passed("a_1"), recorded("lost", 9))
     assert told.state.endswith("has lost data: its sender was told to send it again (500)") and told.outcome == "lost"
@@ -261,13 +263,13 @@ def test_a_lost_message_says_whether_its_sender_was_told() -> None:
     assert "deliver" not in message_text(told) + message_text(untold)
 
 
-def test_an_acknowledgement_does_not_hide_that_another_copy_was_refused() -> None:
+def test_trace_shows_a_refused_copy_of_an_acknowledged_message() -> None:
     refused = message_event("refused", at=at(9), status_code=300, cause="Non. / No.", **common("a_1"))
     message = story("a_1", *passed("a_1"), *acknowledged("a_1"), refused)[0]
     assert message.state == "delivered and acknowledged (ack-of-a_1), but another copy was refused" and message.cause
 
 
-def test_a_text_fits_80_columns_and_breaks_no_id() -> None:
+def test_trace_output_fits_80_columns_without_breaking_ids() -> None:
     identifier, case = f"{SDIS}_6ac45e32-803f-48c4-a7b6-e0f0d0ad3d69", f"{SDIS}.EX2026-000417"
     events = [*passed(identifier, case_id=case, lost=", ".join(["patient"] * 20)), *acknowledged(identifier)]
     text = message_text(story(identifier, *events)[0])
@@ -275,12 +277,12 @@ def test_a_text_fits_80_columns_and_breaks_no_id() -> None:
 
 
 @pytest.mark.parametrize("reason", [reason for reason in Reason if reason is not Reason.LOST])
-def test_each_verdict_fits_80_columns(reason: Reason) -> None:
+def test_the_status_text_of_an_overdue_client_fits_80_columns(reason: Reason) -> None:
     verdict = Verdict(SAMU, reason, ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"), 90, None, 12345, 12345, "15", True)
     assert max(map(len, verdict_text(verdict).splitlines())) <= 80 and "(test client)" in verdict_text(verdict)
 
 
-def test_a_verdict_says_who_why_where_since_when_what_waits_and_whom_to_call() -> None:
+def test_the_status_text_of_an_overdue_client_gives_reason_vhost_backlog_and_phone_number() -> None:
     assert verdict_text(Verdict(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")).splitlines() == [
         f"{SAMU}: is connected and does not read",
         "  vhost v  at least since 1970-01-01 00:01:30Z",
@@ -289,29 +291,29 @@ def test_a_verdict_says_who_why_where_since_when_what_waits_and_whom_to_call() -
     ]
 
 
-def test_a_recorded_report_is_history_once_the_message_was_sent_again() -> None:
+def test_trace_drops_the_undelivered_report_warning_once_the_message_is_resent() -> None:
     message = only(recorded("refused", 1), *passed("a_1", 2))
     assert (message.unreported, message.cause) == ("", "")
 
 
-def test_a_recorded_notice_hides_no_acknowledgement_and_may_be_all_that_is_known() -> None:
+def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknowledgement() -> None:
     notice = recorded("unreported", 60)
     assert story("a_1", *passed("a_1"), notice, *acknowledged("a_1", 70))[0].outcome == "acknowledged"
     assert only(notice).state == "overdue, and nothing else is known"
 
 
-def test_each_reason_for_not_telling_has_its_words_in_both_languages() -> None:
+def test_each_reason_for_an_undelivered_report_has_an_english_and_a_french_text() -> None:
     french = (Path(__file__).parents[4] / "ihm" / "pages" / "hub.js").read_text()
     assert [why for why in Untold if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
 
 
-def test_a_list_gives_the_cause_in_place_of_the_parties_of_a_message_that_was_not_decoded() -> None:
+def test_the_trace_list_shows_the_refusal_cause_when_sender_and_recipient_are_unknown() -> None:
     event = recorded("refused", 0, status_code=501, over_budget=True)
     event.sender, event.recipient, event.cause = "", "", "budget épuisé / budget spent"
     line = list_text(only(event)).splitlines()[1]
     assert line.startswith("  refused 501") and line.endswith(": budget spent")
 
 
-def test_a_message_beyond_the_budget_has_its_refusal_as_its_only_stage() -> None:
+def test_trace_shows_only_the_refusal_stage_for_a_message_over_budget() -> None:
     (refused,) = only(recorded("refused", 0, status_code=501, over_budget=True)).stages
     assert "beyond its client's budget" in refused.detail

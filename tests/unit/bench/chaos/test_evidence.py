@@ -13,7 +13,7 @@ def reading(
     return Record(kind, marked, client, 1, 1, 2, 3, 99, publish, 17, number, 1_500_000_000)
 
 
-def test_every_reading_of_an_unmarked_duplicate_is_told_and_of_no_other_message() -> None:
+def test_chaos_evidence_lists_every_delivery_of_unmarked_duplicates_only() -> None:
     found = [
         reading(1, 11),
         reading(2, 12),

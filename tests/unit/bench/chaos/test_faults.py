@@ -7,24 +7,24 @@ import pytest
 from bench.chaos.faults import KINDS, Act, Fault, Victim, kinds_of, schedule, victims_among
 
 
-def test_a_seed_gives_the_same_faults_and_another_gives_others() -> None:
+def test_the_chaos_fault_schedule_is_determined_by_its_seed() -> None:
     first, again, other = (list(islice(schedule(seed, KINDS), 40)) for seed in (1, 1, 2))
     assert first == again != other
 
 
-def test_each_kind_strikes_once_a_round() -> None:
+def test_the_chaos_schedule_injects_each_kind_of_fault_once_per_round() -> None:
     found = list(islice(schedule(7, KINDS), 3 * len(KINDS)))
     rounds = [[fault.kind for fault in found[start : start + len(KINDS)]] for start in range(0, len(found), len(KINDS))]
     assert all(sorted(kinds, key=KINDS.index) == list(KINDS) for kinds in rounds)
     assert rounds[0] != rounds[1], "the order is shuffled each time"
 
 
-def test_everybody_who_can_be_killed_can_be_frozen() -> None:
+def test_every_chaos_target_that_can_be_killed_can_also_be_frozen() -> None:
     killed, frozen = ({kind.victim for kind in KINDS if kind.act is act} for act in (Act.KILL, Act.FREEZE))
     assert killed == frozen == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK}
 
 
-def test_frozen_nodes_and_cuts_between_nodes_outlast_their_limits_unless_there_is_one_node() -> None:
+def test_node_freezes_and_partitions_last_longer_than_the_allowed_outage_in_a_cluster() -> None:
     assert {kind.name: kind.gap_limit_seconds for kind in kinds_of(victims_among(3)) if kind.outlasts_limit} == {
         "SIGSTOP broker leader": 30,
         "SIGSTOP broker follower": 30,
@@ -34,7 +34,7 @@ def test_frozen_nodes_and_cuts_between_nodes_outlast_their_limits_unless_there_i
     assert not any(kind.outlasts_limit for kind in kinds_of(victims_among(1)))
 
 
-def test_a_ground_has_the_kinds_of_its_victims_as_long_as_is_asked() -> None:
+def test_chaos_faults_follow_the_chosen_targets_and_durations() -> None:
     kinds = kinds_of({Victim.WORKER, Victim.LINK}, freeze_seconds=3.0, cut_seconds=4.0)
     assert [(kind.name, kind.seconds) for kind in kinds] == [
         ("kill -9 worker", 0.0),
@@ -45,7 +45,7 @@ def test_a_ground_has_the_kinds_of_its_victims_as_long_as_is_asked() -> None:
         next(schedule(1, kinds_of(())))
 
 
-def test_chance_chooses_every_victim_and_none_that_is_not_there() -> None:
+def test_random_chaos_target_selection_covers_all_targets_and_stays_in_range() -> None:
     chosen = [Fault(KINDS[0], chance / 100).choose(3) for chance in range(101)]
     assert set(chosen) == {0, 1, 2}
     assert Fault(KINDS[0], 1.0).choose(1) == 0

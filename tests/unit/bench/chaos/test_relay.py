@@ -72,7 +72,7 @@ def exactly(connection: socket.socket, count: int) -> bytes:
     return data
 
 
-def test_megabytes_pass_whole_both_ways_at_the_slower_one_s_pace(relay: ChildProcess) -> None:
+def test_the_chaos_tcp_proxy_passes_megabytes_intact_in_both_directions(relay: ChildProcess) -> None:
     data = os.urandom(8 * MIB)
     with connect(relay) as connection:
         sending = threading.Thread(target=connection.sendall, args=(data,))
@@ -82,7 +82,7 @@ def test_megabytes_pass_whole_both_ways_at_the_slower_one_s_pace(relay: ChildPro
         sending.join()
 
 
-def test_the_end_of_one_side_is_the_end_of_the_other(relay: ChildProcess) -> None:
+def test_the_chaos_tcp_proxy_closes_one_side_when_the_other_closes(relay: ChildProcess) -> None:
     with connect(relay) as connection:
         connection.sendall(b"last words")
         assert exactly(connection, 10) == b"last words"
@@ -90,13 +90,13 @@ def test_the_end_of_one_side_is_the_end_of_the_other(relay: ChildProcess) -> Non
         assert connection.recv(1) == b""
 
 
-def test_nobody_behind_it_is_a_connection_that_ends(relay: ChildProcess, echo: Echo) -> None:
+def test_the_chaos_tcp_proxy_closes_the_connection_when_its_upstream_is_down(relay: ChildProcess, echo: Echo) -> None:
     echo.stop()
     with connect(relay) as connection:
         assert connection.recv(1) == b""
 
 
-def test_frozen_it_is_silent_and_then_goes_on(relay: ChildProcess) -> None:
+def test_a_frozen_chaos_tcp_proxy_holds_data_and_delivers_it_when_resumed(relay: ChildProcess) -> None:
     with connect(relay) as connection:
         connection.sendall(b"before")
         assert exactly(connection, 6) == b"before"

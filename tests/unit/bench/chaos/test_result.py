@@ -44,7 +44,7 @@ def chaos(*strikes: Strike, **other: Any) -> Chaos:
     return replace(usual, **other)
 
 
-def test_a_run_in_which_all_was_kept_and_shown() -> None:
+def test_a_clean_chaos_run_reports_every_confirmed_message_as_accounted_for() -> None:
     found = chaos()
     assert found.faults == found.unshown == found.late == ()
     lines = list(summary(found))
@@ -52,24 +52,24 @@ def test_a_run_in_which_all_was_kept_and_shown() -> None:
     assert lines[-1] == "kept: every confirmed message is accounted for" and len(lines) == 3
 
 
-def test_a_lost_message_breaks_it() -> None:
+def test_a_lost_message_fails_the_chaos_run() -> None:
     found = chaos(verdict=verdict(lost=True))
     assert found.faults == ("lost=1",)
     assert list(summary(found))[-1] == "BROKEN: lost=1"
 
 
-def test_a_client_that_waits_for_the_end_of_a_cut_breaks_it() -> None:
+def test_a_client_stalled_for_a_whole_partition_fails_the_chaos_run() -> None:
     assert chaos(strike(NODES, client_gap_seconds=29.0)).faults == ()
     assert chaos(strike(NODES, client_gap_seconds=NODES.seconds)).faults == (f"{NODES.name}: the hub did not go on",)
 
 
-def test_no_recovery_breaks_it() -> None:
+def test_a_fault_without_recovery_fails_the_chaos_run() -> None:
     assert chaos(strike(recovery_seconds=None)).faults == ("kill -9 worker: no recovery",)
     assert "NEVER" in timeline_row(strike(recovery_seconds=None))
 
 
 @pytest.mark.parametrize("idle", ["unsettled", "unconfirmed", "owed"])
-def test_a_fault_that_met_an_idle_hub_does_not_count_until_it_is_repeated(idle: str) -> None:
+def test_a_chaos_fault_on_an_idle_hub_counts_as_untested_until_repeated_under_load(idle: str) -> None:
     weak = strike(**{idle: 49})
     found = chaos(strikes=(weak, *EACH[1:]))
     assert found.faults == () and found.unshown == ("kill -9 worker: never with 50 messages in the hub's hands",)
@@ -77,11 +77,11 @@ def test_a_fault_that_met_an_idle_hub_does_not_count_until_it_is_repeated(idle: 
     assert any("(too few)" in cell for cell in timeline_row(weak))
 
 
-def test_a_fault_that_the_run_did_not_reach_is_not_blamed_on_an_idle_hub() -> None:
+def test_the_chaos_report_says_when_the_run_ended_before_a_fault_was_injected() -> None:
     assert chaos(strikes=EACH[1:]).unshown == ("kill -9 worker: the run ended before it",)
 
 
-def test_less_than_has_to_be_shown_is_said_and_breaks_nothing() -> None:
+def test_a_chaos_run_that_skips_a_kind_of_fault_is_incomplete_but_not_failed() -> None:
     """What a run proves must not depend on who reads its first lines."""
     kinds = tuple(kind for kind in KINDS if kind is not NODES)
     found = chaos(kinds=kinds, strikes=tuple(map(strike, kinds)))
@@ -89,20 +89,20 @@ def test_less_than_has_to_be_shown_is_said_and_breaks_nothing() -> None:
     assert f"INCOMPLETE: {NODES.name}: left out" in list(summary(found))
 
 
-def test_a_node_that_did_not_come_back_by_itself_is_told() -> None:
+def test_the_chaos_report_names_a_node_that_did_not_recover_by_itself() -> None:
     found = chaos(strike(NODES, whole_by_itself=False))
     said = f"{found.strikes[0].who} after {NODES.name}"
     assert found.faults == found.unshown == () and found.helped == (said,)
     assert f"the broker was not whole again by itself: {said}" in list(summary(found))
 
 
-def test_one_node_has_no_follower_no_balancer_and_no_wires_to_cut() -> None:
+def test_a_single_node_chaos_run_is_complete_without_the_cluster_faults() -> None:
     kinds = kinds_of(victims_among(1))
     assert len(kinds) == 7
     assert chaos(nodes=1, kinds=kinds, strikes=tuple(map(strike, kinds))).unshown == ()
 
 
-def test_a_gap_above_its_limit_is_told_of_the_one_who_waited_longest() -> None:
+def test_the_chaos_report_flags_the_longest_client_outage_above_its_limit() -> None:
     """With one worker dead, the other's clients get their messages: what is promised is promised to each."""
     found = chaos(strike(client_gap_seconds=2.5))
     assert found.faults == () and found.late == ("kill -9 worker: 2.5 s of at most 2 s",)

@@ -45,7 +45,7 @@ def at(milliseconds: float) -> int:
     return BEGIN + int(milliseconds * 1e6)
 
 
-def test_owed_is_what_was_confirmed_and_has_not_come_at_the_very_moment(written: Written) -> None:
+def test_the_chaos_monitor_counts_confirmed_but_undelivered_messages_at_a_given_time(written: Written) -> None:
     for number in range(5):
         written.sent(RecordKind.PUBLISHED, number, 0)
         written.sent(RecordKind.CONFIRMED, number, number)
@@ -59,7 +59,7 @@ def test_owed_is_what_was_confirmed_and_has_not_come_at_the_very_moment(written:
     assert tail.owed == 3, "2, 3 and 4"
 
 
-def test_what_is_written_between_two_looks_is_read_once(written: Written) -> None:
+def test_the_chaos_monitor_reads_each_new_journal_record_once(written: Written) -> None:
     tail = Tail(written.paths)
     written.sent(RecordKind.CONFIRMED, 1, 1)
     tail.advance(at(0))
@@ -72,7 +72,7 @@ def test_what_is_written_between_two_looks_is_read_once(written: Written) -> Non
     assert tail.owed == 1 and not tail.owes_nothing_before(at(3))
 
 
-def test_a_message_may_come_before_its_confirm_and_twice(written: Written) -> None:
+def test_the_chaos_monitor_handles_duplicates_and_deliveries_before_their_confirm(written: Written) -> None:
     written.read(1, 1)
     written.read(1, 2)
     written.sent(RecordKind.CONFIRMED, 1, 3)
@@ -83,7 +83,7 @@ def test_a_message_may_come_before_its_confirm_and_twice(written: Written) -> No
     assert tail.owed == 1
 
 
-def test_a_nacked_publish_is_not_owed(written: Written) -> None:
+def test_the_chaos_monitor_does_not_wait_for_a_nacked_publish(written: Written) -> None:
     written.sent(RecordKind.PUBLISHED, 1, 0)
     written.sent(RecordKind.NACKED, 1, 1)
     tail = Tail(written.paths)
@@ -91,7 +91,7 @@ def test_a_nacked_publish_is_not_owed(written: Written) -> None:
     assert tail.owed == 0
 
 
-def test_a_gap_is_everybody_s_and_the_one_s_who_waited_longest(written: Written) -> None:
+def test_the_chaos_monitor_measures_the_overall_and_the_worst_per_inbox_delivery_gap(written: Written) -> None:
     """Inbox 1 awaits three messages from 50 ms on, gets a copy of an old one, and then its backlog slowly."""
     for number, due in ((1, 0), (2, 50), (3, 50), (4, 50)):
         written.sent(RecordKind.PUBLISHED, number, due, client=1)
@@ -108,7 +108,7 @@ def test_a_gap_is_everybody_s_and_the_one_s_who_waited_longest(written: Written)
     assert everybody == pytest.approx(2.1) and one == pytest.approx(2.12), "to the end, when nothing comes any more"
 
 
-def test_an_inbox_that_awaits_nothing_has_no_gap_and_a_message_sent_again_keeps_its_time(written: Written) -> None:
+def test_the_delivery_gap_ignores_idle_inboxes_and_counts_a_resend_from_its_first_attempt(written: Written) -> None:
     written.sent(RecordKind.PUBLISHED, 1, 0)
     written.read(1, 10)
     written.sent(RecordKind.PUBLISHED, 2, 9000)
@@ -119,7 +119,7 @@ def test_an_inbox_that_awaits_nothing_has_no_gap_and_a_message_sent_again_keeps_
     assert tail.gaps(at(5), at(20_000))[1] == pytest.approx(0.3)
 
 
-def test_arrivals_of_long_before_are_forgotten(written: Written) -> None:
+def test_the_chaos_monitor_can_discard_old_arrivals(written: Written) -> None:
     written.read(1, 0, place=3)
     tail = Tail(written.paths)
     tail.advance(at(9500))
@@ -127,6 +127,6 @@ def test_arrivals_of_long_before_are_forgotten(written: Written) -> None:
     assert tail.gaps(at(9100), at(9200)) == (pytest.approx(0.1), 0)
 
 
-def test_without_an_arrival_the_whole_time_is_a_gap() -> None:
+def test_a_period_without_deliveries_counts_entirely_as_a_delivery_gap() -> None:
     assert longest_gap((), at(0), at(2500)) == pytest.approx(2.5)
     assert longest_gap((at(-500), at(3000)), at(0), at(2500)) == pytest.approx(3.0)

@@ -9,7 +9,7 @@ NODES = [SimpleNamespace(name="first"), SimpleNamespace(name="second")]
 LEADERS = {"dispatch.00": "first", "fr.health.a.in.ack": "second", "fr.health.a.in.info": "second"}
 
 
-def test_nodes_are_ranked_by_the_hubs_own_queues_that_they_lead() -> None:
+def test_chaos_ranks_nodes_by_the_number_of_hub_queues_they_lead() -> None:
     hub: Any = SimpleNamespace(vhost="v")
     cluster: Any = SimpleNamespace(nodes=NODES, leaders=lambda vhost: LEADERS)
     router: Any = None
