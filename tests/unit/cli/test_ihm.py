@@ -10,7 +10,7 @@ from tests.support.shell import Shell
 A, B = "fr.health.a", "fr.fire.b"
 
 
-def test_revoke_lists_the_guests_own_keys_also_without_an_invitation(shell: Shell) -> None:
+def test_revoking_a_guest_lists_the_certificates_it_downloaded_even_without_an_invitation(shell: Shell) -> None:
     audit, authority = Audit(shell.folder / "audit.log"), Authority(shell.folder / "pki")
     authority.init()
     identity = authority.issue(A).read_bytes()
@@ -29,14 +29,14 @@ def test_revoke_lists_the_guests_own_keys_also_without_an_invitation(shell: Shel
     assert shell("ihm", "revoke", "marie")[1][-1] == f"    serial {serial} (revoked or expired)"
 
 
-def test_revoke_advises_to_block_a_client_of_another_authority(shell: Shell) -> None:
+def test_revoking_a_guest_advises_blocking_a_client_whose_certificate_has_an_external_ca(shell: Shell) -> None:
     Audit(shell.folder / "audit.log").note("ihm kit", guest="marie", client=A, serial="1f")
     _, lines, _ = shell("ihm", "revoke", "marie")
     assert {"    serial 1f", f"  hubex clients block {A}"} <= set(lines)
     assert max(map(len, lines)) <= 80
 
 
-def test_revoke_says_when_no_key_was_downloaded(shell: Shell) -> None:
+def test_revoking_a_guest_says_when_it_downloaded_no_private_key(shell: Shell) -> None:
     shell("ihm", "invite", A, "--for", "marie")
     assert shell("ihm", "revoke", "marie")[:2] == (
         0,
@@ -45,7 +45,7 @@ def test_revoke_says_when_no_key_was_downloaded(shell: Shell) -> None:
     assert shell("ihm", "revoke", "marie")[0] == 2
 
 
-def test_beside_an_identity_provider_nobody_is_invited_as_operator(
+def test_operator_invitations_are_refused_when_an_identity_provider_is_configured(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HUBEX_LOGIN", '{"issuer": "https://id.example.org", "operator_groups": ["operators"]}')

@@ -23,7 +23,7 @@ from tests.support.shell import Shell
         (("--address", "127.0.0.7"), Shape(tls=True, addresses=("127.0.0.7",)), Shape(tls=True)),
     ],
 )
-def test_tls_unless_told_otherwise(
+def test_local_up_enables_tls_by_default(
     shell: Shell, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...], asked: Shape | None, otherwise: Shape
 ) -> None:
     def opened(_root: Path, _name: str, shape: Shape | None, *, otherwise: Shape) -> LocalCluster:
@@ -36,7 +36,7 @@ def test_tls_unless_told_otherwise(
     assert seen == [(asked, otherwise)]
 
 
-def test_one_of_another_shape_goes_by_the_command_that_the_refusal_names(
+def test_local_up_with_another_node_count_fails_and_names_a_working_wipe_command(
     shell: Shell, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """A lone node first, then three."""

@@ -37,7 +37,7 @@ def run(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.
     return run
 
 
-def test_from_init_to_check(run: Run) -> None:
+def test_pki_commands_create_a_ca_then_issue_list_and_check_certificates(run: Run) -> None:
     told = "hubex: there is no authority in pki: `hubex pki init` makes one, `--folder` names another\n"
     assert run("issue", A)[2] == told
     assert run("init") == (0, ["pki: made; to be trusted: pki/ca.pem"], "")
@@ -55,7 +55,7 @@ def test_from_init_to_check(run: Run) -> None:
     assert code == 0 and [line.split()[:2] for line in listed] == [[A, "client"], ["broker", "server"]]
 
 
-def test_check_says_all_that_is_wrong_and_ends_with_1(run: Run, tmp_path: Path) -> None:
+def test_pki_check_lists_every_problem_and_exits_with_1(run: Run, tmp_path: Path) -> None:
     run("init")
     authority = Authority(tmp_path / "pki")
     authority.issue("fr.health.stranger", lifetime=timedelta(days=-1))
@@ -78,7 +78,7 @@ def test_check_says_all_that_is_wrong_and_ends_with_1(run: Run, tmp_path: Path) 
     assert "PRIVATE" not in "".join(lines)
 
 
-def test_every_certificate_that_a_local_hub_has_is_in_order(run: Run, tmp_path: Path) -> None:
+def test_pki_check_accepts_every_certificate_of_a_local_cluster(run: Run, tmp_path: Path) -> None:
     """Its own users' too, who are no clients."""
     cluster = LocalCluster(tmp_path, base_port=LOWEST, layout=Layout(tls=True), name="own")
     assert cluster.certificates
@@ -90,7 +90,7 @@ def test_every_certificate_that_a_local_hub_has_is_in_order(run: Run, tmp_path: 
     assert (code, len(lines), err) == (0, len(files), ""), lines
 
 
-def test_the_authority_is_the_one_that_the_broker_trusts_when_it_is_kept_here(run: Run, tmp_path: Path) -> None:
+def test_pki_commands_default_to_the_local_ca_that_the_broker_trusts(run: Run, tmp_path: Path) -> None:
     trusted = Authority(tmp_path / "own" / "pki")
     config = tmp_path / "own" / "hubex.toml"
     config.parent.mkdir()
@@ -104,18 +104,18 @@ def test_the_authority_is_the_one_that_the_broker_trusts_when_it_is_kept_here(ru
     assert run("issue", A, "--config", str(config), "--folder", "pki") == (0, [f"pki/clients/{A}.pem"], "")
 
 
-def test_check_needs_to_know_whom_to_trust(run: Run) -> None:
+def test_pki_check_fails_without_a_ca_file(run: Run) -> None:
     code, _, err = run("check", "x.pem")
     assert code == 2 and "--ca FILE, or set broker.ca_file" in err
 
 
-def test_it_says_how_soon_the_broker_has_a_renewed_certificate(run: Run) -> None:
+def test_the_help_of_pki_renew_matches_the_pem_cache_interval_of_the_broker(run: Run) -> None:
     told = " ".join(" ".join(run("renew", "--help")[1]).split())
     assert "the broker within five seconds" in told
     assert "ssl_pem_cache_clean 5000" in (CHECKOUT / "deploy/rabbitmq/rabbitmq-env.conf").read_text()
 
 
-def test_renewing_and_exchanging_authorities(run: Run) -> None:
+def test_pki_commands_retire_the_old_ca_only_after_all_certificates_are_renewed(run: Run) -> None:
     run("init")
     run("issue", A)
     assert run("renew", A) == (0, [f"pki/clients/{A}.pem"], "")
@@ -135,7 +135,7 @@ def audited(folder: Path) -> list[dict[str, object]]:
     return [{key: line[key] for key in line if key not in ("at", "user", "user_source", "account")} for line in lines]
 
 
-def test_every_change_is_in_the_audit_log_and_nothing_else(run: Run, tmp_path: Path) -> None:
+def test_pki_commands_audit_every_change_and_no_refused_command(run: Run, tmp_path: Path) -> None:
     refused = [run(verb, "fr.health.stranger")[0] for verb in ("issue", "renew", "revoke")]
     assert refused == [2, 2, 2] and not (tmp_path / "audit.log").exists()
     for arguments in (
@@ -166,14 +166,14 @@ def test_every_change_is_in_the_audit_log_and_nothing_else(run: Run, tmp_path: P
     ]
 
 
-def test_it_lies_where_the_configuration_says(run: Run, tmp_path: Path) -> None:
+def test_pki_commands_write_the_audit_log_next_to_the_given_configuration(run: Run, tmp_path: Path) -> None:
     (tmp_path / "site").mkdir()
     (tmp_path / "site" / "hubex.toml").write_text("")
     run("init", "--config", "site/hubex.toml")
     assert audited(tmp_path / "site") == [{"action": "pki init", "authority": "hubex CA 1"}]
 
 
-def test_what_cannot_be_audited_is_not_done(run: Run, tmp_path: Path) -> None:
+def test_pki_commands_change_nothing_when_the_audit_log_is_unwritable(run: Run, tmp_path: Path) -> None:
     run("init")
     run("issue", A)
     files = {file: file.read_bytes() for file in (tmp_path / "pki").rglob("*") if file.is_file()}
@@ -189,7 +189,7 @@ def test_what_cannot_be_audited_is_not_done(run: Run, tmp_path: Path) -> None:
     assert code == 2 and "audit file" in err and not (tmp_path / "second" / "books.json").exists()
 
 
-def test_a_revocation_is_published_though_the_broker_is_away(run: Run) -> None:
+def test_pki_revoke_updates_the_crl_even_when_the_broker_is_unreachable(run: Run) -> None:
     """And the command says that it is not done."""
     run("init")
     run("issue", A)
@@ -199,7 +199,7 @@ def test_a_revocation_is_published_though_the_broker_is_away(run: Run) -> None:
     assert run("revoke", A)[1][0] == f"{A}: no certificate was left to revoke, pki/crl is new"
 
 
-def test_what_the_broker_refuses_for_the_files_beside_it(run: Run, tmp_path: Path) -> None:
+def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_crl(run: Run, tmp_path: Path) -> None:
     """A revoked certificate, a key that is another's, and an authority whose list is not there."""
     run("init")
     run("issue", A)

@@ -42,20 +42,20 @@ def route(shell: Shell, sender: str, recipient: str, *others: str) -> tuple[int,
     return code, [" ".join(line.split()) for line in (*lines, *err.splitlines())]
 
 
-def test_each_vhost_of_the_sender_has_its_answer_and_reports_go_where_it_receives(shell: Shell) -> None:
+def test_hubex_route_shows_inbox_conversion_and_report_queue_for_each_vhost_of_the_sender(shell: Shell) -> None:
     code, lines = route(shell, A, OLD)
     inbox, reports = f"inbox {OLD}.in.message in v2, json", f"reports to {A}.in.info in v3"
     assert code == 0 and lines[:4] == ["sent on v2 (15-15, v2)", inbox, "conversion none", reports]
     assert lines[4:6] == ["sent on v3 (15-15, v3)", inbox] and "v2" in lines[6] and lines[7:] == [reports]
 
 
-def test_the_rule_that_forbids_is_named(shell: Shell) -> None:
+def test_hubex_route_names_the_sharing_rule_that_forbids_a_message(shell: Shell) -> None:
     assert "forbidden RC-EDA (rule no-cases)" in route(shell, OLD, CONFINED)[1]
     code, lines = route(shell, A, CONFINED, "whole.json", "--vhost", "v3")
     assert code == 1 and "rule no-cases" in lines
 
 
-def test_a_refused_error_report_is_said_to_be_parked_and_not_reported(shell: Shell) -> None:
+def test_hubex_route_says_that_a_refused_error_report_would_be_parked(shell: Shell) -> None:
     code = {"statusCode": 409, "statusString": "CONFLICT"}
     error = {"errorCode": code, "errorCause": "-", "referencedDistributionID": f"{OLD}_1"}
     (shell.folder / "error.json").write_bytes(orjson.dumps({"error": error}))
@@ -65,7 +65,7 @@ def test_a_refused_error_report_is_said_to_be_parked_and_not_reported(shell: She
 
 
 @pytest.mark.parametrize("file", ("whole.json", "bare.json"))
-def test_a_case_from_behind_a_partner_hub_is_converted(shell: Shell, file: str) -> None:
+def test_hubex_route_shows_the_conversion_of_a_case_from_behind_a_partner_hub(shell: Shell, file: str) -> None:
     code, lines = route(shell, "fr.fire.sdis-50", A, file)
     assert code == 0 and lines[:2] == ["sent on fire (15-18, v3)", f"inbox {A}.in.message in v3"], lines
     assert lines[2].startswith("conversion ") and "none" not in lines[2]
@@ -80,7 +80,7 @@ def test_a_case_from_behind_a_partner_hub_is_converted(shell: Shell, file: str) 
         ("fr.health.nobody", A, 2, "hubex: fr.health.nobody cannot send on any vhost"),
     ],
 )
-def test_what_would_not_be_delivered_ends_with_its_reason(
+def test_hubex_route_fails_with_the_reason_when_a_message_would_not_be_delivered(
     shell: Shell, sender: str, recipient: str, code: int, said: str
 ) -> None:
     ended, lines = route(shell, sender, recipient)

@@ -34,7 +34,7 @@ def add(folder: Path, text: str) -> None:
         file.write(text)
 
 
-def test_the_workers_start_waits_for_nothing_that_they_alone_need() -> None:
+def test_the_supervisor_does_not_import_libraries_that_only_workers_need() -> None:
     """Each of these takes a good part of the time that the supervisor needs for all its own imports."""
     heavy = {"aiormq", "cryptography", "lxml", "validators"}
     code = "import sys, cli.run; print(*{name.partition('.')[0] for name in sys.modules})"
@@ -42,13 +42,13 @@ def test_the_workers_start_waits_for_nothing_that_they_alone_need() -> None:
     assert "prometheus_client" in loaded.split() and not heavy & set(loaded.split())
 
 
-def test_an_unknown_key(folder: Path) -> None:
+def test_hubex_run_fails_on_an_unknown_configuration_key(folder: Path) -> None:
     add(folder, "[workers]\ncuont = 2\n")
     line = fails_with(folder)
     assert "workers.cuont" in line and "count" in line
 
 
-def test_more_workers_than_the_memory_is_for(folder: Path) -> None:
+def test_hubex_run_fails_when_the_workers_would_exceed_the_memory_limit(folder: Path) -> None:
     add(folder, "[workers]\ncount = 3\nmemory_max_bytes = 500000000\n")
     line = fails_with(folder)
     assert "workers.count" in line and "744 MiB" in line and "476" in line
@@ -56,24 +56,24 @@ def test_more_workers_than_the_memory_is_for(folder: Path) -> None:
     assert "555 MiB" in fails_with(folder)
 
 
-def test_a_missing_file(folder: Path) -> None:
+def test_hubex_run_fails_when_the_configuration_file_is_missing(folder: Path) -> None:
     (folder / "hubex.toml").unlink()
     assert "hubex.toml" in fails_with(folder)
 
 
-def test_a_log_that_cannot_be_written(folder: Path) -> None:
+def test_hubex_run_fails_when_the_log_file_cannot_be_written(folder: Path) -> None:
     add(folder, '[log]\ntarget = "nowhere/log"\n')
     line = fails_with(folder)
     assert "log.target" in line and "No such file or directory" in line
 
 
-def test_a_port_in_use(folder: Path) -> None:
+def test_hubex_run_fails_when_its_http_port_is_in_use(folder: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         add(folder, f"[http]\nport = {port}\n")
         assert f"cannot listen on 127.0.0.1:{port} (Address already in use)" in fails_with(folder)
 
 
-def test_a_password_file_that_is_not_there(folder: Path) -> None:
+def test_hubex_run_fails_when_the_password_file_is_missing(folder: Path) -> None:
     add(folder, '[broker]\npassword_file = "secret"\n')
     assert "broker.password_file" in fails_with(folder)

@@ -53,7 +53,7 @@ def change(path: Path, how: Callable[[Any], object]) -> None:
     path.write_text(json.dumps(value))
 
 
-def test_list_tells_every_pack_with_version_and_use_cases(shell: Shell) -> None:
+def test_schemas_list_shows_every_pack_with_its_version_and_use_cases(shell: Shell) -> None:
     code, out, err = shell("list")
     assert (code, err) == (0, [])
     assert [line.split() for line in out if not line.startswith(" ")] == [
@@ -64,7 +64,7 @@ def test_list_tells_every_pack_with_version_and_use_cases(shell: Shell) -> None:
     assert "    RC-EDA  createCase" in out and "    RS-ERROR  error  (no header)" in out
 
 
-def test_check_of_all_and_of_some(shell: Shell) -> None:
+def test_schemas_check_validates_all_packs_or_only_the_named_ones(shell: Shell) -> None:
     assert shell("check") == (0, [f"v{n}: whole, {cases} use cases" for n, cases in ((1, 16), (2, 21), (3, 23))], [])
     assert shell("check", "v2", str(shipped_packs() / "v1"))[:2] == (
         0,
@@ -72,7 +72,7 @@ def test_check_of_all_and_of_some(shell: Shell) -> None:
     )
 
 
-def test_check_names_every_fault(shell: Shell, tmp_path: Path) -> None:
+def test_schemas_check_lists_every_error_of_a_broken_pack(shell: Shell, tmp_path: Path) -> None:
     folder = Path(shutil.copytree(shipped_packs() / "v3", tmp_path / "packs" / "broken"))
     (folder / "RC-REF.schema.json").unlink()
     change(folder / "RC-EDA.schema.json", lambda schema: schema["properties"]["caseId"].update(multipleOf=1))
@@ -87,7 +87,7 @@ def test_check_names_every_fault(shell: Shell, tmp_path: Path) -> None:
     assert code == 1 and f"broken  broken, 2 faults: see `hubex schemas check broken`  {folder}" in out
 
 
-def test_an_import_makes_a_pack_that_a_vhost_may_name(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_creates_a_usable_pack(shell: Shell, models: Path, tmp_path: Path) -> None:
     code, out, err = shell("import", str(models))
     target = tmp_path / "packs" / "models-26.1"
     assert (code, err) == (0, [])
@@ -106,7 +106,7 @@ def test_an_import_makes_a_pack_that_a_vhost_may_name(shell: Shell, models: Path
     assert shell("check", "models-26.1")[:2] == (0, ["models-26.1: whole, 23 use cases"])
 
 
-def test_an_import_is_audited_before_the_pack_is_there(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_creates_no_pack_unless_it_can_be_audited(shell: Shell, models: Path, tmp_path: Path) -> None:
     audit = tmp_path / "audit.log"
     audit.mkdir()
     code, _, err = shell("import", str(models))
@@ -118,7 +118,7 @@ def test_an_import_is_audited_before_the_pack_is_there(shell: Shell, models: Pat
     assert line["folder"] == str(tmp_path / "packs")
 
 
-def test_an_import_goes_where_the_configuration_says_under_the_name_given(
+def test_schemas_import_uses_the_configured_folder_and_the_given_name(
     shell: Shell, models: Path, tmp_path: Path
 ) -> None:
     (tmp_path / "hubex.toml").write_text('[packs]\nfolder = "elsewhere"')
@@ -134,7 +134,7 @@ def test_an_import_goes_where_the_configuration_says_under_the_name_given(
 @pytest.mark.parametrize(
     ("like", "inside"), [("v1", "."), ("v2", "src/main/resources"), ("v1", "src/main/resources/json-schema")]
 )
-def test_an_import_finds_the_xsds_from_each_folder_of_a_release(
+def test_schemas_import_finds_the_xsds_from_any_folder_of_a_release(
     shell: Shell, tmp_path: Path, like: str, inside: str
 ) -> None:
     folder = release(tmp_path / "V3-3.0.0", like)  # a name that misleads
@@ -143,7 +143,9 @@ def test_an_import_finds_the_xsds_from_each_folder_of_a_release(
     assert (theirs.generation, theirs.base_namespace, theirs.use_cases) == (like, ours.base_namespace, ours.use_cases)
 
 
-def test_old_models_without_xsds_do_not_become_v3(shell: Shell, tmp_path: Path) -> None:
+def test_schemas_import_of_old_schemas_without_xsds_requires_the_generation_option(
+    shell: Shell, tmp_path: Path
+) -> None:
     folder = written(published(shipped_packs() / "v1"), tmp_path / "published")
     code, out, (line,) = shell("import", str(folder))
     assert (code, out) == (1, []) and "--generation v1|v2|v3" in line
@@ -153,19 +155,21 @@ def test_old_models_without_xsds_do_not_become_v3(shell: Shell, tmp_path: Path) 
     assert (manifest.generation, manifest.base_namespace) == ("v1", "urn:emergency:cisu:2.0")
 
 
-def test_an_option_gives_the_namespace_of_a_model_without_xsd(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_takes_a_missing_xml_namespace_from_an_option(
+    shell: Shell, models: Path, tmp_path: Path
+) -> None:
     (models / "RS-ERROR.xsd").unlink()
     assert shell("import", str(models), "--namespace", "error=https://site.example/?v=1")[0] == 0
     assert load_pack(tmp_path / "packs" / "models-26.1").manifest.use_cases[-1].namespace == "https://site.example/?v=1"
 
 
-def test_an_import_warns_of_a_pack_without_error_reports(shell: Shell, models: Path) -> None:
+def test_schemas_import_warns_about_a_pack_without_an_error_report_schema(shell: Shell, models: Path) -> None:
     change(models / "EDXL-DE-full.schema.json", lambda it: it["definitions"]["EmbeddedJsonContent"]["oneOf"].pop())
     code, _, (line,) = shell("import", str(models))
     assert code == 0 and "no vhost can use this pack: it cannot hold the hub's error reports" in line
 
 
-def test_an_imported_release_is_converted_like_its_generation(
+def test_an_imported_schema_release_converts_like_the_shipped_pack_of_its_major_version(
     shell: Shell, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert shell("import", str(release(tmp_path / "old", "v1")))[0] == 0
@@ -179,7 +183,7 @@ def test_an_imported_release_is_converted_like_its_generation(
     assert results[0] == results[1] and "<obsDatime>" in results[0]
 
 
-def test_an_import_with_faults_names_all_and_writes_nothing(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_lists_all_errors_and_writes_nothing(shell: Shell, models: Path, tmp_path: Path) -> None:
     (models / "RC-REF.schema.json").unlink()
     (models / "RS-SR.schema.json").write_text("{")
     code, out, err = shell("import", str(models))
@@ -212,24 +216,26 @@ def test_an_import_with_faults_names_all_and_writes_nothing(shell: Shell, models
         (["list", "--config", "nowhere.toml"], "nowhere.toml"),
     ],
 )
-def test_misuse_is_one_line_and_exit_code_2(shell: Shell, models: Path, arguments: list[str], told: str) -> None:
+def test_schemas_commands_report_usage_errors_in_one_line_and_exit_with_2(
+    shell: Shell, models: Path, arguments: list[str], told: str
+) -> None:
     code, out, err = shell(*arguments)
     assert (code, out, len(err)) == (2, [], 1) and err[0].startswith("hubex: ") and told in err[0]
 
 
-def test_a_pack_is_not_overwritten(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_does_not_overwrite_an_existing_pack(shell: Shell, models: Path, tmp_path: Path) -> None:
     assert shell("import", str(models))[0] == 0
     before = (tmp_path / "packs" / "models-26.1" / "manifest.json").stat().st_ino
     assert shell("import", str(models))[0] == 2
     assert (tmp_path / "packs" / "models-26.1" / "manifest.json").stat().st_ino == before
 
 
-def test_a_pack_that_is_not_there_is_told(tmp_path: Path) -> None:
+def test_loading_a_missing_schema_pack_raises_an_error_that_names_it(tmp_path: Path) -> None:
     with pytest.raises(PacksError, match="'v9': manifest.json: No such file or directory"):
         Packs(tmp_path).load("v9")
 
 
-def test_shipped_packs_keep_their_names(tmp_path: Path) -> None:
+def test_a_local_folder_cannot_shadow_a_shipped_schema_pack(tmp_path: Path) -> None:
     (tmp_path / "v3").mkdir()
     (tmp_path / "v3" / "manifest.json").touch()
     assert pack_folder("v3", tmp_path) == shipped_packs() / "v3"

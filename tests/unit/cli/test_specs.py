@@ -14,7 +14,7 @@ from tests.support.shell import Shell
 pytestmark = pytest.mark.slow
 
 
-def test_a_model_is_a_tree_with_its_labels(shell: Shell) -> None:
+def test_schemas_show_prints_the_fields_of_a_model_with_their_labels(shell: Shell) -> None:
     code, out, _ = shell("schemas", "show", "RC-REF")
     assert code == 0
     assert [re.split(" {2,}", line.strip()) for line in out[1:3]] == [
@@ -26,7 +26,7 @@ def test_a_model_is_a_tree_with_its_labels(shell: Shell) -> None:
     assert "xs:boolean  Refused" in english[2]
 
 
-def test_a_field_has_its_place_form_and_codes(shell: Shell) -> None:
+def test_schemas_show_prints_the_xml_path_and_codes_of_a_field(shell: Shell) -> None:
     _, out, _ = shell("schemas", "show", "RC-EDA", "qualification.locationKind.code")
     assert "  XML   /createCase/qualification/locationKind/code  urn:emergency:eda:1.9:createCase" in out
     assert "  codes HubSante.lieu : un autre donne un avertissement" in out
@@ -35,7 +35,7 @@ def test_a_field_has_its_place_form_and_codes(shell: Shell) -> None:
     assert "  codes HubSante.nbVictimes : tout autre est refusé" in out
 
 
-def test_a_comparison_counts_and_fails_when_senders_break(shell: Shell) -> None:
+def test_schemas_diff_counts_the_changes_and_fails_on_those_that_break_senders(shell: Shell) -> None:
     code, out, _ = shell("schemas", "diff", "v2", "v3", "--lang", "en")
     assert code == 1 and out[0] == "v2 → v3"
     assert "  RS-ER resource.vehicleType  becomes required" in out
@@ -54,11 +54,11 @@ def _count(changes: list[dict[str, Any]], senders: bool, recipients: bool) -> in
     return sum((each["breaks_senders"], each["breaks_recipients"]) == (senders, recipients) for each in changes)
 
 
-def test_nothing_differs_from_itself(shell: Shell) -> None:
+def test_schemas_diff_of_a_pack_with_itself_shows_no_change(shell: Shell) -> None:
     assert shell("schemas", "diff", "v3", "v3")[:2] == (0, ["v3 → v3 : rien ne change"])
 
 
-def test_what_is_not_there_is_said_with_the_nearest_names(shell: Shell) -> None:
+def test_schemas_show_suggests_similar_names_for_an_unknown_model_or_field(shell: Shell) -> None:
     code, _, err = shell("schemas", "show", "RC-EDB")
     assert code == 2 and err.startswith("hubex: pack 'v3' has no model 'RC-EDB': RC-EDA, ")
     code, _, err = shell("schemas", "show", "RC-EDA", "qualification.victim")
@@ -67,7 +67,7 @@ def test_what_is_not_there_is_said_with_the_nearest_names(shell: Shell) -> None:
     assert code == 2 and err.endswith("there are: v1, v2, v3\n")
 
 
-def test_a_pack_without_labels_shows_names(shell: Shell, tmp_path: Path) -> None:
+def test_schemas_show_falls_back_to_field_names_when_a_pack_has_no_labels(shell: Shell, tmp_path: Path) -> None:
     def bare(value: Any) -> Any:
         if isinstance(value, dict):
             return {name: bare(each) for name, each in value.items() if name not in ("title", "description")}
@@ -80,7 +80,7 @@ def test_a_pack_without_labels_shows_names(shell: Shell, tmp_path: Path) -> None
     assert out[1].split() == ["distributionID", "1", "texte", "distributionID"]
 
 
-def test_asyncapi_is_one_json_document(shell: Shell) -> None:
+def test_hubex_asyncapi_prints_one_json_document(shell: Shell) -> None:
     code, out, _ = shell("asyncapi")
     made = json.loads("\n".join(out))
     assert code == 0 and made["asyncapi"] == "3.0.0" and made["servers"].keys() == {"v"}
@@ -89,6 +89,6 @@ def test_asyncapi_is_one_json_document(shell: Shell) -> None:
     assert (code, out) == (2, []) and "127.0.0.1:1" in err  # a client's names are in the directory on the broker
 
 
-def test_a_site_is_built_in_an_empty_folder_only(shell: Shell) -> None:
+def test_specs_build_refuses_a_folder_that_is_not_empty(shell: Shell) -> None:
     code, _, err = shell("specs", "build", ".")
     assert (code, err) == (2, "hubex: .: is not empty: name a new or empty folder\n")

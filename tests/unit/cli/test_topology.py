@@ -23,21 +23,23 @@ COMMANDS = ("plan", "apply", "reshard")
         ("clients.toml", "version = 'x'", "clients.toml: version: is text"),
     ],
 )
-def test_a_wrong_file_is_one_line_and_exit_code_2(shell: Shell, name: str, text: str, told: str) -> None:
+def test_topology_commands_report_an_invalid_file_in_one_line_and_exit_with_2(
+    shell: Shell, name: str, text: str, told: str
+) -> None:
     (shell.folder / name).write_text(text)
     for command in COMMANDS[:2]:
         code, out, err = shell("topology", command)
         assert (code, out) == (2, []) and err.startswith("hubex: ") and told in err and err.count("\n") == 1
 
 
-def test_a_file_that_is_not_there_is_one_line_that_says_how_to_get_one(shell: Shell) -> None:
+def test_topology_commands_suggest_the_take_option_when_the_directory_file_is_missing(shell: Shell) -> None:
     shell.directory.unlink()
     for command in COMMANDS[:2]:
         code, _, err = shell("topology", command)
         assert code == 2 and "clients.toml: does not exist; allowed: --take writes it" in err and err.count("\n") == 1
 
 
-def test_a_broker_that_is_not_there_is_one_line(shell: Shell) -> None:
+def test_topology_commands_report_an_unreachable_broker_in_one_line(shell: Shell) -> None:
     before = shell.directory.read_bytes()
     for command in COMMANDS:
         code, _, err = shell("topology", command)
@@ -45,12 +47,14 @@ def test_a_broker_that_is_not_there_is_one_line(shell: Shell) -> None:
     assert shell.directory.read_bytes() == before
 
 
-def test_an_old_file_is_taken_into_or_replaces_not_both(shell: Shell) -> None:
+def test_the_take_and_replace_options_are_mutually_exclusive(shell: Shell) -> None:
     for command in COMMANDS[:2]:
         assert shell("topology", command, "--take", "--replace")[::2] == (2, "hubex: --take or --replace, not both\n")
 
 
-def test_the_console_script_knows_them(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_topology_help_lists_all_its_subcommands(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setattr(sys, "argv", ["hubex", "topology", "--help"])
     with pytest.raises(SystemExit):
         command_line.main()

@@ -27,18 +27,18 @@ def late(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest
     return run
 
 
-def test_late_lists_only_the_clients_for_which_something_waits_or_is_overdue(late: Late) -> None:
+def test_trace_late_lists_only_clients_with_waiting_or_overdue_messages(late: Late) -> None:
     code, out, _ = late([HUNG, AWAY, BUSY, BACK], "--json")
     assert (code, [json.loads(line)["client"] for line in out]) == (0, [HUNG.client, BACK.client])
     assert late([HUNG])[1][0] == "fr.health.hung: is connected and does not read"
     assert late([AWAY, BUSY]) == (1, [], "hubex: nothing is late\n")
 
 
-def test_late_fails_while_the_watch_does_not_hear(late: Late) -> None:
+def test_trace_late_fails_when_the_watch_is_not_up_to_date(late: Late) -> None:
     code, out, error = late([], hears=False)
     assert (code, out) == (2, []) and "is not up to date" in error
 
 
-def test_late_does_not_say_that_nothing_waits_while_the_broker_cannot_be_asked(late: Late) -> None:
+def test_trace_late_says_so_when_the_broker_cannot_be_queried(late: Late) -> None:
     code, _, error = late([Verdict("fr.health.a", Reason.UNKNOWN, ("v",), 90.0, messages=None)])
     assert code == 1 and "the broker cannot be asked" in error and "nothing is late" not in error

@@ -13,7 +13,7 @@ NOW = datetime(2026, 2, 3, 4, 5, 6, tzinfo=UTC)
 ME = "fr.health.hub.samu050"
 
 
-def test_it_answers_the_sender_about_its_message() -> None:
+def test_an_acknowledgement_is_addressed_to_the_sender_and_references_its_message() -> None:
     received = summary(sample_case())
     identifier, body = acknowledgement(received, ME, "u-1", NOW)
     answer = summary(body)
@@ -22,7 +22,7 @@ def test_it_answers_the_sender_about_its_message() -> None:
     assert answer.about == f"RECU {received.distribution_id}"
 
 
-def test_an_exercise_is_acknowledged_as_one_and_else_it_is_actual() -> None:
+def test_an_acknowledgement_has_exercise_status_only_for_an_exercise_message() -> None:
     def status(of: str) -> tuple[str, str]:
         envelope = orjson.loads(acknowledgement(Summary("", "x_1", "x", status=of), ME, "u", NOW)[1])
         message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
@@ -33,30 +33,30 @@ def test_an_exercise_is_acknowledged_as_one_and_else_it_is_actual() -> None:
 
 
 @pytest.mark.parametrize("received", [Summary("", "", "x"), Summary("", "x_1", "")])
-def test_nobody_or_nothing_to_acknowledge(received: Summary) -> None:
+def test_acknowledging_a_message_without_sender_or_id_raises_an_error(received: Summary) -> None:
     with pytest.raises(ValueError):
         acknowledgement(received, ME, "u", NOW)
 
 
 @pytest.mark.parametrize(("pack", "step"), [("v1", ""), ("v2", ""), ("v3", "RECU ")])
-def test_an_acknowledgement_fits_the_pack_in_use(pack: str, step: str) -> None:
+def test_an_acknowledgement_is_valid_in_each_schema_version(pack: str, step: str) -> None:
     in_use, message = load_pack(shipped_packs() / pack), summary(sample_case())
     answer = answer_to(message, "fr.health.hub.samu050", in_use)
     assert in_use.check_message(answer) == ()
     assert summary(answer).about == f"{step}{message.distribution_id}"
 
 
-def test_the_sample_is_valid() -> None:
+def test_the_sample_case_is_schema_valid() -> None:
     assert load_pack(shipped_packs() / "v3").check_message(sample_case()) == ()
 
 
-def test_a_fresh_sample_is_valid() -> None:
+def test_the_sample_case_is_still_valid_with_a_new_id_and_addresses() -> None:
     assert (
         load_pack(shipped_packs() / "v3").check_message(fresh_body(sample_case(), "fr.health.a", "fr.health.b")) == ()
     )
 
 
-def test_its_acknowledgement_is_valid() -> None:
+def test_the_acknowledgement_of_the_sample_case_is_schema_valid() -> None:
     received = summary(sample_case())
     _, body = acknowledgement(received, "fr.health.hub.samu050", "1", datetime.now(UTC))
     assert load_pack(shipped_packs() / "v3").check_message(body) == ()

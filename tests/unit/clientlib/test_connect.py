@@ -45,7 +45,9 @@ LOGIN = Login("127.0.0.1", 1, "v", "fr.health.a", "se/cr@t")
         (Exception(), "was lost", 0),
     ],
 )
-def test_each_error_is_one_line_that_says_what_to_look_at(error: Exception, says: str, code: int) -> None:
+def test_each_connection_error_becomes_a_one_line_hint_without_the_password(
+    error: Exception, says: str, code: int
+) -> None:
     async def fail() -> None:
         async with refusals(LOGIN):
             raise error
@@ -67,7 +69,9 @@ def test_each_error_is_one_line_that_says_what_to_look_at(error: Exception, says
         (ConnectionRefusedError(111, "refused"), False),
     ],
 )
-def test_a_certificate_refused_is_final_and_a_handshake_cut_short_is_not(cause: OSError, is_final: bool) -> None:
+def test_a_refused_certificate_is_a_permanent_error_and_an_interrupted_handshake_is_not(
+    cause: OSError, is_final: bool
+) -> None:
     if isinstance(cause, ssl.SSLError):
         cause.reason = "SAID_BY_OPENSSL"
 
@@ -80,7 +84,7 @@ def test_a_certificate_refused_is_final_and_a_handshake_cut_short_is_not(cause: 
     assert caught.value.is_final is is_final
 
 
-def test_our_own_bugs_and_cancels_pass() -> None:
+def test_bugs_and_cancellations_are_not_turned_into_broker_errors() -> None:
     async def fail(error: BaseException) -> None:
         async with refusals(LOGIN):
             raise error
@@ -106,7 +110,7 @@ def test_our_own_bugs_and_cancels_pass() -> None:
 
 
 @pytest.mark.parametrize("fails", (False, True))
-def test_a_cancel_at_the_moment_of_an_answer_passes(fails: bool) -> None:
+def test_a_cancellation_that_races_with_a_broker_reply_is_not_lost(fails: bool) -> None:
     """`asyncio.wait_for` of Python 3.11 loses it, and so does a call that fails."""
 
     async def asked(answer: asyncio.Future[None]) -> None:
@@ -127,7 +131,7 @@ def test_a_cancel_at_the_moment_of_an_answer_passes(fails: bool) -> None:
     assert asyncio.run(cancelled())
 
 
-def test_a_cancel_by_the_library_is_the_brokers_doing() -> None:
+def test_a_cancellation_raised_by_aiormq_is_reported_as_a_lost_connection() -> None:
     async def fail() -> None:
         async with refusals(LOGIN):
             raise asyncio.CancelledError
@@ -136,7 +140,7 @@ def test_a_cancel_by_the_library_is_the_brokers_doing() -> None:
         asyncio.run(fail())
 
 
-def test_nobody_listens() -> None:
+def test_connecting_to_a_closed_port_reports_that_no_broker_answers() -> None:
     async def try_it() -> None:
         async with connected(LOGIN):
             pass
@@ -146,7 +150,7 @@ def test_nobody_listens() -> None:
 
 
 @pytest.mark.parametrize("vhost", ["/", "15-nexsis_v1.9", "a/b", "é 50%"])
-def test_the_url_names_the_vhost_whatever_its_characters(vhost: str) -> None:
+def test_the_amqp_url_escapes_special_characters_in_vhost_and_password(vhost: str) -> None:
     async def parsed() -> tuple[str, str, str]:
         connection = aiormq.Connection(Login("h", 1, vhost, "fr.health.a", "se/cr@t:%").url)
         return connection.vhost, connection.url.user or "", connection.url.password or ""
@@ -154,11 +158,11 @@ def test_the_url_names_the_vhost_whatever_its_characters(vhost: str) -> None:
     assert asyncio.run(parsed()) == (vhost, "fr.health.a", "se/cr@t:%")
 
 
-def test_a_login_does_not_show_its_password() -> None:
+def test_the_repr_of_a_login_hides_its_password() -> None:
     assert "se/cr@t" not in repr(LOGIN)
 
 
-def test_a_client_acts_in_the_first_vhost_on_which_it_receives(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_connects_by_default_to_the_first_vhost_on_which_it_receives(monkeypatch: pytest.MonkeyPatch) -> None:
     clients = (
         Client("fr.health.a", receives=("one",)),
         Client("fr.health.b", vhosts=("two",)),
@@ -189,12 +193,12 @@ def test_a_client_acts_in_the_first_vhost_on_which_it_receives(monkeypatch: pyte
         vhost_of("fr.health.a", "three")
 
 
-def test_without_a_clients_password_nobody_acts_as_one() -> None:
+def test_logging_in_as_a_client_fails_without_a_configured_client_password() -> None:
     with pytest.raises(ClientError, match="clients_password_file"):
         client_login(load_config(None, {}), Client("fr.health.a"), "one")
 
 
-def test_connection_not_allowed_is_told_by_its_type_too() -> None:
+def test_a_connection_not_allowed_error_names_the_vhost() -> None:
     # While a connection is in use aiormq has a type of its own for AMQP's 530.
     async def fail() -> None:
         async with refusals(LOGIN):

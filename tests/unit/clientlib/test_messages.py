@@ -39,12 +39,12 @@ XML = b"""<?xml version="1.0"?>
 </edxlDistribution>"""
 
 
-def test_every_use_case_of_the_pack_has_its_name() -> None:
+def test_the_client_library_knows_every_use_case_of_the_v3_schemas() -> None:
     manifest = json.loads((Path(next(iter(schemas.__path__))) / "v3" / "manifest.json").read_text())
     assert {case["root"]: case["model"] for case in manifest["use_cases"]} == USE_CASES
 
 
-def test_the_summary_of_a_json_message() -> None:
+def test_the_summary_of_a_json_message_has_its_kind_parties_and_id() -> None:
     read = summary(sample_case())
     assert (read.content_type, read.kind, read.use_case) == (JSON_TYPE, "message", "RC-EDA")
     assert (read.sender, read.recipient) == ("fr.fire.nexsis.sdis-50", "fr.health.hub.samu050")
@@ -52,7 +52,7 @@ def test_the_summary_of_a_json_message() -> None:
     assert (read.distribution_kind, read.status, read.about) == ("Report", "Exercise", "")
 
 
-def test_what_a_reference_and_an_error_are_about() -> None:
+def test_the_summary_of_an_acknowledgement_or_error_names_the_referenced_message() -> None:
     def of(message: object) -> str:
         content = [{"jsonContent": {"embeddedJsonContent": {"message": message}}}]
         return summary(orjson.dumps({"content": content})).about
@@ -69,7 +69,7 @@ def test_what_a_reference_and_an_error_are_about() -> None:
     [b"", b"[]", b"null", b"3", b"\xff\xfe", b"{", b'{"content": {}}', b'{"content": [3]}', b'{"senderID": 3}',
      b'{"descriptor": [], "distributionKind": "Unknown"}'],
 )  # fmt: skip
-def test_a_body_that_says_nothing(body: bytes) -> None:
+def test_the_summary_of_an_unreadable_body_has_empty_fields(body: bytes) -> None:
     read = summary(body)
     assert (read.content_type, read.kind, read.use_case, read.sender) == (JSON_TYPE, None, "", "")
 
@@ -82,13 +82,13 @@ def test_the_summary_of_an_xml_message_takes_the_envelopes_fields() -> None:
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("body", [XML, sample_case()])
-def test_a_byte_order_mark_is_no_part_of_the_text(body: bytes, encoding: str) -> None:
+def test_the_client_library_ignores_a_byte_order_mark(body: bytes, encoding: str) -> None:
     marked = body.decode().encode(encoding)
     assert marked != body and summary(marked) == summary(body)
     assert readdress(marked, FRESH, "fr.health.d") == readdress(body, FRESH, "fr.health.d")
 
 
-def test_each_form_that_the_hub_delivers_is_read_and_readdressed_as_the_hub_reads_it() -> None:
+def test_the_client_library_parses_and_readdresses_every_variant_that_the_hub_delivers() -> None:
     for name, content_type, body, text in delivered():
         read, expected = summary(body), summary(text)
         assert read.distribution_id == orjson.loads(text)["distributionID"], name
@@ -99,18 +99,18 @@ def test_each_form_that_the_hub_delivers_is_read_and_readdressed_as_the_hub_read
             assert (new.distribution_id, new.sender, new.recipient) == ("fr.health.a_1", "fr.health.a", "z"), name
 
 
-def test_broken_xml_is_read_as_far_as_it_goes_and_no_entity_is_expanded() -> None:
+def test_the_client_library_reads_broken_xml_partially_and_expands_no_entity() -> None:
     assert summary(XML[:-40] + b"\xe9").kind == "ack"
     assert summary(b'<!DOCTYPE a [<!ENTITY b "c">]><a><senderID>&b;</senderID></a>').sender == ""
     assert summary(b"<").kind is None
 
 
-def test_xml_is_scanned_in_linear_time() -> None:
+def test_the_client_library_scans_hostile_xml_without_stalling() -> None:
     assert summary(b"<" + b"distributionID " * 200_000).distribution_id == ""
     assert summary(b"<distributionID>" * 100_000).sender == ""
 
 
-def test_a_fresh_message_is_new_in_envelope_and_header() -> None:
+def test_refreshing_a_message_renews_its_id_dates_and_parties_but_keeps_its_content() -> None:
     old = orjson.loads(sample_case())
     new = orjson.loads(readdress(sample_case(), FRESH, "fr.health.z"))
     assert (new["distributionID"], new["senderID"]) == ("fr.health.a_1", "fr.health.a")
@@ -125,20 +125,20 @@ def test_a_fresh_message_is_new_in_envelope_and_header() -> None:
     assert message["createCase"] == before
 
 
-def test_another_recipient_alone_leaves_the_rest() -> None:
+def test_changing_only_the_recipient_keeps_the_id_and_sender_of_a_message() -> None:
     new = summary(readdress(sample_case(), None, "fr.health.z"))
     old = summary(sample_case())
     assert new.recipient == "fr.health.z"
     assert (new.distribution_id, new.sender) == (old.distribution_id, old.sender)
 
 
-def test_a_message_without_header_gets_none() -> None:
+def test_readdressing_adds_no_header_to_a_message_without_one() -> None:
     body = b'{"content": [{"jsonContent": {"embeddedJsonContent": {"message": {"error": {}}}}}]}'
     message = orjson.loads(readdress(body, FRESH, ""))["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
     assert message == {"error": {}}
 
 
-def test_a_fresh_xml_message_changes_the_envelope_only() -> None:
+def test_readdressing_an_xml_message_changes_only_its_envelope() -> None:
     new = readdress(XML, FRESH, "fr.health.z&z")
     read = summary(new)
     assert (read.distribution_id, read.sender) == ("fr.health.a_1", "fr.health.a")
@@ -147,16 +147,16 @@ def test_a_fresh_xml_message_changes_the_envelope_only() -> None:
 
 
 @pytest.mark.parametrize("body", [b"[]", b"nothing", b"<a/>", b'{"descriptor": 1}'])
-def test_what_has_no_envelope_cannot_be_filled_in(body: bytes) -> None:
+def test_readdressing_a_body_without_an_envelope_raises_an_error(body: bytes) -> None:
     with pytest.raises(ValueError):
         readdress(body, FRESH, "fr.health.z")
 
 
-def test_dates_are_the_models() -> None:
+def test_the_client_library_writes_dates_in_the_format_of_the_schemas() -> None:
     assert date_time(NOW) == "2026-02-03T04:05:06+01:00"
     assert parse_date_time(date_time(NOW)) == NOW.replace(microsecond=0).timestamp()
 
 
-def test_a_party_is_named_by_the_last_word_of_its_id() -> None:
+def test_the_display_name_of_a_party_is_the_last_segment_of_its_id() -> None:
     assert party("fr.fire.nexsis.sdis-50") == {"name": "sdis-50", "URI": "hubex:fr.fire.nexsis.sdis-50"}
     assert party("alone")["name"] == "alone"

@@ -17,7 +17,7 @@ def received(body: bytes, marked: bool = False, redelivered: bool = False) -> Re
     return Received("q.in.message", "message", body, summary(body), marked, redelivered, 1)
 
 
-def test_a_line_has_the_ids_and_no_payload() -> None:
+def test_a_recv_output_line_has_the_message_ids_and_no_payload() -> None:
     line = format_received(received(sample_case()), NOW, body=False)
     assert line == (
         "04:05:06  q.in.message  RC-EDA  Report"
@@ -25,16 +25,16 @@ def test_a_line_has_the_ids_and_no_payload() -> None:
     )
 
 
-def test_marks_are_shown() -> None:
+def test_a_recv_output_line_shows_the_duplicate_and_redelivered_flags() -> None:
     line = format_received(received(b"{}", marked=True, redelivered=True), NOW, body=False)
     assert line.endswith("?  ?  distributionId_could_not_be_extracted  POSSIBLE DUPLICATE  redelivered")
 
 
-def test_the_body_on_request() -> None:
+def test_recv_prints_the_body_when_asked() -> None:
     assert format_received(received(b'{"a":"b"}'), NOW, body=True).endswith('\n{"a":"b"}')
 
 
-def test_others_cannot_forge_a_line_or_move_the_cursor() -> None:
+def test_control_characters_in_a_message_cannot_forge_recv_output() -> None:
     line = format_received(received(b'{"senderID":"a\\n04:05:07  forged\\u001b[2J\\u202e"}'), NOW, body=False)
     assert "\n" not in line and "\x1b" not in line and "\u202e" not in line
     assert printable_body(b"a\r\nb\tc\x1b[0m\xff") == "a\nb\tc\ufffd[0m\ufffd"

@@ -19,7 +19,7 @@ class Clock:
         return self.now
 
 
-def test_a_lost_connection_is_made_again_for_ever_and_told() -> None:
+def test_a_client_reconnects_indefinitely_after_a_lost_connection_and_reports_each_attempt() -> None:
     said: list[str] = []
     clock = Clock()
     retries = Retries(said.append, for_ever=True, clock=clock)
@@ -35,7 +35,7 @@ def test_a_lost_connection_is_made_again_for_ever_and_told() -> None:
 
 
 @pytest.mark.parametrize(("for_ever", "worked"), ((True, False), (False, False), (False, True)))
-def test_what_does_not_work_in_its_time_is_told(for_ever: bool, worked: bool) -> None:
+def test_a_client_that_never_connected_gives_up_after_the_retry_period(for_ever: bool, worked: bool) -> None:
     """The first connection may meet a balancer that is being replaced; the last try is when the time is up."""
     said: list[str] = []
     clock = Clock()
@@ -51,7 +51,7 @@ def test_what_does_not_work_in_its_time_is_told(for_ever: bool, worked: bool) ->
 
 @pytest.mark.parametrize("error", [*(BrokerRefusal("no", code) for code in (312, 403, 404, 530)), ClientError("no")])
 @pytest.mark.parametrize("worked", (False, True))
-def test_a_refusal_ends_at_once_also_later(error: ClientError, worked: bool) -> None:
+def test_a_permanent_broker_refusal_stops_reconnecting_at_once(error: ClientError, worked: bool) -> None:
     retries = Retries(lambda _: None)
     if worked:
         retries.connected()
@@ -60,7 +60,7 @@ def test_a_refusal_ends_at_once_also_later(error: ClientError, worked: bool) -> 
         retries.pause_after(error)
 
 
-def test_what_comes_before_the_connection_is_tried_again_and_is_none_yet() -> None:
+def test_a_setup_step_before_connecting_is_retried_and_does_not_count_as_connected() -> None:
     said: list[str] = []
     answers: list[BrokerRefusal | str] = [BrokerRefusal("lost"), "found"]
 
@@ -77,7 +77,7 @@ def test_what_comes_before_the_connection_is_tried_again_and_is_none_yet() -> No
     assert said[1:] == ["connected"]
 
 
-def test_what_comes_before_the_connection_ends_when_the_time_is_up() -> None:
+def test_retries_of_a_setup_step_stop_at_the_deadline() -> None:
     """`recv --timeout` with a broker that is away."""
 
     async def work() -> None:
@@ -90,7 +90,7 @@ def test_what_comes_before_the_connection_ends_when_the_time_is_up() -> None:
         asyncio.run(asyncio.wait_for(tried(), 5.0))
 
 
-def test_ones_own_consumer_of_before_is_waited_for_and_nobody_elses() -> None:
+def test_an_inbox_in_use_is_retried_only_briefly_after_the_client_lost_its_own_connection() -> None:
     clock = Clock()
     retries = Retries(lambda _: None, True, 60.0, clock)
     retries.pause_after(LOST)

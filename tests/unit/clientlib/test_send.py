@@ -21,14 +21,14 @@ from tests.unit.admin.topology.support import version
 
 @pytest.mark.parametrize("naming", Naming)
 @pytest.mark.parametrize("kind", ["message", "ack", "info"])
-def test_the_key_is_one_of_the_clients_own(naming: Naming, kind: str) -> None:
+def test_send_uses_the_routing_key_for_the_naming_scheme_of_the_client(naming: Naming, kind: str) -> None:
     client = Client("fr.health.a", naming=naming)
     key = publish_key(client, kind)
     assert key in client.publish_keys
     assert key == ("fr.health.a" if naming is Naming.FLAT else f"fr.health.a.out.{kind}")
 
 
-def test_the_kind_is_the_bodys_unless_asked_for() -> None:
+def test_send_takes_the_message_kind_from_the_body_unless_it_is_given() -> None:
     read = summary(sample_case())
     assert kind_of(read) == "message"
     assert kind_of(read, "ack") == "ack"
@@ -37,14 +37,14 @@ def test_the_kind_is_the_bodys_unless_asked_for() -> None:
         kind_of(Summary("", distribution_kind="?"))
 
 
-def test_fresh_bodies_differ() -> None:
+def test_send_fresh_gives_each_message_a_new_distribution_id() -> None:
     one, other = (summary(fresh_body(sample_case(), "fr.health.a")) for _ in range(2))
     assert one.distribution_id != other.distribution_id
     assert one.distribution_id.startswith("fr.health.a_") and one.sender == "fr.health.a"
     assert one.recipient == "fr.health.hub.samu050"
 
 
-def test_a_body_without_envelope_cannot_be_filled_in() -> None:
+def test_send_cannot_readdress_a_body_without_an_envelope() -> None:
     with pytest.raises(ClientError, match="envelope"):
         fresh_body(b"hello", "fr.health.a")
     with pytest.raises(ClientError, match="envelope"):
@@ -89,14 +89,14 @@ def sent_to(broker: Broker, folder: Path, monkeypatch: pytest.MonkeyPatch, said:
     return asyncio.run(send(config, "fr.health.a", sample_case(), say=said.append))
 
 
-def test_what_was_not_confirmed_is_sent_again_as_it_was(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_send_republishes_an_unconfirmed_message_unchanged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     broker, said = Broker(BrokerRefusal("lost"), BrokerRefusal("lost")), list[str]()
     assert sent_to(broker, tmp_path, monkeypatch, said).distribution_id == "id"
     assert broker.bodies == [sample_case()] * 3
     assert [text.partition(";")[0] for text in said] == ["lost", "connected again"] * 2
 
 
-def test_the_first_connection_is_tried_again_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_send_retries_a_failed_first_connection(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It may meet a balancer that is being started again."""
     broker, said = Broker(closed=(BrokerRefusal("refused"), BrokerRefusal("reset"))), list[str]()
     assert sent_to(broker, tmp_path, monkeypatch, said).distribution_id == "id"
@@ -105,7 +105,9 @@ def test_the_first_connection_is_tried_again_too(tmp_path: Path, monkeypatch: py
         sent_to(Broker(closed=(BrokerRefusal("no", 403),)), tmp_path, monkeypatch, said)
 
 
-def test_it_ends_when_the_time_is_up_or_the_broker_says_no(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_send_gives_up_on_a_permanent_refusal_or_after_the_retry_period(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with pytest.raises(BrokerRefusal, match="no"):
         sent_to(Broker(BrokerRefusal("no", 403)), tmp_path, monkeypatch, [])
     monkeypatch.setattr(reconnect, "AGAIN_SECONDS", 0.0)

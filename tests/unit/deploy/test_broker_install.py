@@ -57,12 +57,12 @@ def registry(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Registry:
     return made
 
 
-def test_every_package_is_pinned_by_its_hash_and_none_by_an_address() -> None:
+def test_every_rabbitmq_package_is_pinned_by_hash_and_not_by_url() -> None:
     assert all(re.fullmatch("[0-9a-f]{64}", package.sha256) for package in pinned_packages())
     assert "://" not in LOCK.read_text()
 
 
-def test_two_first_runs_download_once_and_the_pinned_version_beats_the_machines(
+def test_concurrent_first_runs_download_the_pinned_rabbitmq_once_and_prefer_it(
     registry: Registry, tmp_path: Path
 ) -> None:
     lay_out(tmp_path / "machine/sbin", "3.10.8")
@@ -71,7 +71,7 @@ def test_two_first_runs_download_once_and_the_pinned_version_beats_the_machines(
     assert (registry.downloads, find_broker().version()) == (1, PINNED)
 
 
-def test_an_interrupted_installation_is_not_used_and_is_redone(registry: Registry) -> None:
+def test_an_interrupted_rabbitmq_installation_is_not_used_and_is_redone(registry: Registry) -> None:
     registry.error = KeyboardInterrupt()
     assert broker_install.main() == 130
     with pytest.raises(BrokerNotFound):
@@ -81,7 +81,7 @@ def test_an_interrupted_installation_is_not_used_and_is_redone(registry: Registr
 
 
 @pytest.mark.parametrize("slow_seconds, downloads", [(0, 1), (600, 2)], ids=["slow failure", "quick failure"])
-def test_without_the_download_the_machines_serves_and_no_command_waits_again(
+def test_a_failed_rabbitmq_download_falls_back_to_the_system_rabbitmq(
     registry: Registry,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -100,13 +100,15 @@ def test_without_the_download_the_machines_serves_and_no_command_waits_again(
     assert "timed out" in (tmp_path / "cache/hubex/download-failed").read_text()
 
 
-def test_another_platform_without_rabbitmq_gets_apts(registry: Registry, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rabbitmq_is_installed_from_apt_on_a_platform_without_a_pinned_build(
+    registry: Registry, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
     monkeypatch.setattr(broker_install, "_unpack_apt", lambda to, _: lay_out(to / "usr/lib/rabbitmq/bin", "3.10.8"))
     assert (broker_install.main(), find_broker().version(), registry.downloads) == (0, "3.10.8", 0)
 
 
-def test_without_any_source_it_says_why_and_tries_again_next_time(
+def test_a_failed_rabbitmq_installation_says_why_and_is_retried_next_time(
     registry: Registry, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(broker_install, "SLOW_SECONDS", 0)
@@ -126,7 +128,7 @@ def test_without_any_source_it_says_why_and_tries_again_next_time(
         ("chroot /srv/none", ["chroot", "/srv/none", "/usr/lib/rabbitmq/bin/rabbitmqctl"]),
     ],
 )
-def test_the_variable_wins_and_nothing_is_downloaded(
+def test_a_rabbitmq_named_in_the_environment_is_used_without_a_download(
     registry: Registry, monkeypatch: pytest.MonkeyPatch, variable: str, command: list[str]
 ) -> None:
     monkeypatch.setenv("HUBEX_RABBITMQ", variable)
@@ -134,7 +136,9 @@ def test_the_variable_wins_and_nothing_is_downloaded(
     assert find_broker().command("rabbitmqctl")[2:] == command
 
 
-def test_a_prefix_alone_runs_the_pinned_broker_with_its_own_erlang(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_command_prefix_in_the_environment_wraps_the_pinned_rabbitmq_and_its_erlang(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setenv("HUBEX_RABBITMQ", "env X=1")
     assert broker_install.main() == 0
     _, path, *command = find_broker().command("rabbitmqctl")
@@ -142,7 +146,7 @@ def test_a_prefix_alone_runs_the_pinned_broker_with_its_own_erlang(monkeypatch: 
     assert path.startswith(f"PATH={pinned_folder()}/lib/erlang/bin:")
 
 
-def test_a_named_folder_without_rabbitmq_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_configured_rabbitmq_folder_without_rabbitmq_raises_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HUBEX_RABBITMQ", "/nowhere/sbin")
     with pytest.raises(BrokerNotFound, match="no RabbitMQ in /nowhere/sbin"):
         find_broker().version()

@@ -11,7 +11,7 @@ from deploy.local.broker_command import Broker
 @pytest.mark.parametrize(
     "mark, maker", [("3.10.8", "RabbitMQ 3.10.8"), ("4.3.0", "RabbitMQ 4.3.0"), ("", "an unknown RabbitMQ")]
 )
-def test_the_error_names_both_versions_and_the_way_out(
+def test_a_local_cluster_refuses_data_of_another_rabbitmq_version_and_suggests_a_wipe(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, mark: str, maker: str
 ) -> None:
     monkeypatch.setenv("HUBEX_RABBITMQ", "/nowhere/sbin")

@@ -52,7 +52,7 @@ def ports(site: Cluster, pod: str) -> dict[str, int]:
     return {port["name"]: port["containerPort"] for port in listed}
 
 
-def test_each_object_is_one_that_kubernetes_takes(site: Cluster) -> None:
+def test_every_kubernetes_manifest_passes_strict_schema_validation(site: Cluster) -> None:
     assert len(site.objects) > 40
     for each in site.objects:
         if not each["apiVersion"].startswith("monitoring.coreos.com/"):
@@ -60,12 +60,12 @@ def test_each_object_is_one_that_kubernetes_takes(site: Cluster) -> None:
 
 
 @pytest.mark.parametrize("component", COMPONENTS)
-def test_a_component_needs_no_other(component: str, tmp_path: Path) -> None:
+def test_each_kustomize_component_builds_on_its_own(component: str, tmp_path: Path) -> None:
     need(KUSTOMIZE)
     assert built(tmp_path, "base", component).objects
 
 
-def test_images_are_pinned_and_the_same_in_both(site: Cluster) -> None:
+def test_kubernetes_and_compose_pin_the_same_image_versions(site: Cluster) -> None:
     versions: dict[str, set[str]] = {}
     for each in (*dict(load(DEPLOY / "compose.yaml")["services"]).values(), *(e for _, e in site.containers())):
         program, _, version = each["image"].rpartition("/")[2].partition(":")
@@ -75,12 +75,12 @@ def test_images_are_pinned_and_the_same_in_both(site: Cluster) -> None:
         assert re.match(r"v?\d+\.\d+\.\d+", version), program
 
 
-def test_an_empty_node_never_gives_up_looking_for_its_peers(site: Cluster) -> None:
+def test_broker_peer_discovery_on_kubernetes_retries_without_limit(site: Cluster) -> None:
     (nodes,) = (each["data"]["nodes.conf"] for each in site.all("ConfigMap") if "nodes.conf" in each.get("data", ()))
     assert "cluster_formation.discovery_retry_limit = unlimited" in nodes.splitlines()
 
 
-def test_a_router_has_no_secret_but_its_own(site: Cluster) -> None:
+def test_router_containers_mount_only_their_own_secrets(site: Cluster) -> None:
     (volume,) = dict(site.pods())["router"]["spec"]["volumes"]
     secrets = [source["secret"] for source in volume["projected"]["sources"] if "secret" in source]
     files = {item["path"] for secret in secrets for item in secret["items"]}
@@ -100,7 +100,7 @@ def secrets_of(pod: Object) -> Iterator[str]:
             yield from (item["key"] for item in secret["items"]) if name == "hubex-passwords" else [name]
 
 
-def test_what_faces_the_internet_has_no_secret_and_no_volume_of_the_administrator(site: Cluster) -> None:
+def test_the_internet_facing_pod_has_no_administrator_secret_or_volume(site: Cluster) -> None:
     selector = site.get("Service", "test-interface")["spec"]["selector"]
     (pod,) = (each["spec"] for _, each in site.pods() if selector.items() <= each["metadata"]["labels"].items())
     assert set(secrets_of(pod)) == {"hubex-watch", "monitor", "watch-token", "test-clients", "hubex-login"}
@@ -111,7 +111,9 @@ def test_what_faces_the_internet_has_no_secret_and_no_volume_of_the_administrato
 
 
 @pytest.mark.parametrize("name", ["watch", "pages", "administration"])
-def test_a_workload_is_alone_in_its_pod_and_leaves_a_dead_machine_within_a_minute(site: Cluster, name: str) -> None:
+def test_each_deployment_has_one_container_and_is_evicted_from_a_dead_node_within_a_minute(
+    site: Cluster, name: str
+) -> None:
     pod = site.get("Deployment", name)["spec"]["template"]["spec"]
     seconds = {each["key"]: each["tolerationSeconds"] for each in pod["tolerations"]}
     assert len(pod["containers"]) == 1 and seconds["node.kubernetes.io/unreachable"] < 60
@@ -126,7 +128,7 @@ def test_no_container_runs_as_root(site: Cluster) -> None:
     assert users == {"broker": "999:999"}, "of the images, only RabbitMQ's would start as root"
 
 
-def test_a_router_has_the_memory_and_the_time_that_it_asks_for(site: Cluster) -> None:
+def test_router_pods_have_enough_memory_and_termination_grace_for_their_configuration(site: Cluster) -> None:
     pod = dict(site.pods())["router"]["spec"]
     (router,) = pod["containers"]
     config, directory = configuration(router), read_directory_file(EXAMPLE / "clients.toml").content
@@ -156,7 +158,7 @@ def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
             yield from (("monitoring", name, target["port"]) for name in target["names"])
 
 
-def test_whoever_is_asked_is_there_and_may_be_reached_and_nobody_else(site: Cluster) -> None:
+def test_services_and_network_policies_allow_exactly_the_needed_connections(site: Cluster) -> None:
     pods = {name: template["metadata"]["labels"] for name, template in site.pods()}
     questions = set(asked(site))
     assert len(questions) > 10
@@ -173,7 +175,7 @@ def test_whoever_is_asked_is_there_and_may_be_reached_and_nobody_else(site: Clus
         assert not may_reach(site, {NAME: "stranger"}, pods["broker"], port), "nobody passes by the balancer"
 
 
-def test_every_page_of_an_ingress_has_a_service_and_a_login(site: Cluster) -> None:
+def test_every_ingress_uses_tls_and_leads_to_a_service_with_a_login(site: Cluster) -> None:
     for ingress in site.all("Ingress"):
         (rule,) = ingress["spec"]["rules"]
         (path,) = rule["http"]["paths"]
@@ -183,7 +185,7 @@ def test_every_page_of_an_ingress_has_a_service_and_a_login(site: Cluster) -> No
         assert service["name"] == "test-interface", "it has a login of its own"
 
 
-def test_the_operator_reads_what_prometheus_reads(site: Cluster) -> None:
+def test_the_pod_monitors_scrape_the_same_targets_as_the_prometheus_configuration(site: Cluster) -> None:
     monitored = {
         each["relabelings"][0]["replacement"]: (
             ports(site, monitor["spec"]["selector"]["matchLabels"][NAME])[each["port"]],
@@ -198,7 +200,7 @@ def test_the_operator_reads_what_prometheus_reads(site: Cluster) -> None:
     }
 
 
-def test_the_operator_has_the_same_rules_and_grafana_the_same_dashboards(site: Cluster) -> None:
+def test_the_kubernetes_rules_and_dashboards_match_the_shipped_files(site: Cluster) -> None:
     for file in {PROMETHEUS / "recording.yml", *PROMETHEUS.glob("alerts/*")} - {PROMETHEUS / "alerts/monitoring.yml"}:
         wanted = load(file)
         for rule in (rule for group in wanted["groups"] for rule in group["rules"] if "alert" in rule):

@@ -20,7 +20,7 @@ def tasks() -> Iterator[dict[str, Any]]:
             yield from task.get("block", [task])
 
 
-def test_each_task_uses_a_module_of_ansible_core() -> None:
+def test_every_playbook_task_uses_a_builtin_ansible_module() -> None:
     assert [task for task in tasks() if not any(key.startswith("ansible.builtin.") for key in task)] == []
 
 

@@ -21,25 +21,25 @@ from router.settings.config import load_config
 
 
 @pytest.mark.parametrize("address", ["0.0.0.0", "192.168.1.1", "::1", "localhost"])
-def test_only_ipv4_loopback(address: str) -> None:
+def test_the_local_cluster_accepts_only_ipv4_loopback_addresses(address: str) -> None:
     with pytest.raises(ValueError):
         Layout((address,))
 
 
 @pytest.mark.parametrize("name", ["", "../up", "a b", "a/b"])
-def test_a_name_is_a_folder_name(name: str, tmp_path: Path) -> None:
+def test_a_local_cluster_name_must_be_a_plain_folder_name(name: str, tmp_path: Path) -> None:
     with pytest.raises(ValueError):
         LocalCluster(tmp_path, base_port=20_000, name=name)
 
 
-def test_a_node_that_is_down_is_not_drained(tmp_path: Path) -> None:
+def test_draining_a_stopped_local_node_is_refused(tmp_path: Path) -> None:
     cluster = LocalCluster(tmp_path, base_port=20_000)
     with pytest.raises(LocalClusterError, match="out of service already"):
         cluster.drain(cluster.nodes[0])
 
 
 @pytest.mark.parametrize("failures", [0, maintenance.DRAIN_TRIES - 1, maintenance.DRAIN_TRIES])
-def test_a_drain_that_ends_half_way_is_done_to_its_end(
+def test_a_failed_node_drain_is_retried_a_limited_number_of_times(
     failures: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = LocalCluster(tmp_path, base_port=20_000).nodes[0]
@@ -67,7 +67,7 @@ def test_a_port_block_with_one_port_taken_is_not_free() -> None:
     assert free_base_port("127.0.0.1", preferred=base) == base
 
 
-def test_settings_read_back_as_they_were() -> None:
+def test_generated_toml_settings_are_parsed_back_unchanged() -> None:
     table = {
         "vhosts": [{"name": 'é"\\\n', "pack": "v3"}],
         "log": {"target": "-", "number": 1.5, "yes": True, "list": ["a", "b"]},
@@ -76,7 +76,7 @@ def test_settings_read_back_as_they_were() -> None:
     assert tomllib.loads(settings_toml({"log": {"path": Path("/x")}})) == {"log": {"path": "/x"}}
 
 
-def test_a_process_with_another_tag_or_start_is_not_signalled() -> None:
+def test_the_local_cluster_does_not_signal_a_process_with_another_tag_or_start_time() -> None:
     tag = f"test of {os.getpid()}"
     with subprocess.Popen(
         [sys.executable, "-c", "input()"], stdin=subprocess.PIPE, env={processes.TAG: tag, processes.ROLE: "r"}
@@ -93,7 +93,9 @@ def test_a_process_with_another_tag_or_start_is_not_signalled() -> None:
         processes.send(found, tag, signal.SIGKILL)
 
 
-def test_a_process_that_is_just_executing_its_program_lives(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_spawned_process_is_found_even_if_its_environment_is_briefly_unreadable(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     tag, really, empty = f"test of {os.getpid()}", processes._environment, iter([b"", b""])
     monkeypatch.setattr(processes, "_environment", lambda pid: next(empty, None) or really(pid))
     processes.spawn(["sleep", "60"], {processes.TAG: tag}, folder=tmp_path, log=tmp_path / "log")
@@ -103,7 +105,9 @@ def test_a_process_that_is_just_executing_its_program_lives(monkeypatch: pytest.
 
 
 @pytest.mark.parametrize("shape", [Shape(), Shape(3, lb=True), Shape(3, netns=True), Shape(3, netns=True, tls=True)])
-def test_only_on_a_bridge_of_its_own_is_a_hub_told_to_go_without_tls(shape: Shape, tmp_path: Path) -> None:
+def test_the_generated_configuration_opts_into_plaintext_only_for_namespaces_without_tls(
+    shape: Shape, tmp_path: Path
+) -> None:
     cluster = LocalCluster(tmp_path, base_port=LOWEST, layout=shape.layout(LOWEST))
     if cluster.certificates:
         cluster.certificates.make({})
@@ -111,7 +115,7 @@ def test_only_on_a_bridge_of_its_own_is_a_hub_told_to_go_without_tls(shape: Shap
     assert config.broker.plain_amqp is config.management.plain_http is (shape.netns and not shape.tls)
 
 
-def test_nodes_have_the_addresses_that_are_asked_for() -> None:
+def test_local_nodes_get_the_requested_addresses() -> None:
     own = ("127.0.0.21", "127.0.0.22", "127.0.0.23")
     shape = Shape(3, lb=True, addresses=own)
     assert shape.layout(LOWEST).addresses == (*own, "127.0.0.10", "127.0.0.9")

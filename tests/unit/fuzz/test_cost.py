@@ -56,7 +56,7 @@ def decided(bomb: Bomb, sender: Client) -> tuple[Decision, float]:
 @pytest.mark.parametrize(
     ("values", "recipient"), ((0, SAMU2), (MAX_VALUES, XML)), ids=("dense", "as many values as may be, to XML")
 )
-def test_no_message_stalls_the_worker(values: int, recipient: Client) -> None:
+def test_no_json_or_xml_bomb_stalls_the_worker(values: int, recipient: Client) -> None:
     costs: list[tuple[float, str]] = []
     wrong: list[str] = []
     for bomb in bombs(SAMU.id, recipient.id, pack(), Room(MAX_BYTES, values)):
@@ -79,7 +79,7 @@ def test_no_message_stalls_the_worker(values: int, recipient: Client) -> None:
     assert costs[0][0] < STALL_CPU_SECONDS, costs[:5]
 
 
-def test_a_refusal_names_the_first_faults_and_says_that_there_are_more() -> None:
+def test_a_refusal_with_many_errors_lists_the_first_ones_and_stays_short() -> None:
     named = {"alerts without anything", "numbers for texts", "right classes, each with an attribute", "unknown fields"}
     for bomb in bombs(SAMU.id, SAMU2.id, pack(), Room(MAX_BYTES // 8, MAX_VALUES)):
         if bomb.name in named:
@@ -108,7 +108,7 @@ TEXT_CHARACTERS = 64 * 1024
 """A sixteenth of the longest text there is. It takes 4 to 8 ms in linear time; with backtracking, minutes."""
 
 
-def test_no_pattern_of_any_pack_backtracks() -> None:
+def test_no_schema_pattern_backtracks_catastrophically() -> None:
     found = set[str]()
     for name in ("v1", "v2", "v3"):
         envelope, header, cases = load_pack(PACKS / name).classes()
@@ -124,7 +124,7 @@ def test_no_pattern_of_any_pack_backtracks() -> None:
                 match(text)
 
 
-def test_what_is_remembered_of_a_date_is_short() -> None:
+def test_the_date_cache_does_not_store_very_long_dates() -> None:
     """A fraction without end may not stay in the worker's memory."""
     from validators.dates import _parsed_once, parse_date_time
 

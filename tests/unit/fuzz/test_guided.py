@@ -18,7 +18,7 @@ BEGUN = 5_000
 """It tries 3 000 to 4 000 a second; fewer than this in all, and it was not the hub that was tried."""
 
 
-def test_inputs_guided_by_coverage_break_nothing(scale: Scale, tmp_path: Path) -> None:
+def test_coverage_guided_fuzzing_finds_no_crash(scale: Scale, tmp_path: Path) -> None:
     seconds = scale(60, 300)
     need(FUZZER)
     done = subprocess.run(

@@ -52,7 +52,7 @@ def through(seed: int) -> str:
 
 
 @pytest.mark.parametrize("part", range(PARTS))
-def test_each_hostile_input_has_one_decision(part: int, scale: Scale) -> None:
+def test_each_fuzzed_delivery_gets_exactly_one_routing_decision(part: int, scale: Scale) -> None:
     short, long = 20_000 // PARTS, 1_000_000 // PARTS
     count = scale(short, long)
     first = part * short if count == short else int(time.time()) * 1_000_000 + part * long  # others each night

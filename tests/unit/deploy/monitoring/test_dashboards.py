@@ -18,13 +18,13 @@ def panels(file: Path) -> list[dict[str, Any]]:
     return found
 
 
-def test_there_is_one_for_the_hub_and_one_for_the_broker() -> None:
+def test_grafana_has_one_dashboard_for_the_hub_and_one_for_the_broker() -> None:
     assert [file.stem for file in DASHBOARDS] == ["broker", "hub"]
     assert len({load(file)["uid"] for file in DASHBOARDS}) == 2
 
 
 @pytest.mark.parametrize("file", DASHBOARDS, ids=lambda file: file.stem)
-def test_panels_have_a_title_an_id_of_their_own_and_a_place_of_their_own(file: Path) -> None:
+def test_dashboard_panels_have_titles_and_unique_ids_and_do_not_overlap(file: Path) -> None:
     every = panels(file)
     assert len({panel["id"] for panel in every}) == len(every)
     assert all(panel["title"] for panel in every)
@@ -40,7 +40,7 @@ def test_panels_have_a_title_an_id_of_their_own_and_a_place_of_their_own(file: P
 
 
 @pytest.mark.parametrize("file", DASHBOARDS, ids=lambda file: file.stem)
-def test_every_panel_asks_something_of_the_chosen_prometheus(file: Path) -> None:
+def test_every_dashboard_panel_queries_the_selected_prometheus_data_source(file: Path) -> None:
     chosen = {"type": "prometheus", "uid": "${datasource}"}
     for panel in panels(file):
         if panel["type"] != "row":
@@ -49,7 +49,7 @@ def test_every_panel_asks_something_of_the_chosen_prometheus(file: Path) -> None
 
 
 @needs_monitoring
-def test_every_query_is_promql(tmp_path: Path) -> None:
+def test_every_dashboard_query_is_valid_promql(tmp_path: Path) -> None:
     rules = [
         {"record": f"dashboard:query{number}", "expr": query}
         for number, query in enumerate(query for file in DASHBOARDS for query in queries(file))
@@ -60,7 +60,7 @@ def test_every_query_is_promql(tmp_path: Path) -> None:
     tool("promtool", "check", "rules", as_rules)
 
 
-def test_no_counter_of_the_hub_is_shown_without_its_rate() -> None:
+def test_dashboards_show_hub_counters_only_through_rate_or_increase() -> None:
     for query in (query for file in DASHBOARDS for query in queries(file)):
         for name in (name for name in BY_NAME if name.endswith("_total") and name in query):
             assert f"rate({name}" in query or f"increase({name}" in query, query

@@ -48,13 +48,13 @@ ASKED = {
 """What must be alerted at least -> the alerts that tell it."""
 
 
-def test_what_was_asked_for_has_its_alerts() -> None:
+def test_every_required_alert_is_defined() -> None:
     asked = {name for names in ASKED.values() for name in names.split()}
     assert asked <= ALERTS.keys(), asked - ALERTS.keys()
 
 
 @pytest.mark.parametrize("name", ALERTS)
-def test_an_alert_has_severity_team_sentence_and_runbook(name: str) -> None:
+def test_every_alert_has_a_severity_a_team_a_summary_and_a_runbook(name: str) -> None:
     labels, annotations = ALERTS[name]["labels"], ALERTS[name]["annotations"]
     assert labels.keys() == {"severity", "team"}
     assert (labels["severity"], labels["team"]) in ROUTES
@@ -66,12 +66,12 @@ def test_an_alert_has_severity_team_sentence_and_runbook(name: str) -> None:
     assert re.fullmatch(r"`[^`]+`", said["Look"]), "the first look is a command"
 
 
-def test_the_runbooks_have_no_other_entries_and_the_order_of_the_rules() -> None:
+def test_runbook_entries_and_alerts_match_one_to_one() -> None:
     assert list(ENTRIES) and set(ENTRIES) == set(ALERTS)
     assert len(ALERTS) == len(alerts()), "two alerts of one name"
 
 
-def test_each_kind_of_part_of_health_has_its_runbook() -> None:
+def test_each_kind_of_health_component_has_a_runbook_entry() -> None:
     assert KINDS.keys() == set(PartKind), "docs/alerts.md, under HubUnhealthy"
     assert all("**Fix:**" in entry for entry in KINDS.values())
 
@@ -80,25 +80,25 @@ def test_every_command_of_the_hub_in_the_runbooks_exists() -> None:
     assert set(re.findall(r"hubex ([a-z]+) ", RUNBOOKS)) <= set(groups())
 
 
-def test_the_external_labels_hold_what_the_annotations_ask_for() -> None:
+def test_prometheus_defines_the_external_label_used_in_runbook_links() -> None:
     assert load(PROMETHEUS / "prometheus.yml")["global"]["external_labels"]["runbooks"].startswith("https://")
 
 
 @needs_monitoring
-def test_alertmanager_takes_its_configuration() -> None:
+def test_amtool_accepts_the_alertmanager_configuration() -> None:
     tool("amtool", "check-config", ALERTMANAGER)
 
 
 @needs_monitoring
 @pytest.mark.parametrize("severity, team", ROUTES)
-def test_each_alert_goes_to_whom_it_should(severity: str, team: str) -> None:
+def test_alertmanager_routes_each_severity_and_team_to_the_right_receiver(severity: str, team: str) -> None:
     name = "Watchdog" if severity == "none" else "Any"
     labels = (f"alertname={name}", f"severity={severity}", f"team={team}")
     said = tool("amtool", "config", "routes", "test", "--config.file", ALERTMANAGER, *labels)
     assert said.strip() == ROUTES[severity, team]
 
 
-def test_an_inhibition_names_alerts_that_exist_and_never_silences_its_own_cause() -> None:
+def test_inhibit_rules_name_existing_alerts_and_never_inhibit_their_own_source() -> None:
     for rule in load(ALERTMANAGER)["inhibit_rules"]:
         sources, targets = _named(rule["source_matchers"]), _named(rule["target_matchers"])
         assert sources and targets and not sources & targets

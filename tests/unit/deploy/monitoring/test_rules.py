@@ -16,7 +16,7 @@ others."""
 
 
 @needs_monitoring
-def test_the_configuration_is_one_that_prometheus_takes() -> None:
+def test_promtool_accepts_the_prometheus_configuration_and_rules() -> None:
     tool("promtool", "check", "config", PROMETHEUS / "prometheus.yml")
     tool("promtool", "check", "rules", "--lint=all", "--lint-fatal", *RULE_FILES)
 
@@ -30,7 +30,7 @@ def test_every_alert_fires_and_resolves(stem: str, tmp_path: Path) -> None:
     tool("promtool", "test", "rules", *files)
 
 
-def test_no_alert_is_without_its_story() -> None:
+def test_every_alert_has_a_promtool_test_case() -> None:
     files = {file.stem: file for file in (PROMETHEUS / "alerts").glob("*.yml")}
     assert files.keys() == CASES.keys()
     for stem, file in files.items():

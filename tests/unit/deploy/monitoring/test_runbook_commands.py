@@ -46,7 +46,7 @@ PLATFORMS = {"systemd": "systemctl", "compose": "docker", "kubernetes": "kubectl
 
 
 @pytest.mark.parametrize("platform", PLATFORMS)
-def test_every_look_begins_with_a_command_that_the_platform_has(platform: str) -> None:
+def test_every_runbook_diagnostic_command_exists_on_each_platform(platform: str) -> None:
     """Under systemd, hubex and RabbitMQ's tools are installed programs."""
     begun = {command.split()[0] for look in ALL_LOOKS.values() for command in look.split("; ")}
     installed = {name for name in begun if platform == "systemd" and name.startswith(("hubex", "rabbitmq"))}
@@ -54,7 +54,7 @@ def test_every_look_begins_with_a_command_that_the_platform_has(platform: str) -
     assert subprocess.run(["bash", "-c", script], capture_output=True, timeout=20).returncode == 0, begun
 
 
-def test_no_entry_has_the_commands_of_one_platform() -> None:
+def test_no_runbook_entry_uses_a_platform_specific_command() -> None:
     entries = RUNBOOKS.partition("## HubDown")[2]
     assert not re.findall("|".join((*PLATFORMS.values(), "journalctl", "curl", "/var/log")), entries)
 
@@ -66,12 +66,12 @@ def written(log: Path, *lines: events.Event) -> None:
     assert out.close() and out.lost_lines == 0
 
 
-def test_every_look_into_the_log_has_its_line() -> None:
+def test_every_runbook_log_search_has_a_sample_log_line() -> None:
     assert LOOKS.keys() == LINES.keys()
 
 
 @pytest.mark.parametrize("alert", LINES)
-def test_a_look_into_the_log_finds_its_line_and_no_other(alert: str, tmp_path: Path) -> None:
+def test_each_runbook_log_search_matches_its_sample_line_and_no_other(alert: str, tmp_path: Path) -> None:
     look = LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)
     command = ["bash", "-o", "pipefail", "-c", f"logs() {{ cat hub.log; }}; {look}"]
     written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON), LINES[alert])

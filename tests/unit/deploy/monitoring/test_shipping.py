@@ -27,7 +27,7 @@ def flat(properties: dict[str, Any], above: str = "") -> dict[str, str]:
     return found
 
 
-def test_the_index_template_has_each_field_of_a_line_and_no_other() -> None:
+def test_the_elasticsearch_index_template_maps_exactly_the_fields_of_the_log() -> None:
     template = json.loads((ELK / "index-template.json").read_text())
     assert template["index_patterns"] == ["hubex-logs-*"]
     assert set(flat(template["template"]["mappings"]["properties"])) == every_field()
@@ -36,7 +36,7 @@ def test_the_index_template_has_each_field_of_a_line_and_no_other() -> None:
     assert lifecycle == "hubex-logs" and "delete" in policy["delete"]["actions"]
 
 
-def test_kibanas_objects_refer_to_each_other_and_to_fields_that_are_there() -> None:
+def test_kibana_saved_objects_reference_only_existing_objects_and_fields() -> None:
     objects = [json.loads(line) for line in (ELK / "kibana" / "hubex.ndjson").read_text().splitlines()]
     known = {(each["type"], each["id"]) for each in objects}
     assert {kind for kind, _ in known} == {"index-pattern", "search", "visualization", "dashboard"}
@@ -53,7 +53,7 @@ def test_kibanas_objects_refer_to_each_other_and_to_fields_that_are_there() -> N
             assert panels == {reference["name"] for reference in each["references"]}
 
 
-def test_filebeat_ships_the_same_lines_to_the_same_indices() -> None:
+def test_filebeat_is_configured_for_the_hub_log_files_and_indices() -> None:
     settings = load(ELK / "filebeat.yml")
     file, containers = settings["filebeat.inputs"]
     assert file["paths"] == ["/var/log/hubex/hub.log", "/var/log/hubex-audit.log"]

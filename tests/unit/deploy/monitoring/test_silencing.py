@@ -37,7 +37,7 @@ STORIES: dict[str, tuple[Alerts, Alerts, Alerts]] = {
 
 
 @pytest.mark.parametrize("story", STORIES)
-def test_a_cause_silences_its_consequences_only(story: str, tmp_path: Path) -> None:
+def test_a_root_cause_alert_inhibits_only_its_consequences(story: str, tmp_path: Path) -> None:
     cause, consequences, others = STORIES[story]
     alerts = [{"alertname": name} | labels for name, labels in (cause | consequences | others).items()]
     with silencing(tmp_path) as silenced:

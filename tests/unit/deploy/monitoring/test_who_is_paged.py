@@ -50,12 +50,12 @@ def ever_paged(*alerts: str) -> dict[str, Any]:
     return {"expr": f"max by (alertname) (max_over_time({PAGING}[1h]))", "eval_time": "45m", "exp_samples": found}
 
 
-def test_a_page_has_words_for_every_verdict_that_is_a_fault() -> None:
+def test_each_reason_for_a_waiting_client_has_an_expected_alert_text() -> None:
     assert WORDS.keys() == set(Reason) - {Reason.SERVED, Reason.BLOCKED, Reason.LOST}
 
 
 @pytest.mark.parametrize("reason", WORDS)
-def test_a_control_room_with_three_cases_pages_after_90_seconds(reason: Reason, tmp_path: Path) -> None:
+def test_a_client_with_three_waiting_cases_triggers_the_pager_after_90_seconds(reason: Reason, tmp_path: Path) -> None:
     text = f"{CLIENT} {WORDS[reason]}: 3 messages wait{END}"
     run(
         tmp_path,
@@ -67,7 +67,7 @@ def test_a_control_room_with_three_cases_pages_after_90_seconds(reason: Reason, 
     assert "pager" in tool("amtool", "config", "routes", "test", "--config.file", ALERTMANAGER, *labels)
 
 
-def test_a_page_names_each_reason_and_says_that_there_is_no_number(tmp_path: Path) -> None:
+def test_the_waiting_client_alert_names_each_reason_and_a_missing_phone_number(tmp_path: Path) -> None:
     series = {
         verdict("not_connected", phone="", vhost="15-15, 15-smur"): "1x200",
         verdict("not_reading", phone=""): "2x200",
@@ -94,7 +94,7 @@ UNSTEADY: Final[dict[str, Series]] = {
 
 
 @pytest.mark.parametrize("story", UNSTEADY)
-def test_one_alert_fires_in_time_and_without_a_break(story: str, tmp_path: Path) -> None:
+def test_the_waiting_client_alert_fires_continuously_despite_unsteady_metrics(story: str, tmp_path: Path) -> None:
     always = [{"labels": f'{{client="{CLIENT}"}}', "value": 115}]  # each evaluation from 90 s to 30 minutes
     count = f'sum by (client) (count_over_time({PAGING[:-1]},alertname="HubClientWaiting"}}[1h]))'
     run(
@@ -114,7 +114,7 @@ HARMLESS: Final[dict[str, Series]] = {
 
 
 @pytest.mark.parametrize("story", HARMLESS)
-def test_a_harmless_verdict_pages_nobody(story: str, tmp_path: Path) -> None:
+def test_harmless_client_states_do_not_trigger_the_pager(story: str, tmp_path: Path) -> None:
     run(tmp_path, HARMLESS[story], promql_expr_test=[ever_paged()])
 
 
@@ -131,7 +131,7 @@ ITS_DOING: Final[list[tuple[str, Series]]] = [
 
 @pytest.mark.parametrize("is_muted", [False, True])
 @pytest.mark.parametrize("alert, series", ITS_DOING)
-def test_what_a_client_can_cause_pages_unless_it_is_muted(
+def test_alerts_caused_by_a_client_trigger_the_pager_unless_that_client_is_muted(
     alert: str, series: Series, is_muted: bool, tmp_path: Path
 ) -> None:
     muted = {

@@ -58,7 +58,7 @@ def _shake_hands(authority: Authority, server: Path, client: Path) -> str:
     return str(dict(item[0] for item in peer["subject"])["commonName"])
 
 
-def test_a_client_and_a_server_know_each_other(authority: Authority) -> None:
+def test_issued_client_and_server_certificates_complete_a_mutual_tls_handshake(authority: Authority) -> None:
     server = authority.issue("broker", ("localhost", "127.0.0.1"))
     assert _shake_hands(authority, server, authority.issue(A)) == A
     # Not the other way round: a client's certificate makes no server.
@@ -66,7 +66,7 @@ def test_a_client_and_a_server_know_each_other(authority: Authority) -> None:
         _shake_hands(authority, authority.issue(B), authority.file(A))
 
 
-def test_only_what_is_public_is_readable_for_others(authority: Authority) -> None:
+def test_private_files_of_the_ca_are_readable_only_by_their_owner(authority: Authority) -> None:
     authority.issue(A)
     authority.issue("broker", ("localhost",))
     authority.revoke(A)
@@ -92,7 +92,7 @@ def test_a_client_gets_one_certificate_until_it_is_renewed_or_revoked(authority:
     assert [each.revoked is None for each in authority.issued()] == [False, False, True]
 
 
-def test_revoking_one_leaves_its_neighbours(authority: Authority) -> None:
+def test_revoking_a_certificate_does_not_affect_clients_with_similar_names(authority: Authority) -> None:
     for name in (A, B, f"{A}0"):
         authority.issue(name)
     authority.revoke(A)
@@ -100,7 +100,7 @@ def test_revoking_one_leaves_its_neighbours(authority: Authority) -> None:
     assert [each.name for each in authority.issued() if each.revoked is None] == [B, f"{A}0"]
 
 
-def test_two_authorities_are_trusted_while_certificates_are_exchanged(authority: Authority) -> None:
+def test_the_old_and_the_new_ca_are_both_trusted_during_a_rotation(authority: Authority) -> None:
     old_server, old_client = authority.issue("broker", ("localhost",)), authority.issue(A)
     kept = authority.folder / "kept.pem"
     kept.write_bytes(old_client.read_bytes())
@@ -118,7 +118,7 @@ def test_two_authorities_are_trusted_while_certificates_are_exchanged(authority:
         _shake_hands(authority, old_server, kept)
 
 
-def test_the_list_has_the_name_that_openssl_looks_for(authority: Authority) -> None:
+def test_the_crl_file_has_the_hash_name_that_openssl_expects(authority: Authority) -> None:
     # As `openssl crl -hash` says for CN=hubex CA 1, and `openssl x509 -subject_hash` for others.
     assert [file.name for file in authority.crl_folder.iterdir()] == ["ec36e1fc.r0"]
     (file,) = authority.crl_folder.iterdir()
@@ -128,20 +128,22 @@ def test_the_list_has_the_name_that_openssl_looks_for(authority: Authority) -> N
     assert file.stem == said.stdout.strip()
 
 
-def test_each_name_has_a_file_of_its_own_in_the_folder(authority: Authority) -> None:
+def test_certificate_names_with_slashes_get_distinct_files_inside_the_clients_folder(authority: Authority) -> None:
     files = {authority.issue(name) for name in ("a/../../b", "a%2F..%2F..%2Fb")}
     assert len(files) == 2 and {file.parent for file in files} == {authority.folder / "clients"}
 
 
 @pytest.mark.parametrize("name", ("", ".", "../x", "a\0b"))
-def test_a_name_that_is_no_files_is_refused(authority: Authority, name: str) -> None:
+def test_the_ca_refuses_a_certificate_name_that_cannot_be_a_file_name(authority: Authority, name: str) -> None:
     with pytest.raises(PkiError, match="is not a valid certificate name"):
         authority.issue(name)
     assert authority.issued() == ()
 
 
 @pytest.mark.parametrize(("name", "hosts"), (("x" * 65, ()), ("broker", ("é.example",))))
-def test_what_no_certificate_can_hold_is_refused(authority: Authority, name: str, hosts: tuple[str, ...]) -> None:
+def test_the_ca_refuses_names_and_hosts_that_x509_cannot_encode(
+    authority: Authority, name: str, hosts: tuple[str, ...]
+) -> None:
     with pytest.raises(PkiError, match="no certificate can be made"):
         authority.issue(name, hosts)
 
@@ -153,7 +155,7 @@ def test_a_certificate_never_outlives_its_authority() -> None:
     assert made.not_valid_after_utc == signer.certificate.not_valid_after_utc
 
 
-def test_nothing_is_made_twice_and_nothing_without_an_authority(tmp_path: Path) -> None:
+def test_the_ca_must_be_initialised_first_and_a_second_init_changes_nothing(tmp_path: Path) -> None:
     authority = Authority(tmp_path / "pki")
     for act in (lambda: authority.issue(A), lambda: authority.renew(A), lambda: authority.revoke(A), authority.issued):
         with pytest.raises(PkiError, match="hubex pki init"):

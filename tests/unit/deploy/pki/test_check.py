@@ -43,14 +43,14 @@ def unusual(*extensions: x509.ExtensionType, names: tuple[str, ...] = (A,)) -> x
     return builder.sign(ROOT.key, hashes.SHA256())
 
 
-def test_a_good_client_and_a_good_server() -> None:
+def test_the_certificate_check_accepts_valid_client_and_server_certificates() -> None:
     client = found(certificate())
     assert (client.name, client.use, client.days_left, client.faults) == (A, Use.CLIENT, 30, ())
     server = found(certificate(ROOT, Use.SERVER, "broker", 7 * DAY, "localhost", "::1"))
     assert (server.use, server.days_left, server.faults) == (Use.SERVER, 7, ())
 
 
-def test_its_time() -> None:
+def test_the_certificate_check_reports_expired_and_not_yet_valid_certificates() -> None:
     late = found(certificate(), now=NOW + 31 * DAY)
     assert late.days_left == -1 and late.faults == (f"expired on {NOW + 30 * DAY:%Y-%m-%d}",)
     early = found(certificate(), now=NOW - DAY)
@@ -59,20 +59,20 @@ def test_its_time() -> None:
     assert any("its authority CN=root is expired" in fault for fault in root_gone.faults)
 
 
-def test_another_authority_of_the_same_name_is_none() -> None:
+def test_the_certificate_check_rejects_an_untrusted_ca_with_the_same_name() -> None:
     assert found(certificate(OTHER)).faults == (f"no trusted root signed CN={A}: CN=root is not there",)
     # Nor does it help to bring it along.
     assert found(certificate(OTHER), OTHER.certificate).faults != ()
 
 
-def test_a_client_that_signs_is_no_authority() -> None:
+def test_the_certificate_check_rejects_a_certificate_signed_by_a_client() -> None:
     key = new_key()
     middle = new_certificate(ROOT, key, Use.CLIENT, A, (), NOW, 30 * DAY)
     leaf = new_certificate(Signer(middle, key), new_key(), Use.CLIENT, A, (), NOW, DAY)
     assert f"CN={A} is not allowed to sign certificates" in found(leaf, middle).faults
 
 
-def test_the_name_is_a_client_of_the_directory() -> None:
+def test_the_certificate_check_requires_one_common_name_that_is_a_known_login() -> None:
     stranger = found(certificate(name="fr.health.stranger"))
     assert stranger.faults == ("CN 'fr.health.stranger' is no login of the directory",)
     assert check([certificate(name="x")], [ROOT.certificate], None, NOW).faults == ()
@@ -80,7 +80,7 @@ def test_the_name_is_a_client_of_the_directory() -> None:
     assert both.faults == ("has 2 common names: the broker's user is the one common name",)
 
 
-def test_its_use() -> None:
+def test_the_certificate_check_reports_wrong_key_usage_and_missing_host_names() -> None:
     assert found(unusual()).faults == ("extended key usage is neither clientAuth nor serverAuth",)
     signing = x509.KeyUsage(False, True, False, False, False, False, False, False, False)
     client_auth = x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.CLIENT_AUTH])
@@ -91,7 +91,7 @@ def test_its_use() -> None:
 
 
 @pytest.mark.parametrize("depth", (1, 3, 7))
-def test_it_ends_however_long_the_chain_is(depth: int) -> None:
+def test_the_certificate_check_terminates_and_fails_on_a_long_untrusted_chain(depth: int) -> None:
     signer, chain = OTHER, [OTHER.certificate]
     for _ in range(depth):
         key = new_key()

@@ -72,7 +72,7 @@ def redirect(to: str) -> Answer:
 
 
 @pytest.mark.parametrize("encode", [bytes, pem], ids=["DER", "PEM"])
-def test_a_newer_list_replaces_the_present_one(site: Site, encode: Callable[[bytes], bytes]) -> None:
+def test_a_newer_fetched_crl_replaces_the_current_one(site: Site, encode: Callable[[bytes], bytes]) -> None:
     assert FAILED in site.fetch()
     new = made_list(ISSUING, -1, 167, x509.CRLNumber(6))
     site.answers["/list"] = encode(new)
@@ -97,13 +97,13 @@ BAD: dict[str, Answer] = {
 
 
 @pytest.mark.parametrize("why", BAD)
-def test_a_bad_download_keeps_the_present_list_and_leaves_its_reason(site: Site, why: str) -> None:
+def test_a_bad_crl_download_keeps_the_current_crl_and_records_the_reason(site: Site, why: str) -> None:
     site.answers["/list"] = BAD[why]
     files = site.fetch()
     assert why in files.pop(FAILED).decode() and files == {FILE: pem(PRESENT)}
 
 
-def test_a_server_cannot_fill_the_reason_or_steer_a_terminal_by_it(site: Site) -> None:
+def test_the_recorded_crl_fetch_error_is_short_and_has_no_control_characters(site: Site) -> None:
     def shout(request: BaseHTTPRequestHandler) -> None:
         request.wfile.write(b"\x1b[2J" * 10_000 + b"\r\n")
 
@@ -112,7 +112,7 @@ def test_a_server_cannot_fill_the_reason_or_steer_a_terminal_by_it(site: Site) -
     assert "[2J" in why and why.isprintable() and len(why) < 400
 
 
-def test_a_server_that_never_finishes_is_given_up(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_crl_download_from_a_slow_server_times_out(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     given_up = threading.Event()
 
     def drip(request: BaseHTTPRequestHandler) -> None:
@@ -127,7 +127,7 @@ def test_a_server_that_never_finishes_is_given_up(site: Site, monkeypatch: pytes
 
 
 @pytest.mark.parametrize("form", ["DER", "PKCS#7 in DER", "PKCS#7 in PEM"])
-def test_sources_are_read_in_each_form_that_authorities_publish(site: Site, form: str) -> None:
+def test_crl_source_certificates_are_read_as_der_or_pkcs7(site: Site, form: str) -> None:
     client = signed(ISSUING, "CN=client", f"{site.url}/list")
     for name, each in (("client.pem", client.certificate), ("ACI.cer", ISSUING.certificate)):
         bundle = pkcs7.serialize_certificates([each], Encoding.PEM if form.endswith("PEM") else Encoding.DER)
@@ -137,7 +137,7 @@ def test_sources_are_read_in_each_form_that_authorities_publish(site: Site, form
 
 
 @pytest.mark.parametrize("mishap", ["echo x >notes", "ln -s nowhere link", ": >client.pem", "rm *", "rm -r $PWD"])
-def test_a_broken_source_is_reported_and_the_list_is_still_renewed(site: Site, mishap: str) -> None:
+def test_a_broken_source_certificate_is_reported_and_the_crl_is_still_renewed(site: Site, mishap: str) -> None:
     site.answers["/list"] = PRESENT
     assert FAILED not in site.fetch()
     subprocess.run(["sh", "-c", mishap], cwd=site.folder / "sources", check=True)
@@ -146,13 +146,13 @@ def test_a_broken_source_is_reported_and_the_list_is_still_renewed(site: Site, m
     assert files.pop(FAILED) and files == {FILE: pem(new)}
 
 
-def test_a_key_in_a_source_is_not_copied(site: Site) -> None:
+def test_fetching_crls_does_not_copy_a_private_key_from_a_source_file(site: Site) -> None:
     (site.folder / "sources" / "with-key").write_bytes(making.pem(ISSUING.certificate) + making.key_pem(ISSUING.key))
     site.fetch()
     assert not any(b"PRIVATE" in file.read_bytes() for file in site.lists.iterdir())
 
 
-def test_the_folder_is_rebuilt_without_gaps_and_keeps_a_private_authoritys_list(site: Site) -> None:
+def test_the_crl_folder_is_renumbered_without_gaps_and_keeps_the_crl_of_a_private_ca(site: Site) -> None:
     private = f"{making.issuer_hash(OTHER.certificate.subject)}.r"
     (site.lists / FILE).rename(site.lists / FILE.replace(".r0", ".r2"))
     (site.lists / FILE).write_bytes(made_list(Signer(ISSUING.certificate, making.new_key()), -1, 9))
@@ -162,13 +162,13 @@ def test_the_folder_is_rebuilt_without_gaps_and_keeps_a_private_authoritys_list(
     assert site.fetch() == {FILE: pem(new), f"{private}0": pem(kept)}
 
 
-def test_the_next_distribution_point_is_tried_and_a_redirect_followed(site: Site) -> None:
+def test_crl_fetching_tries_the_next_distribution_point_and_follows_redirects(site: Site) -> None:
     site.name_sources("ldap://directory.example/cn=issuing", f"{site.url}/gone", f"{site.url}/moved")
     site.answers |= {"/moved": redirect("/list"), "/list": (new := made_list(ISSUING, -1, 167))}
     assert site.fetch() == {FILE: pem(new)}
 
 
-def test_a_damaged_file_is_replaced_and_the_list_of_a_second_key_gets_its_own(site: Site) -> None:
+def test_a_damaged_crl_file_is_replaced_and_a_second_ca_key_gets_its_own_file(site: Site) -> None:
     (site.lists / FILE).write_bytes(b"half")
     rekeyed = signed(ROOT, ISSUING.certificate.subject.rfc4514_string(), is_authority=True)
     (site.folder / "sources" / "rekeyed.pem").write_bytes(making.pem(rekeyed.certificate))
@@ -179,14 +179,14 @@ def test_a_damaged_file_is_replaced_and_the_list_of_a_second_key_gets_its_own(si
     assert (set(found), set(found.values())) == ({FILE, FILE.replace(".r0", ".r1")}, {pem(PRESENT), pem(second)})
 
 
-def test_without_any_distribution_point_it_says_so(site: Site) -> None:
+def test_crl_fetching_reports_when_no_certificate_has_a_distribution_point(site: Site) -> None:
     site.name_sources()
     assert b"no certificate names a distribution point" in site.fetch()[FAILED]
 
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl here")
 @pytest.mark.parametrize("subject", ["CN=AC  IGC-SANTÉ Élémentaire,OU=0002 1875,C=FR", f"O={'x' * 200},DC=Example"])
-def test_a_list_is_named_as_openssl_names_it(subject: str) -> None:
+def test_the_issuer_hash_in_crl_file_names_matches_that_of_openssl(subject: str) -> None:
     certificate = signed(ROOT, subject).certificate
     command = ["openssl", "x509", "-noout", "-subject_hash"]
     said = subprocess.run(command, input=making.pem(certificate), capture_output=True, timeout=20, check=True)

@@ -153,7 +153,7 @@ def _shake_hands(port: int, file: Path) -> None:
 
 
 @pytest.mark.parametrize("name", CHAINS)
-def test_a_clients_chain_is_judged_as_the_broker_does(name: str, taken: dict[str, bool]) -> None:
+def test_the_certificate_check_agrees_with_erlang_tls_on_client_chains(name: str, taken: dict[str, bool]) -> None:
     is_good, shown, trusted = CHAINS[name]
     found = check([each.certificate for each in shown], [each.certificate for each in trusted], None, NOW)
     assert (taken[name], found.faults == ()) == (is_good, is_good), found.faults
@@ -165,7 +165,7 @@ def test_a_clients_chain_is_judged_as_the_broker_does(name: str, taken: dict[str
 @pytest.mark.parametrize(
     ("signer", "word"), [(ROOT, ""), (FOR_OTHERS, "permitted subtree"), (OLD_MIDDLE, "CN=old is expired")]
 )
-def test_a_servers_chain_is_judged_as_a_client_does(signer: Signer, word: str, key: Any) -> None:
+def test_the_certificate_check_applies_tls_client_rules_to_server_chains(signer: Signer, word: str, key: Any) -> None:
     hosts = x509.SubjectAlternativeName([x509.DNSName("localhost")])
     own = made("broker", signer, SERVER_AUTH, hosts, ca=False, key=key).certificate
     faults = check([own, signer.certificate], [ROOT.certificate], None, NOW).faults

@@ -32,7 +32,7 @@ def published(*listings: Listing) -> Any:
     return msgspec.to_builtins(entries_of(replace(CONTENT, listings=listings), "fr.health.hub"))
 
 
-def test_without_listings_each_real_addressee_has_the_perimeters_in_which_it_receives() -> None:
+def test_the_public_directory_defaults_to_real_clients_with_their_receiving_perimeters() -> None:
     assert {each["client_id"]: [name for name, on in each["perimeters"].items() if on] for each in published()} == {
         "fr.health.samu76A": ["15-15", "15-cap", "15-nexsis", "15-smur"],
         "fr.health.samu500": ["15-15", "15-gps"],
@@ -42,7 +42,7 @@ def test_without_listings_each_real_addressee_has_the_perimeters_in_which_it_rec
     assert {(each["client_name"], each["client_type"]) for each in published()} == {("", "")}
 
 
-def test_a_listing_is_published_as_it_is_written_and_no_client_beside_it() -> None:
+def test_the_public_directory_shows_only_the_explicit_listings_when_there_are_any() -> None:
     off = dict.fromkeys(("15-15", "15-cap", "15-portail", "15-smur", "15-gps"), False)
     assert published(Listing("fr.fire.sdis76", "SDIS 76", "SDIS", ("15-nexsis", "15-cnr114"))) == [
         {
@@ -54,11 +54,11 @@ def test_a_listing_is_published_as_it_is_written_and_no_client_beside_it() -> No
     ]
 
 
-def test_a_listing_of_a_test_client_or_of_a_party_behind_one_is_not_published() -> None:
+def test_the_public_directory_omits_test_clients_and_parties_behind_them() -> None:
     assert published(Listing("fr.health.trial"), Listing("fr.fire.tnr.sdisZ")) == []
 
 
-def test_the_openapi_document_describes_the_answers() -> None:
+def test_public_directory_responses_match_the_openapi_document() -> None:
     document = msgspec.json.decode(msgspec.json.encode(OPENAPI))
     responses = document["paths"]["/annuaire/api/clients/{perimeter}"]["get"]["responses"]
 

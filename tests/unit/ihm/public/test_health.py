@@ -60,7 +60,7 @@ def ways(found: dict[str, Any]) -> str:
     return " ".join(connections[way]["status"] for way in ("fire_to_health", "health_to_fire"))
 
 
-def test_a_healthy_hub_answers_with_the_national_keys() -> None:
+def test_public_health_has_the_same_json_keys_as_the_national_hub() -> None:
     up = {"status": "UP"}
     components = ["rabbitmq_server", "dispatchers", "converter", "mongodb", "fire-consumers"]
     components += [f"dispatcher-{vhost.name}" for vhost in VHOSTS] + [f"fire-{name}-consumers" for _, name in INBOXES]
@@ -99,19 +99,19 @@ CASES: dict[str, tuple[list[Part], BrokerView, str]] = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_each_fault_shows_where_the_national_rules_put_it(case: str) -> None:
+def test_public_health_maps_each_fault_to_the_status_that_the_national_hub_would_show(case: str) -> None:
     parts, broker, expected = CASES[case]
     assert words(health(*parts, broker=broker)) == expected
 
 
-def test_a_perimeter_without_a_vhost_is_unknown_and_hides_no_stop() -> None:
+def test_public_health_shows_a_perimeter_without_a_vhost_as_unknown_without_hiding_an_outage() -> None:
     content = Content(vhosts=VHOSTS[:2], shards=2)
     assert words(health(content=content)) == "DEGRADED UP UNKNOWN UP UP"
     assert words(health(NO_ROUTER, broker=view(READ), content=content)) == "DOWN DOWN UNKNOWN UP DOWN"
     assert words(health(NO_ROUTER, broker=BrokerView(), content=Content())) == "DOWN UNKNOWN UNKNOWN UP DOWN"
 
 
-def test_the_fire_connections_follow_the_partner_and_change_nothing_else() -> None:
+def test_a_disconnected_fire_partner_changes_only_the_fire_entries_of_public_health() -> None:
     assert ways(health(broker=view({("fire", "fr.health.fire.ack")}))) == "UP DEGRADED"
     gone = health(broker=view(INBOXES, connected=False))
     assert (ways(gone), words(gone)) == ("DOWN DOWN", "UP UP UP UP UP")
@@ -119,7 +119,7 @@ def test_the_fire_connections_follow_the_partner_and_change_nothing_else() -> No
     assert ways(health(NO_PORT, broker=AWAY)) == "DOWN DOWN"
 
 
-def test_a_link_that_fetches_is_judged_by_its_shovels_though_the_partner_is_connected() -> None:
+def test_public_health_judges_a_fetch_link_by_its_shovels_even_if_the_partner_is_connected() -> None:
     content = replace(CONTENT, links=(LINK,))
     shovels = [("fire", name) for name in content.shovels[0].fetching]
     none, one, both = (health(content=content, shovels=frozenset(shovels[:count])) for count in range(3))
@@ -136,6 +136,6 @@ def test_a_link_that_fetches_is_judged_by_its_shovels_though_the_partner_is_conn
 @pytest.mark.parametrize(
     "client", [replace(NEXSIS, test=True), Client("fr.fire.sdis14"), Client("fr.police.hub", speaks_for=("fr.police",))]
 )
-def test_only_a_real_hub_of_the_fire_service_has_fire_connections(client: Client) -> None:
+def test_public_health_shows_fire_connections_only_for_a_real_fire_service_partner_hub(client: Client) -> None:
     found = health(content=replace(CONTENT, clients=(client,)))
     assert list(found["perimeters"]["15-18"]) == ["routing"] and client.id not in str(found)

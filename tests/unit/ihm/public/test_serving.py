@@ -5,7 +5,7 @@ import asyncio
 from ihm.public.serving import KEPT_SECONDS, Shared
 
 
-def test_many_callers_share_one_reading_until_it_is_old_and_one_that_leaves_does_not_end_it() -> None:
+def test_concurrent_public_requests_share_one_cached_result_even_if_one_is_cancelled() -> None:
     now, readings, answered = 0.0, 0, asyncio.Event()
 
     async def read() -> int:

@@ -17,7 +17,7 @@ def imported(book: Path, *more: str) -> tuple[int, str]:
     return done.exit_code, done.output
 
 
-def test_our_book_has_each_model_in_both_directions_and_no_warning() -> None:
+def test_the_shipped_acceptance_book_covers_each_use_case_in_both_directions() -> None:
     text = OWN_BOOK.read_bytes()
     book, findings = read_book("hubex", text, find_files(text, OWN_BOOK.parent), [PACK])
     assert book is not None and (book, findings) == (own_book(PACK), [])
@@ -26,7 +26,7 @@ def test_our_book_has_each_model_in_both_directions_and_no_warning() -> None:
     assert {case.category for case in book.cases} == {"15-15", "15-18", "15-SMUR", "Robustesse"}
 
 
-def test_a_public_book_is_read_as_it_is_and_unused_paths_are_warnings(tmp_path: Path) -> None:
+def test_a_published_acceptance_book_imports_with_warnings_for_unused_paths(tmp_path: Path) -> None:
     book = write_public_book(tmp_path)
     code, said = imported(book, "--files", str(tmp_path / "examples"), "--pack", "v3")
     assert code == 0 and "0 errors, 14 warnings\n14 cases, 126 steps" in said
@@ -34,7 +34,7 @@ def test_a_public_book_is_read_as_it_is_and_unused_paths_are_warnings(tmp_path: 
     assert sha256(book.read_bytes()).hexdigest() in said
 
 
-def test_all_errors_are_named_by_case_and_step(tmp_path: Path) -> None:
+def test_acceptance_book_errors_are_listed_by_case_and_step(tmp_path: Path) -> None:
     book = write_public_book(tmp_path / "in")
     written = json.loads(book.read_text())
     steps = written[0]["testCases"][1]["steps"]
@@ -56,21 +56,21 @@ def test_all_errors_are_named_by_case_and_step(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "{}", "[]", "[1]", '[{"categoryLabel": "a", "testCases": [{}]}]', "[" * 9999])
-def test_what_is_no_book_gets_one_error(tmp_path: Path, text: str) -> None:
+def test_importing_a_file_that_is_not_an_acceptance_book_gives_one_error(tmp_path: Path, text: str) -> None:
     (tmp_path / "book.json").write_text(text)
     code, said = imported(tmp_path / "book.json")
     assert code == 1 and said.endswith("1 error, 0 warnings\n")
 
 
 @pytest.mark.parametrize("free", [str([0] * 6000), f'{{"{"k" * 400}": 1}}', "[" * 300 + "]" * 300], ids=len)
-def test_a_case_that_would_hold_up_the_other_guests_is_an_error(free: str) -> None:
+def test_an_acceptance_book_with_an_excessively_costly_message_is_rejected(free: str) -> None:
     case = {"label": "b", "steps": [{"id": 1, "type": "receive", "file": "f"}]}
     text = json.dumps([{"categoryLabel": "a", "testCases": [case]}]).encode()
     book, (finding,) = read_book("x", text, {"f": f'{{"customContent": {{"a": {free}}}}}'.encode()}, [PACK])
     assert book is None and finding.place.startswith("a, b")
 
 
-def test_a_book_that_was_read_is_not_checked_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_loaded_acceptance_book_is_not_validated_a_second_time(monkeypatch: pytest.MonkeyPatch) -> None:
     book = own_book(PACK)
     monkeypatch.delattr("ihm.recette.book.judge")
     assert book is not None and book.cases[0].steps[0].is_valid_in(PACK)

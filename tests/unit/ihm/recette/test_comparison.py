@@ -38,33 +38,35 @@ def person(number: int) -> dict[str, Any]:
         ({"a": ["x", "y"]}, {"a": ["y", "y"]}, [("$.x.a[0]", "x", "y")]),
     ],
 )
-def test_a_difference_has_its_path_what_was_due_and_what_came(due: Any, received: Any, found: list[Any]) -> None:
+def test_message_comparison_gives_the_path_and_the_expected_and_received_values(
+    due: Any, received: Any, found: list[Any]
+) -> None:
     assert differences(due, received) == found
 
 
 @pytest.mark.parametrize("at", [0, 17, 39])
-def test_an_element_more_or_less_is_one_difference(at: int) -> None:
+def test_message_comparison_counts_an_added_or_missing_list_item_as_one_difference(at: int) -> None:
     people = [person(number) for number in range(40)]
     fewer = people[:at] + people[at + 1 :]
     assert differences(people, fewer) == [(f"$.x[{at}]", person(at), None)]
     assert differences(fewer, people) == [(f"$.x[{at}]", None, person(at))]
 
 
-def test_lists_without_ids_are_compared_in_their_order() -> None:
+def test_message_comparison_respects_the_order_of_lists_without_ids() -> None:
     assert differences([person(1), person(2)], [person(2), person(1)]) != []
 
 
-def test_endless_lists_cost_little_and_still_differ() -> None:
+def test_message_comparison_finds_differences_in_very_large_lists() -> None:
     assert differences([[*range(300)]] * 50, [[*range(1, 302)]] * 51) != []
 
 
-def test_ignored_paths_cover_what_lies_below_them() -> None:
+def test_message_comparison_skips_everything_below_an_ignored_path() -> None:
     due, received = {"p": [person(1), person(2)], "q": person(3)}, {"p": [person(1), person(2) | {"age": 9}]}
     assert differences(due, received, "$.x.p[*].age", "$.x.q") == []
     assert [path for path, *_ in differences(due, received, "$.x.p[0].age", "$.x.q.name")] == ["$.x.p[1].age", "$.x.q"]
 
 
-def test_an_editor_has_ids_of_its_own_and_keeps_them() -> None:
+def test_message_comparison_accepts_ids_chosen_by_the_client_if_used_consistently() -> None:
     ids: dict[str, str] = {}
     book = {"owner": "o", "patient": [{"patientId": "p1"}, {"patientId": "p2"}]}
     own = {"owner": "me", "patient": [{"patientId": "A"}, {"patientId": "B"}]}
@@ -77,20 +79,20 @@ def test_an_editor_has_ids_of_its_own_and_keeps_them() -> None:
     assert differences({"patientId": "p3"}, {"patientId": "A"}, ids=ids) == [("$.x.patientId", None, "A")]
 
 
-def test_an_endless_id_is_a_difference_and_is_not_learned() -> None:
+def test_message_comparison_rejects_an_overlong_id_and_does_not_remember_it() -> None:
     ids: dict[str, str] = {}
     assert len(differences({"resourceId": "a"}, {"resourceId": "b" * 400}, ids=ids)) == 1 and not ids
 
 
 @pytest.mark.parametrize("ignored", ["$.x.medicalNote[0].patientId", "$..patientId", "$.x.medicalNote"])
-def test_an_allergy_on_the_wrong_patient_differs_though_the_id_is_ignored(ignored: str) -> None:
+def test_message_comparison_detects_a_note_on_the_wrong_patient_even_when_ids_are_ignored(ignored: str) -> None:
     ids: dict[str, str] = {}
     assert differences({"patientId": ["1", "2"]}, {"patientId": ["A", "B"]}, "$.x.patientId", ids=ids) == []
     due, wrong = ({"medicalNote": [{"patientId": each, "freetext": "Allergie"}]} for each in "1B")
     assert differences(due, wrong, ignored, ids=ids) == [("$.x.medicalNote[0].patientId", "A", "B")]
 
 
-def test_twins_in_another_order_are_told_apart_by_their_notes() -> None:
+def test_message_comparison_matches_identical_reordered_patients_by_their_notes() -> None:
     def case(patients: str, noted: str) -> dict[str, Any]:
         notes = [{"patientId": each, "freetext": text} for each, text in zip(noted, ("toux", "fièvre"), strict=True)]
         return {"patient": [{"patientId": each} for each in patients], "medicalNote": notes}
@@ -100,11 +102,11 @@ def test_twins_in_another_order_are_told_apart_by_their_notes() -> None:
 
 
 @pytest.mark.parametrize("own", ["AB", "AA"])
-def test_two_notes_with_one_id_in_the_book_may_have_one_or_two(own: str) -> None:
+def test_message_comparison_lets_notes_that_share_an_expected_id_have_one_id_or_two(own: str) -> None:
     assert differences([{"medicalNoteId": "n"}] * 2, [{"medicalNoteId": each} for each in own]) == []
 
 
-def test_an_ignored_id_may_be_missing_only_at_its_first_mention() -> None:
+def test_message_comparison_lets_an_ignored_id_be_absent_only_until_it_is_first_sent() -> None:
     ids: dict[str, str] = {}
     found = [differences({"requestId": "r"}, sent, "$.x.requestId", ids=ids) for sent in ({}, {"requestId": "R"}, {})]
     assert found == [[], [], [("$.x.requestId", "R", None)]]

@@ -174,14 +174,18 @@ def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
 
 @pytest.mark.parametrize("habits", [(), *zip(HABITS), HABITS], ids="+".join)
 @pytest.mark.parametrize("book", BOOKS)
-def test_right_software_passes_each_step_whatever_its_habits(book: str, habits: tuple[str, ...]) -> None:
+def test_correct_client_software_passes_every_acceptance_step_in_any_writing_style(
+    book: str, habits: tuple[str, ...]
+) -> None:
     for number, case in enumerate(cases_of(book)):
         assert failed_steps(book, number, set(habits), {}) == [], case.label
 
 
 @pytest.mark.parametrize("mistake", [swap_two_ids, change_a_value, answer_no_request, drop_an_element])
 @pytest.mark.parametrize("book", BOOKS)
-def test_one_seeded_mistake_is_found_at_its_step(book: str, mistake: Mistake, scale: Callable[[int, int], int]) -> None:
+def test_an_injected_mistake_fails_exactly_its_acceptance_step(
+    book: str, mistake: Mistake, scale: Callable[[int, int], int]
+) -> None:
     @settings(max_examples=scale(60, 5000), deadline=None)
     @given(st.sampled_from(all_of(book, mistake)), st.sets(st.sampled_from(HABITS)))
     def is_found(seeded: tuple[int, int, Content], habits: set[str]) -> None:

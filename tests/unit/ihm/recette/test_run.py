@@ -49,7 +49,7 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
 
 
 @pytest.mark.parametrize("case", BOOK.cases, ids=lambda case: case.label)
-def test_a_case_of_our_book_passes_and_one_wrong_value_fails_exactly_its_step(case: Case) -> None:
+def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_step(case: Case) -> None:
     assert rules.verdict_of(play(case)[0]) is Verdict.RIGHT
     for at, step in enumerate(case.steps):
         for seed in range(2 if step.type == "send" else not step.is_answer):
@@ -57,7 +57,7 @@ def test_a_case_of_our_book_passes_and_one_wrong_value_fails_exactly_its_step(ca
             assert wrong_paths(run) == {at: [path]}
 
 
-def test_the_robot_makes_ids_and_dates_new_and_uses_those_of_the_editor() -> None:
+def test_the_test_robot_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_client() -> None:
     case = case_of(("send", "chest-request"), ("receive", "chest-answer"), ("receive", "chest-engaged"))
     run, request = new_run(case), deepcopy(case.steps[0].content)
     request["resourcesRequest"]["caseId"] = "fr.health.samu094.D7"
@@ -72,7 +72,7 @@ def test_the_robot_makes_ids_and_dates_new_and_uses_those_of_the_editor() -> Non
 
 
 @pytest.mark.parametrize("side", ["send", "receive"])
-def test_overridden_values_are_the_partners_id(side: str) -> None:
+def test_overridden_acceptance_values_are_replaced_by_the_id_of_the_test_robot(side: str) -> None:
     run = new_run(case := case_of((side, "chest-case"), overridden=("$.createCaseHealth.owner",)))
     if (content := send(run, 0)) is not None:
         assert content["createCaseHealth"]["owner"] == ROBOT
@@ -91,7 +91,7 @@ def test_overridden_values_are_the_partners_id(side: str) -> None:
         ({"about": "robot_0", "kind": "Report"}, "$.distributionKind"),
     ],
 )
-def test_a_missing_or_wrong_acknowledgement_fails_its_step(answer: dict[str, Any] | None, path: str) -> None:
+def test_a_missing_or_wrong_acknowledgement_fails_its_acceptance_step(answer: dict[str, Any] | None, path: str) -> None:
     run = new_run(case_of(("receive", "chest-case")))
     send(run, 0)
     if answer is not None:
@@ -105,7 +105,7 @@ def test_a_missing_or_wrong_acknowledgement_fails_its_step(answer: dict[str, Any
     assert wrong_paths(run) == {}
 
 
-def test_a_step_that_the_person_has_left_still_needs_its_acknowledgement_in_time() -> None:
+def test_an_acceptance_step_still_times_out_after_the_tester_moves_on() -> None:
     run = new_run(case_of(("receive", "chest-request"), ("send", "chest-answer")), is_attended=True)
     send(run, 0)
     send(run, 1)
@@ -124,7 +124,7 @@ def test_a_step_that_the_person_has_left_still_needs_its_acknowledgement_in_time
         ("Détresse", 5, {"kind": "", "type": "send"}, ["Report", "Update", "Cancel"]),  # as a public book has it
     ],
 )
-def test_the_kind_of_a_sent_message_must_fit_its_step(
+def test_a_message_of_the_wrong_distribution_kind_fails_its_acceptance_step(
     label: str, at: int, changes: dict[str, str], right: list[str]
 ) -> None:
     step = replace((case := own_case(label)).steps[at], **changes)
@@ -137,13 +137,15 @@ def test_the_kind_of_a_sent_message_must_fit_its_step(
 @pytest.mark.parametrize(
     ("due", "sent", "wrong"), [("Exercise", "Actual", {0: ["$.distributionStatus"]}), ("Actual", "Exercise", {})]
 )
-def test_only_an_exercise_must_have_its_status(due: str, sent: str, wrong: dict[int, list[str]]) -> None:
+def test_an_acceptance_step_checks_the_distribution_status_only_for_exercises(
+    due: str, sent: str, wrong: dict[int, list[str]]
+) -> None:
     run = new_run(case_of(("send", "chest-case"), status=due))
     take(run, "e", rules.write(run, 0)[0], status=sent)
     assert wrong_paths(run) == wrong
 
 
-def test_the_emsi_step_tells_that_the_events_id_is_the_editors_own_number_of_the_case() -> None:
+def test_the_emsi_acceptance_step_expects_the_case_number_of_the_client_as_event_id() -> None:
     case = own_case("Accident de la route · côté pompiers")
     run = new_run(replace(case, steps=(case.steps[0], case.steps[-1])))
     take(run, "e", {"createCase": case.steps[0].content["createCase"] | {"senderCaseId": "A7"}})
@@ -153,7 +155,7 @@ def test_the_emsi_step_tells_that_the_events_id_is_the_editors_own_number_of_the
     assert "EVENT.ID" in step["description"] and "senderCaseId" in step["description"]
 
 
-def test_a_copy_another_model_and_another_case_do_not_end_a_step() -> None:
+def test_a_duplicate_or_unrelated_message_does_not_complete_an_acceptance_step() -> None:
     case = case_of(("send", "chest-arrived"), ("send", "chest-arrived"))
     run, status = new_run(case), case.steps[0].content
     elsewhere = {"resourcesStatus": status["resourcesStatus"] | {"caseId": "fr.health.other.1"}}
@@ -164,7 +166,7 @@ def test_a_copy_another_model_and_another_case_do_not_end_a_step() -> None:
     assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
 
 
-def test_software_may_be_ahead_of_the_person_but_not_of_the_robot() -> None:
+def test_client_software_may_run_ahead_of_the_tester_but_not_of_the_test_robot() -> None:
     case = case_of(
         ("receive", "chest-request"), ("send", "chest-answer"), ("receive", "chest-ecg"), ("send", "chest-team")
     )
@@ -185,7 +187,7 @@ def test_software_may_be_ahead_of_the_person_but_not_of_the_robot() -> None:
         (True, Mark.WRONG, "sans <b>accent\x01\uffff", Verdict.WRONG, 1, 0),
     ],
 )
-def test_html_json_and_junit_give_one_verdict(
+def test_html_json_and_junit_acceptance_reports_give_the_same_result(
     is_attended: bool, mark: Mark, comment: str, verdict: Verdict, failures: int, errors: int
 ) -> None:
     run = new_run(case_of(("receive", "chest-case")), is_attended=is_attended)
@@ -206,7 +208,7 @@ def test_html_json_and_junit_give_one_verdict(
     assert report.title_of(summary).endswith(" SAMU 94 Essai")
 
 
-def test_a_difference_passes_only_with_a_reason() -> None:
+def test_a_tester_can_accept_a_differing_value_only_by_giving_a_reason() -> None:
     case = case_of(("send", "chest-answer"))
     run, content = new_run(case, is_attended=True), deepcopy(case.steps[0].content)
     content["resourcesResponse"]["response"]["freetext"] = "autre"
@@ -233,7 +235,7 @@ def own_case(label: str) -> Case:
         ([{"step": "INTEGRE", "refused": True}], ["$.reference.refused"]),
     ],
 )
-def test_an_awaited_acknowledgement_may_come_among_others_but_not_refuse(
+def test_an_acceptance_step_tolerates_extra_acknowledgements_but_not_a_negative_one(
     answers: list[dict[str, Any]], paths: list[str]
 ) -> None:
     run = new_run(replace(case := own_case("Malaise"), steps=case.steps[2:4]))
@@ -243,7 +245,7 @@ def test_an_awaited_acknowledgement_may_come_among_others_but_not_refuse(
     assert wrong_paths(run) == ({1: paths} if paths else {})
 
 
-def test_software_that_must_report_an_error_may_also_refuse_in_its_acknowledgement() -> None:
+def test_an_acceptance_step_that_expects_an_error_also_allows_a_negative_acknowledgement() -> None:
     run = new_run(replace(case := own_case("Dossier sans adresse"), steps=case.steps[:2]))
     send(run, 0)
     acknowledge(run, "robot_0", step="ERREUR", refused=True)
@@ -251,7 +253,7 @@ def test_software_that_must_report_an_error_may_also_refuse_in_its_acknowledgeme
     assert wrong_paths(run) == {}
 
 
-def test_the_robots_statuses_are_newer_than_what_the_editor_has_sent_before() -> None:
+def test_vehicle_statuses_of_the_test_robot_are_dated_after_those_of_the_client() -> None:
     run = new_run(own_case("AVC"))
     for at in range(3):
         take(run, f"e{at}", rules.write(run, at)[0], NOW + 600)
@@ -260,7 +262,7 @@ def test_the_robots_statuses_are_newer_than_what_the_editor_has_sent_before() ->
 
 
 @pytest.mark.parametrize("ignored", [(), ("$.createCaseHealth.owner",)])
-def test_the_owner_of_a_new_case_is_who_opens_it(ignored: tuple[str, ...]) -> None:
+def test_acceptance_runs_require_the_sender_of_a_new_case_to_be_its_owner(ignored: tuple[str, ...]) -> None:
     for owner, wrong in ((EDITOR, {}), ("fr.health.samu999", {0: ["$.createCaseHealth.owner"]})):
         run = new_run(case := case_of(("send", "chest-case"), ignored=ignored))
         take(run, "e", {"createCaseHealth": case.steps[0].content["createCaseHealth"] | {"owner": owner}})
@@ -270,14 +272,14 @@ def test_the_owner_of_a_new_case_is_who_opens_it(ignored: tuple[str, ...]) -> No
 
 
 @pytest.mark.parametrize(("owner", "is_right"), [(ROBOT, True), ("fr.health.samu760", True), ("fr.health.x.y", False)])
-def test_a_case_is_handed_to_nobody_outside_of_its_story(owner: str, is_right: bool) -> None:
+def test_handing_a_case_to_an_unrelated_owner_fails_the_acceptance_step(owner: str, is_right: bool) -> None:
     run = new_run(case := case_of(("send", "chest-update")))
     (update := case.steps[0].content["createCaseHealthUpdate"])["owner"] = "fr.health.samu760"
     take(run, "e", {"createCaseHealthUpdate": update | {"owner": owner}})
     assert (not wrong_paths(run)) == is_right
 
 
-def test_a_strict_case_says_so_and_its_reports_mark_the_character() -> None:
+def test_reports_of_a_strict_acceptance_case_highlight_the_differing_character() -> None:
     run = new_run(replace(case := own_case("Accents"), steps=case.steps[3:4]))
     content = rules.write(run, 0)[0]
     content["createCaseHealthUpdate"]["freetext"] += " "
@@ -288,7 +290,7 @@ def test_a_strict_case_says_so_and_its_reports_mark_the_character() -> None:
 
 
 @pytest.mark.parametrize("surplus", [{"owner": "x" * 900_000}, {"patient": [{"a": 1}] * 3000}, {"a": [0] * 30_000}])
-def test_a_huge_message_fails_and_leaves_its_run_small(surplus: dict[str, Any]) -> None:
+def test_a_huge_message_fails_its_acceptance_step_without_bloating_the_stored_run(surplus: dict[str, Any]) -> None:
     run = new_run(case_of(("send", "chest-case")))
     take(run, "e", {"createCaseHealth": rules.write(run, 0)[0]["createCaseHealth"] | surplus})
     assert rules.verdict_of(run) is Verdict.WRONG and len(msgspec.json.encode(run)) < 30_000
