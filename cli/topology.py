@@ -1,6 +1,5 @@
 """`hubex topology`: compare the broker with the configuration and the directory, and make it match."""
 
-import os
 from typing import Annotated
 
 import typer
@@ -9,7 +8,6 @@ from admin.topology import apply as topology
 from admin.topology.file import Others, edit_of, read_file
 from admin.topology.file import apply as apply_file
 from admin.topology.members import planned_members
-from admin.topology.migrate import migrate as migrate_files
 from admin.topology.reshard import reshard as reshard_hub
 from admin.topology.summary import format_operations, listed_clients, total
 from cli.app import add_group
@@ -17,7 +15,6 @@ from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import progress_bar, say
 from router.broker.management import ManagementError, management_of
-from router.settings.config import find_config
 
 Force = Annotated[
     bool, typer.Option("--force", help="Send what the inboxes of removed clients hold back to the senders.")
@@ -27,9 +24,7 @@ Replace = Annotated[bool, typer.Option("--replace", help="Undo what others chang
 
 
 def register(app: typer.Typer) -> None:
-    add_group(
-        app, "topology", "The directory, and its queues, users and rights on the broker.", plan, apply, reshard, migrate
-    )
+    add_group(app, "topology", "The directory, and its queues, users and rights on the broker.", plan, apply, reshard)
 
 
 def plan(
@@ -97,19 +92,6 @@ def reshard(config: ConfigFile = None) -> None:
     with failing(ManagementError):
         settings = settings_of(config)
         reshard_hub(settings, management_of(settings), say)
-
-
-def migrate(config: ConfigFile = None) -> None:
-    """Move vhosts, links and `topology.shards` from an older hubex.toml into the directory's file.
-
-    Each client's vhosts are written out. Comments stay. Nothing changes on the broker until `hubex topology apply`.
-    """
-    path = find_config(config, os.environ)
-    if path is None:
-        fail("there is no hubex.toml here: name it with --config")
-    with failing():
-        for line in migrate_files(path, os.environ):
-            say(line)
 
 
 def _others(take: bool, replace: bool) -> Others:

@@ -22,8 +22,8 @@ from router.settings.config import Config
 from router.settings.sections import MIB
 from router.settings.strict import SettingsFault
 
-_OWN_RECORDS: Final = (names.CASES, names.PROBE, names.DIRECTORY)
-"""Queues without messages of clients. A vhost from before `topology migrate` has a directory of its own."""
+_OWN_RECORDS: Final = (names.CASES, names.PROBE)
+"""Queues without messages of clients."""
 
 
 def vhost_faults(desired: DesiredVhost, actual: ActualVhost, *, is_first: bool) -> Iterable[SettingsFault]:

@@ -130,14 +130,6 @@ def share_a_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> b
     return len({perimeters.get(name, name) for name in listed}) < len(listed)
 
 
-def first_of_each_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> tuple[str, ...]:
-    """Return `receives` for a client on these vhosts, in order of preference; () where that is all of them."""
-    listed, chosen = tuple(vhosts), dict[str, str]()
-    for name in listed:
-        chosen.setdefault(perimeters.get(name, name), name)
-    return () if len(chosen) == len(listed) else tuple(chosen.values())
-
-
 def served_perimeters(receives: Iterable[str], perimeters: Mapping[str, str]) -> set[str]:
     """Return the perimeters that have a route to these vhosts. `perimeters` has that of each vhost."""
     direct = {perimeters[name] for name in receives if name in perimeters}

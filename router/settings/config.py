@@ -48,15 +48,7 @@ def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
     fault.
     """
     table = {} if path is None else read_toml(path, ConfigError)
-    if moved := moved_keys(table):
-        raise ConfigError(SettingsFault(", ".join(moved), "now in the directory's file", "`hubex topology migrate`"))
     return config_of(table, Path.cwd() if path is None else path.absolute().parent, environ)
-
-
-def moved_keys(table: Mapping[str, Any]) -> list[str]:
-    """Return the keys of a file that belong to the directory since it holds the vhosts."""
-    has_shards = isinstance(table.get("topology"), Mapping) and "shards" in table["topology"]
-    return [key for key in ("vhosts", "links") if key in table] + ["topology.shards"] * has_shards
 
 
 def config_of(table: dict[str, Any], base: Path, environ: Mapping[str, str]) -> Config:

@@ -14,11 +14,6 @@ COMMANDS = ("plan", "apply", "reshard")
     "name, text, told",
     [
         ("hubex.toml", "[brocker]", "brocker: unknown key"),
-        (
-            "hubex.toml",
-            "[[vhosts]]\nname = 'v'",
-            "vhosts: now in the directory's file; allowed: `hubex topology migrate`",
-        ),
         ("clients.toml", "[[client]", "clients.toml: is not TOML"),
         ("clients.toml", "version = 'x'", "clients.toml: version: is text"),
     ],
