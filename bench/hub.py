@@ -14,6 +14,7 @@ from bench.bodies import PACK
 from bench.job import Target
 from deploy.local import LocalCluster, LocalClusterError, Shape, state_root, temporary_cluster
 from router.broker.management import Management, ManagementError, NotFound, management_of
+from router.broker.queues import DEFAULT_SHARD_MAX_BYTES, own_max_bytes
 from router.core.assignment import shard_of
 from router.core.clients import Client, Format
 from router.core.overdue import Deadline
@@ -111,7 +112,7 @@ class BenchHub:
         workers: int = 0,
         prefetch: int = 256,
         shards: int = 8,
-        shard_max_bytes: int = 256 * MIB,
+        shard_max_bytes: int = DEFAULT_SHARD_MAX_BYTES,
         all_packs: bool = False,
         vhosts: Sequence[Vhost] = (),
         deadlines: Sequence[Deadline] = NO_DEADLINES,
@@ -130,7 +131,7 @@ class BenchHub:
             "hub": {"vhost": f"{vhost}-hub"},
             "ihm": {"vhosts": [each.name for each in self.vhosts]},
             "directory": {"file": str(folder / "clients.toml")},
-            "topology": {"shard_max_bytes": shard_max_bytes},
+            "topology": {"disk_budget_bytes": own_max_bytes(shard_max_bytes, len(self.vhosts), shards)},
             "workers": {"count": workers, "prefetch": prefetch},
             "log": {"target": str(folder / "events.log")},
             **(sections or {}),

@@ -16,7 +16,7 @@ def register(app: typer.Typer) -> None:
 def run(config: ConfigFile = None) -> None:
     """Keep the events of all replicas for 24 hours: `hubex trace` and the overview ask for them here.
 
-    It also judges whether each client is served, and has senders told of what is overdue. Its pages need `watch.token`.
+    It also judges whether each client is served, and has senders told of what is overdue. Its pages need a token.
 
     Run one for each hub, and a second one on another machine to stand by. Each may be killed at any time."""
     # SQLite and the HTTP server are loaded for this command only.

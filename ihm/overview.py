@@ -125,7 +125,7 @@ class Overview:
 
     def _ask_broker(self, content: Content) -> BrokerView:
         if self._monitor is None:
-            return BrokerView(error="monitor.password is not set")
+            return BrokerView(error="monitor.password_file is not set")
         try:
             queues = [queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)]
         except ManagementError as error:

@@ -1,6 +1,6 @@
 """The pages of `hubex watch`.
 
-Every page needs `watch.token`, except those for Prometheus and for probes. These name no message.
+Every page needs the token of `watch.token_file`, except those for Prometheus and probes. These name no message.
 """
 
 import asyncio

@@ -21,21 +21,13 @@ VHOSTS: Final = (Vhost("15-nexsis_v1.9", "v3", FIRE), Vhost("15-15", "v2", HEALT
 that it uses in production."""
 _KEPT_FREE: Final = 256 * MIB
 """The local broker's `disk_free_limit`."""
-_SMALL: Final = {
-    "inbox_max_bytes": 64 * MIB,
-    "shard_max_bytes": 16 * MIB,
-    "rung_max_bytes": 16 * MIB,
-    "parked_max_bytes": 32 * MIB,
-    "dead_max_bytes": 16 * MIB,
-    "unknown_max_bytes": 16 * MIB,
-}
 
 
 def small_topology(folder: Path) -> dict[str, int]:
     """Return the section `topology` for a broker with its data in `folder`."""
     # The broker's own figure is missing when the path has a blank or an accent (RabbitMQ 3.10, measured).
     budget = max(1, (shutil.disk_usage(folder).free - _KEPT_FREE) // 2)
-    return _SMALL | {"disk_budget_bytes": budget}
+    return {"inbox_max_bytes": 64 * MIB, "disk_budget_bytes": min(budget, 4096 * MIB)}
 
 
 _BOTH: Final = tuple(vhost.name for vhost in VHOSTS)

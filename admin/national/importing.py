@@ -12,7 +12,7 @@ from admin.national.files import Told
 from admin.national.findings import Findings
 from admin.national.merge import merge
 from admin.topology.directory_faults import directory_faults
-from admin.topology.faults import own_max_bytes
+from admin.topology.faults import needed_bytes
 from admin.topology.summary import SCREEN_LINES
 from router.core.routes import changed_routes
 from router.core.version import Content, NotPossible, completed, name_of
@@ -85,13 +85,13 @@ def _faults(config: Config, before: Content, after: Content, findings: Findings)
 
 
 def _note_disk(config: Config, content: Content, findings: Findings) -> None:
-    needed, budget = own_max_bytes(config, content), config.topology.disk_budget_bytes
+    needed, budget = needed_bytes(config, content), config.topology.disk_budget_bytes
     if not budget or needed > budget:
         room = "a larger topology.disk_budget_bytes" if budget else f"{2 * needed / _GIB:.0f} GiB free on each node"
         findings.to_check.add(
-            f"The hub's own queues may hold {needed / _GIB:.1f} GiB, so `hubex topology apply` wants {room}. "
+            f"The hub's own queues need {needed / _GIB:.1f} GiB, so `hubex topology apply` wants {room}. "
             f"With less, lower `shards` ({content.shards}) in {config.directory.file.name} before the first apply, "
-            "or topology.shard_max_bytes"
+            "or change topology.disk_budget_bytes"
         )
 
 

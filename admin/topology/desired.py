@@ -112,7 +112,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
                 )
             )
         ),
-        policies=(*partner_policies(config, here), *hub_policies(config)),
+        policies=(*partner_policies(config, here), *hub_policies(config, len(version.content.vhosts), len(shards))),
         rights=(
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),

@@ -210,7 +210,7 @@ def _set_limits(
 def _has_password(config: Config, user: str) -> bool:
     for own in (config.broker, config.monitor, config.watch):
         if user == own.user:
-            return bool(own.password or own.password_file)
+            return bool(own.password_file)
     return bool(config.directory.clients_password_file)
 
 

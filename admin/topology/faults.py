@@ -8,13 +8,7 @@ from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.desired import MONITORING, DesiredVhost
 from admin.topology.rights import is_client_permission, named_in
 from router import names
-from router.broker.queues import (
-    CASES_MAX_BYTES,
-    DIRECTORY_MAX_BYTES,
-    EVENTS_MAX_BYTES,
-    OVERDUE_MAX_BYTES,
-    PROBE_MAX_BYTES,
-)
+from router.broker.queues import DEFAULT_SHARD_MAX_BYTES, own_max_bytes
 from router.core.assignment import shard_number
 from router.core.clients import Client
 from router.core.version import Content
@@ -124,20 +118,10 @@ def _shown(values: Mapping[str, object]) -> str:
 #   were, the broker's disk alarm would stop publishers before anything is lost.
 
 
-def own_max_bytes(config: Config, content: Content) -> int:
-    """Return the sum of the byte limits of the hub's own queues in all vhosts."""
-    limits = config.topology
-    one_vhost = (
-        content.shards * limits.shard_max_bytes
-        + len(names.RETRY_QUEUES) * limits.rung_max_bytes
-        + len((*names.DEAD_QUEUES, names.UNREADABLE)) * limits.dead_max_bytes
-        + limits.parked_max_bytes
-        + limits.unknown_max_bytes
-        + OVERDUE_MAX_BYTES
-        + PROBE_MAX_BYTES
-        + CASES_MAX_BYTES
-    )
-    return one_vhost * len(content.vhosts) + DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES
+def needed_bytes(config: Config, content: Content) -> int:
+    """Return the least disk budget: for the default limits, or if one is set, for a largest message in each shard."""
+    shard_bytes = config.delivery.max_message_bytes if config.topology.disk_budget_bytes else DEFAULT_SHARD_MAX_BYTES
+    return own_max_bytes(shard_bytes, len(content.vhosts), content.shards)
 
 
 def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[SettingsFault]:
@@ -147,13 +131,13 @@ def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[
             yield SettingsFault("topology", "no broker node reports its free disk", "set topology.disk_budget_bytes")
             return
         budget = (actual.disk_free_bytes + _own_bytes_now(actual)) // 2
-    wanted = own_max_bytes(config, content)
+    wanted = needed_bytes(config, content)
     if wanted > budget:
         yield SettingsFault(
             "topology",
-            f"the hub's own queues may hold {_mib(wanted)} in {len(content.vhosts)} vhosts, "
+            f"the hub's own queues need {_mib(wanted)} in {len(content.vhosts)} vhosts, "
             f"the disk budget is {_mib(budget)}",
-            "fewer shards, smaller topology.*_max_bytes or more disk",
+            "fewer shards, more disk, or another topology.disk_budget_bytes, to which their limits are fitted",
         )
     if config.topology.inbox_max_bytes > budget:
         yield SettingsFault(

@@ -119,7 +119,7 @@ class Public:
 def ask_broker(monitor: Monitor | None, content: Content) -> tuple[BrokerView, frozenset[tuple[str, str]]]:
     """Return the broker's part of a `Reading`. Blocks. It asks for consumers, which costs far less than all queues."""
     if monitor is None:
-        return BrokerView(error="monitor.password is not set"), frozenset()
+        return BrokerView(error="monitor.password_file is not set"), frozenset()
     partners, queues = {client.id for client in fire_partners(content)}, list[QueueDepth]()
     links = [link for link in content.links if link.client in partners and link.fetches]
     # Without a vhost no other question would show whether the broker answers.

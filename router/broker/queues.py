@@ -1,6 +1,7 @@
 """The exchanges, queues and policies that the hub needs in each vhost (docs/delivery.md#queue-limits). Pure."""
 
 from collections.abc import Iterable
+from math import ceil
 from typing import Final
 
 from msgspec.structs import replace
@@ -35,6 +36,12 @@ EVENTS_MAX_BYTES: Final = 256 * MIB
 EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, stream_max_age="1D")
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
+DEFAULT_SHARD_MAX_BYTES: Final = 256 * MIB
+"""The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000 messages."""
+RETRY_SHARE: Final = 0.5
+"""A retry queue's limit against a dispatch queue's: messages wait there for a minute at most."""
+SMALL_SHARE: Final = 0.25
+"""The same for dead letters, which are settled at once, and for unreadable ones and unknown keys, which are rare."""
 
 INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
 """Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own queues."""
@@ -69,8 +76,30 @@ def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
         yield Queue(name, single_active=True)
 
 
-def hub_policies(config: Config) -> Iterable[Policy]:
-    limits = config.topology
+def own_max_bytes(shard_bytes: int, vhosts: int, shards: int) -> int:
+    """Return the sum of the byte limits of the hub's own queues, if a dispatch queue has the limit `shard_bytes`."""
+    fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES
+    return vhosts * (ceil(_shares(shards) * shard_bytes) + fixed_bytes) + DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES
+
+
+def shard_max_bytes(config: Config, vhosts: int, shards: int) -> int:
+    """Return the byte limit of a dispatch queue with which the hub's own queues fill the disk budget."""
+    if not config.topology.disk_budget_bytes or not vhosts:
+        return DEFAULT_SHARD_MAX_BYTES
+    shared_bytes = max(0, config.topology.disk_budget_bytes - own_max_bytes(0, vhosts, shards))
+    return int(shared_bytes // vhosts / _shares(shards))
+
+
+def _shares(shards: int) -> float:
+    """Return the room of a vhost's dispatch, parking, retry and small queues, counted in dispatch queues."""
+    small = (*names.DEAD_QUEUES, names.UNREADABLE, names.UNKNOWN_QUEUE)
+    return shards + 1 + len(names.RETRY_QUEUES) * RETRY_SHARE + len(small) * SMALL_SHARE
+
+
+def hub_policies(config: Config, vhosts: int, shards: int) -> Iterable[Policy]:
+    """Yield the policies of each vhost, for a hub with so many vhosts and dispatch queues in each."""
+    shard_bytes = shard_max_bytes(config, vhosts, shards)
+    retry_bytes, small_bytes = int(shard_bytes * RETRY_SHARE), int(shard_bytes * SMALL_SHARE)
     yield Policy(
         f"{POLICY_PREFIX}entrance",
         names.exactly(names.ENTRANCE),
@@ -78,26 +107,20 @@ def hub_policies(config: Config) -> Iterable[Policy]:
         PRIORITY,
         {"alternate-exchange": names.UNKNOWN_EXCHANGE},
     )
-    yield _dead_lettering("shard", r"^dispatch\.[0-9]+$", limits.shard_max_bytes, names.DEAD_SHARD)
+    yield _dead_lettering("shard", r"^dispatch\.[0-9]+$", shard_bytes, names.DEAD_SHARD)
     ttl_ms = config.delivery.inbox_ttl_seconds * 1000
-    yield _dead_lettering("inbox", INBOX_PATTERN, limits.inbox_max_bytes, names.DEAD_INBOX, ttl_ms)
+    yield _dead_lettering("inbox", INBOX_PATTERN, config.topology.inbox_max_bytes, names.DEAD_INBOX, ttl_ms)
     for delay in names.RETRY_QUEUES:
         name = delay.name.removeprefix("hub.retry.")
         pattern = names.exactly(delay.name)
-        yield _dead_lettering(f"rung-{name}", pattern, limits.rung_max_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
+        yield _dead_lettering(f"rung-{name}", pattern, retry_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
     unreadable = _dead_letters(names.UNREADABLE) | {"delivery-limit": DEAD_LETTER_DELIVERY_LIMIT}
-    yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), limits.dead_max_bytes, **unreadable)
+    yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), small_bytes, **unreadable)
     a_day = {"message-ttl": names.KEPT_MAX_MS}
-    yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), limits.dead_max_bytes, **a_day)
+    yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), small_bytes, **a_day)
     yield _queue_policy("overdue", names.exactly(names.OVERDUE), OVERDUE_MAX_BYTES, **a_day)
-    yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), limits.unknown_max_bytes, names.DEAD_SHARD)
-    yield _queue_policy(
-        "parked",
-        names.exactly(names.PARKED),
-        limits.parked_max_bytes,
-        **_dead_letters(names.DEAD_PARKED),
-        **a_day,
-    )
+    yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), small_bytes, names.DEAD_SHARD)
+    yield _queue_policy("parked", names.exactly(names.PARKED), shard_bytes, **_dead_letters(names.DEAD_PARKED), **a_day)
     yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
 
 

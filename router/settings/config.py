@@ -48,11 +48,6 @@ def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
     fault.
     """
     table = {} if path is None else read_toml(path, ConfigError)
-    return config_of(table, Path.cwd() if path is None else path.absolute().parent, environ)
-
-
-def config_of(table: dict[str, Any], base: Path, environ: Mapping[str, str]) -> Config:
-    """Check a file's table, with the environment's overrides. Relative paths begin at `base`. Raises ConfigError."""
     faults: list[SettingsFault] = []
     _override(table, environ, faults)
     config = read_struct(Config, table, "", faults)
@@ -60,11 +55,11 @@ def config_of(table: dict[str, Any], base: Path, environ: Mapping[str, str]) -> 
         faults.extend(_contradictions(config))
     if faults or config is None:
         raise ConfigError(*faults)
-    return _with_absolute_paths(config, base)
+    return _with_absolute_paths(config, Path.cwd() if path is None else path.absolute().parent)
 
 
 def as_bytes(config: Config) -> bytes:
-    """Encode the whole configuration, including its secrets, for a worker process."""
+    """Encode the whole configuration for a worker process."""
     return msgspec.json.encode(config, enc_hook=str)
 
 
@@ -128,18 +123,6 @@ _SECTION_VARIABLES: Final = tuple(
 
 def _contradictions(config: Config) -> Iterable[SettingsFault]:
     """Yield the faults of values that are valid alone but contradict each other."""
-    for name, section in (
-        ("broker", config.broker),
-        ("management", config.management),
-        ("monitor", config.monitor),
-        ("watch", config.watch),
-    ):
-        if section.password and section.password_file:
-            yield SettingsFault(f"{name}.password", "is set beside password_file", "one of the two")
-    if config.watch.token and config.watch.token_file:
-        yield SettingsFault("watch.token", "is set beside token_file", "one of the two")
-    if config.elasticsearch.api_key and config.elasticsearch.api_key_file:
-        yield SettingsFault("elasticsearch.api_key", "is set beside api_key_file", "one of the two")
     yield from _tls_contradictions(config.broker, config.management)
     yield from _login_contradictions(config)
     if config.broker.user == config.management.user:
@@ -170,8 +153,8 @@ def _tls_contradictions(broker: BrokerConfig, management: ManagementConfig) -> I
         yield SettingsFault("broker.host", "would get passwords and messages in the clear", allowed)
     if broker.key_file and not broker.certificate_file:
         yield SettingsFault("broker.key_file", "is set without certificate_file", "both, or none")
-    if broker.has_tls and (broker.password or broker.password_file):
-        yield SettingsFault("broker.password", "is set beside a certificate", "one of the two ways to log in")
+    if broker.has_tls and broker.password_file:
+        yield SettingsFault("broker.password_file", "is set beside a certificate", "one of the two ways to log in")
     if management.certificate_file and not broker.has_tls:
         yield SettingsFault("management.certificate_file", "is set without TLS", "broker.ca_file too, or none")
     address = urlsplit(management.url)
@@ -182,8 +165,6 @@ def _tls_contradictions(broker: BrokerConfig, management: ManagementConfig) -> I
 
 def _login_contradictions(config: Config) -> Iterable[SettingsFault]:
     login = config.login
-    if login.client_secret and login.client_secret_file:
-        yield SettingsFault("login.client_secret", "is set beside client_secret_file", "one of the two")
     if login.issuer and not is_private_way(login.issuer):
         yield SettingsFault("login.issuer", "would get secrets in the clear", "https://, or http:// on loopback")
     if login.issuer and not login.operator_groups:

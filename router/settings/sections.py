@@ -1,6 +1,6 @@
 """Every key of the configuration, with its range, its default and the reason for it. `config` reads the file.
 
-Every key has a default, so no file is needed. Secrets are never in a repr.
+Every key has a default, so no file is needed. No key holds a secret: each is in a file of its own.
 """
 
 import re
@@ -8,11 +8,10 @@ from pathlib import Path
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
-from msgspec.structs import fields
 
 from router.core.clients import IdRules
 from router.names import DEFAULT_HUB_ID, HUB_VHOST, RESERVED_HEADERS
-from router.settings.strict import SettingsError, SettingsFault, is_secret
+from router.settings.strict import SettingsError, SettingsFault
 
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
@@ -23,7 +22,6 @@ _PROXY: Final = Meta(
     pattern=r"^(http://[^/\s@]+/?)?$",
     description="The proxy to ask it through (http://host:port); the environment's is never used.",
 )
-_IS_SECRET: Final = {"secret": True}
 _IS_FILE: Final = {"file": True}
 
 
@@ -37,16 +35,7 @@ class ConfigError(SettingsError):
 
 
 class _Section(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A table of the file. Its repr hides secrets."""
-
-    def __repr__(self) -> str:
-        shown = ", ".join(
-            f"{field.name}={'***' if is_secret(field) and value else repr(value)}"
-            for field, value in ((field, getattr(self, field.name)) for field in fields(self))
-        )
-        return f"{type(self).__name__}({shown})"
-
-    __str__ = __repr__
+    """A table of the file."""
 
 
 def host_and_port(host: str, port: int) -> str:
@@ -54,13 +43,13 @@ def host_and_port(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def read_secret(path: str, value: str, file: str) -> str:
-    """Return `value`, or the content of `file` without its line end, or "" if neither is set.
+def read_secret(path: str, file: str) -> str:
+    """Return the content of `file` without its line end, or "" if no file is named.
 
     Raises ConfigError naming `path` when the file cannot be read or is empty.
     """
     if not file:
-        return value
+        return ""
     allowed = "a readable UTF-8 file that holds the secret"
     try:
         secret = Path(file).read_text(encoding="utf-8").rstrip("\r\n")
@@ -104,8 +93,7 @@ class BrokerConfig(_Section, frozen=True):
     # `topology apply` gives this user the least rights that the router needs.
     user: Annotated[str, Meta(min_length=1, description="The router's user on the broker.")] = "hubex-router"
     # There is no default secret.
-    password: Annotated[str, Meta(description="Its password; or give `password_file`.", extra=_IS_SECRET)] = ""
-    password_file: Annotated[str, Meta(description="A file that holds the password.", extra=_IS_FILE)] = ""
+    password_file: Annotated[str, Meta(description="A file that holds its password.", extra=_IS_FILE)] = ""
     # With the next three the connection is TLS, and the login is by certificate, whose CN is the user.
     ca_file: Annotated[str, Meta(description="TLS: the authorities to trust, PEM.", extra=_IS_FILE)] = ""
     certificate_file: Annotated[
@@ -124,8 +112,8 @@ class BrokerConfig(_Section, frozen=True):
     heartbeat_seconds: Annotated[int, Meta(ge=5, le=600, description="AMQP heartbeat.")] = 10
 
     def secret(self) -> str:
-        """Return the password, from the setting or its file. Raises ConfigError."""
-        return read_secret("broker.password_file", self.password, self.password_file)
+        """Read the password. Raises ConfigError."""
+        return read_secret("broker.password_file", self.password_file)
 
     @property
     def has_tls(self) -> bool:
@@ -149,16 +137,15 @@ class ManagementConfig(_Section, frozen=True):
     user: Annotated[str, Meta(min_length=1, description="Administrator, for commands; not for `hubex run`.")] = (
         "hubex-admin"
     )
-    password: Annotated[str, Meta(description="Its password; or give `password_file`.", extra=_IS_SECRET)] = ""
-    password_file: Annotated[str, Meta(description="A file that holds the password.", extra=_IS_FILE)] = ""
+    password_file: Annotated[str, Meta(description="A file that holds its password.", extra=_IS_FILE)] = ""
     # The API takes the password. AMQP, over which the clients directory is written, takes only certificates with TLS.
     certificate_file: Annotated[
         str, Meta(description="TLS: its certificate with its key; it writes the clients directory.", extra=_IS_FILE)
     ] = ""
 
     def secret(self) -> str:
-        """Return the password, from the setting or its file. Raises ConfigError."""
-        return read_secret("management.password_file", self.password, self.password_file)
+        """Read the password. Raises ConfigError."""
+        return read_secret("management.password_file", self.password_file)
 
 
 class MonitorConfig(_Section, frozen=True):
@@ -167,17 +154,16 @@ class MonitorConfig(_Section, frozen=True):
         "hubex-monitor"
     )
     # Without it, health is DEGRADED, and workers know only those of their own supervisor and subscribe to all queues.
-    password: Annotated[str, Meta(description="Its password; or give `password_file`.", extra=_IS_SECRET)] = ""
-    password_file: Annotated[str, Meta(description="A file that holds the password.", extra=_IS_FILE)] = ""
+    password_file: Annotated[str, Meta(description="A file that holds its password.", extra=_IS_FILE)] = ""
 
     @property
     def configured(self) -> bool:
         """Whether there is a secret, and so a user."""
-        return bool(self.password or self.password_file)
+        return bool(self.password_file)
 
     def secret(self) -> str:
-        """Return the password, from the setting or its file. Raises ConfigError."""
-        return read_secret("monitor.password_file", self.password, self.password_file)
+        """Read the password. Raises ConfigError."""
+        return read_secret("monitor.password_file", self.password_file)
 
 
 class PacksConfig(_Section, frozen=True):
@@ -201,28 +187,20 @@ class DirectoryConfig(_Section, frozen=True):
 
     def clients_password(self) -> str:
         """Return the password for new client users, or "" if they log in by certificate. Raises ConfigError."""
-        return read_secret("directory.clients_password_file", "", self.clients_password_file)
+        return read_secret("directory.clients_password_file", self.clients_password_file)
 
 
 class TopologyConfig(_Section, frozen=True):
     # Some 300 000 messages of 3.3 KB, for a recipient that is away for a day. Nothing is reserved.
     inbox_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each inbox.")] = GIB
-    # 80 000 messages. All dispatch queues together count against the disk budget.
-    shard_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each dispatch queue.")] = 256 * MIB
-    # Messages wait there for a minute at most.
-    rung_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each retry queue.")] = 128 * MIB
-    # When it is full, messages go back to their senders.
-    parked_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of the parked messages.")] = 256 * MIB
-    # The router settles dead letters at once.
-    dead_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each queue of dead letters.")] = 64 * MIB
-    # Messages with an unknown routing key are rare, and parked after a minute.
-    unknown_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of `dispatch.unknown`.")] = 64 * MIB
     # A client has one or two, and after a crash the broker still counts the old ones for a while.
     client_max_connections: Annotated[int, Meta(ge=1, description="Connections of a client, on the whole broker.")] = 20
     # A client needs four for each connection. One that opens a channel for each message stops here.
     client_max_channels: Annotated[int, Meta(ge=1, description="Its channels, all connections together.")] = 100
+    # docs/delivery.md#queue-limits
     disk_budget_bytes: Annotated[
-        int, Meta(ge=0, description="What the hub's own queues may fill together; 0: half of the broker's free disk.")
+        int,
+        Meta(ge=0, description="What the hub's own queues share; 0: 3 GiB for each vhost of eight dispatch queues."),
     ] = 0
 
 
@@ -298,8 +276,7 @@ class WatchConfig(_Section, frozen=True):
         "hubex-watch"
     )
     # There is no default secret.
-    password: Annotated[str, Meta(description="Its password; or give `password_file`.", extra=_IS_SECRET)] = ""
-    password_file: Annotated[str, Meta(description="A file that holds the password.", extra=_IS_FILE)] = ""
+    password_file: Annotated[str, Meta(description="A file that holds its password.", extra=_IS_FILE)] = ""
 
     # Where the broker has TLS, it takes no password.
     certificate_file: Annotated[str, Meta(description="TLS: its certificate with its key, PEM.", extra=_IS_FILE)] = ""
@@ -314,22 +291,19 @@ class WatchConfig(_Section, frozen=True):
     # Beside the router's own.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Their port.")] = 9439
     # There is no default secret. Without one, only /metrics and the probes answer.
-    token: Annotated[
-        str, Meta(description="The secret that its pages ask for; or give `token_file`.", extra=_IS_SECRET)
-    ] = ""
-    token_file: Annotated[str, Meta(description="A file that holds the token.", extra=_IS_FILE)] = ""
+    token_file: Annotated[str, Meta(description="A file that holds the token of its pages.", extra=_IS_FILE)] = ""
 
     def pages_secret(self) -> str:
-        """Return the token, from the setting or its file. Raises ConfigError, also when there is none."""
-        token = read_secret("watch.token_file", self.token, self.token_file)
+        """Read the token. Raises ConfigError, also when there is none."""
+        token = read_secret("watch.token_file", self.token_file)
         if not re.fullmatch(r"[!-~]{16,}", token):
             why = "holds no usable token" if token else "is not set"
             raise ConfigError(SettingsFault("watch.token_file", why, "a file made by `openssl rand -hex 24`"))
         return token
 
     def secret(self) -> str:
-        """Return the password, from the setting or its file. Raises ConfigError."""
-        return read_secret("watch.password_file", self.password, self.password_file)
+        """Read the password. Raises ConfigError."""
+        return read_secret("watch.password_file", self.password_file)
 
 
 class IhmConfig(_Section, frozen=True):
@@ -374,8 +348,7 @@ class LoginConfig(_Section, frozen=True):
     ] = ""
     client_id: Annotated[str, Meta(min_length=1, description="The hub's name at the provider.")] = "hubex"
     # Without one the hub is a public client, which PKCE alone protects.
-    client_secret: Annotated[str, Meta(description="Its secret; or give `client_secret_file`.", extra=_IS_SECRET)] = ""
-    client_secret_file: Annotated[str, Meta(description="A file that holds the secret.", extra=_IS_FILE)] = ""
+    client_secret_file: Annotated[str, Meta(description="A file that holds its secret.", extra=_IS_FILE)] = ""
     # There is no default: a provider knows many more people than the operators.
     operator_groups: Annotated[
         tuple[Annotated[str, Meta(min_length=1)], ...], Meta(description="Whoever is in one of these is an operator.")
@@ -402,8 +375,8 @@ class LoginConfig(_Section, frozen=True):
     proxy: Annotated[str, _PROXY] = ""
 
     def secret(self) -> str:
-        """Return the client's secret, from the setting or its file, or "". Raises ConfigError."""
-        return read_secret("login.client_secret_file", self.client_secret, self.client_secret_file)
+        """Read the client's secret, or "". Raises ConfigError."""
+        return read_secret("login.client_secret_file", self.client_secret_file)
 
 
 class ElasticsearchConfig(_Section, frozen=True):
@@ -417,14 +390,13 @@ class ElasticsearchConfig(_Section, frozen=True):
     ] = ""
     # The daily indices that deploy/elk ships to.
     index: Annotated[str, Meta(pattern=r"^[a-z0-9][a-z0-9*,._-]*$", description="The indices.")] = "hubex-logs-*"
-    api_key: Annotated[str, Meta(description="API key that may read; or give `api_key_file`.", extra=_IS_SECRET)] = ""
-    api_key_file: Annotated[str, Meta(description="A file that holds the API key.", extra=_IS_FILE)] = ""
+    api_key_file: Annotated[str, Meta(description="A file that holds an API key that may read.", extra=_IS_FILE)] = ""
     # Direct, because requests have an API key.
     proxy: Annotated[str, _PROXY] = ""
 
     def secret(self) -> str:
-        """Return the API key, from the setting or its file, or "". Raises ConfigError."""
-        return read_secret("elasticsearch.api_key_file", self.api_key, self.api_key_file)
+        """Read the API key, or "". Raises ConfigError."""
+        return read_secret("elasticsearch.api_key_file", self.api_key_file)
 
 
 class OtlpConfig(_Section, frozen=True):

@@ -1,7 +1,7 @@
 """Reads tables (TOML or JSON) strictly into msgspec Structs, and lists every fault with its path and what is allowed.
 
 Nothing is guessed or converted: text is not a number, and an unknown key is a fault. A fault never repeats a text
-value, because it might be a secret. It repeats a number, unless the field is a secret.
+value, because it might be a secret. It repeats a number, unless the field takes text.
 """
 
 from collections.abc import Iterable, Mapping
@@ -66,7 +66,7 @@ def _read(field: FieldInfo, value: object, path: str, faults: list[SettingsFault
     try:
         return msgspec.convert(value, field.type, dec_hook=_decode_custom)
     except msgspec.ValidationError:
-        shown = isinstance(value, (int, float)) and not is_secret(field)
+        shown = isinstance(value, (int, float)) and not takes_text(field)
         faults.append(SettingsFault(path, f"is {value if shown else _kind(value)}", describe(field.type)))
         return None
 
@@ -84,12 +84,6 @@ def _decode_custom(cls: type, value: Any) -> Any:
     if cls is Path and isinstance(value, str) and value:
         return Path(value)
     raise ValueError
-
-
-def is_secret(field: FieldInfo) -> bool:
-    """Return whether a field's value must never be shown."""
-    info = inspect.type_info(field.type)
-    return isinstance(info, inspect.Metadata) and bool((info.extra or {}).get("secret"))
 
 
 def description(field: FieldInfo) -> str:

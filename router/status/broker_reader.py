@@ -95,7 +95,7 @@ class BrokerReader:
     def parts(self) -> list[Part]:
         """Return the parts of the health report that are about the broker."""
         if not self._sources:
-            return [Part(PartKind.NODE, "all", Health.DEGRADED, "not known: monitor.password is not set")]
+            return [Part(PartKind.NODE, "all", Health.DEGRADED, "not known: monitor.password_file is not set")]
         now, parts = self._clock(), []
         for source in self._sources:
             unknown = Part(source.kind, source.name, Health.DEGRADED, f"not known: {source.error}")
@@ -151,14 +151,15 @@ class BrokerReader:
 
     def _read_policies(self, monitor: Monitor, vhost: str) -> list[Part]:
         """Check that the hub's policies are as configured, and that no foreign one could lose or refuse messages."""
-        ours = tuple(hub_policies(self._config))
+        layout = self._layout()
+        ours = tuple(hub_policies(self._config, len(layout.vhosts), layout.shards))
         there, operators = (policies_in(monitor.policies(vhost, which)) for which in ("policies", "operator-policies"))
         faults = [
             f"policy {policy.name} is not as this hub's configuration wants it: `hubex topology apply`"
             for policy in ours
             if policy not in there
         ]
-        shards = map(shard_queue, range(self._layout().shards))
+        shards = map(shard_queue, range(layout.shards))
         queues = (*hub_queues(shards), *map(Queue, sorted(self._known_inboxes(monitor, vhost))))
         for fault in find_overruling_policies(vhost, ours, there, operators, queues):
             faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")

@@ -318,6 +318,7 @@ def test_topology_plan_waits_for_node_disk_figures_and_fails_if_they_never_come(
         return [{"running": True}]
 
     monkeypatch.setattr(Management, "get", early)
+    monkeypatch.setenv("HUBEX_TOPOLOGY__DISK_BUDGET_BYTES", "0")
     site.done("topology", "plan")
     assert len(looks) == 2
     looks.clear()

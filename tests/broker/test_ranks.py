@@ -4,6 +4,7 @@ from pathlib import Path
 
 from deploy.local import LocalCluster
 from tests.support.hub import A2, A, Hub, wait_until
+from tests.support.secret_files import secret_file
 
 QUEUES = 13
 """Shards and the hub's own queues that workers consume."""
@@ -16,7 +17,7 @@ def consumers_of(hub: Hub) -> int:
 def test_workers_without_management_api_access_eventually_subscribe_to_all_queues(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    wrong = {"password": "wrong", "password_file": ""}
+    wrong = {"password_file": secret_file(tmp_path, "wrong")}
     with Hub(cluster, tmp_path, vhost="unseen", monitor=wrong, workers={"count": 3}) as hub:
         hub.apply()
         hub.start()

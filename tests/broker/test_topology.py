@@ -237,8 +237,8 @@ def test_topology_apply_changes_nothing_when_a_queue_exists_with_other_arguments
 
 
 def test_topology_apply_refuses_queue_limits_above_the_disk_budget(hub: Planner) -> None:
-    hub.config = replace(hub.config, topology=replace(hub.config.topology, shard_max_bytes=1 << 50))
-    with pytest.raises(TopologyRefused, match="the disk budget is"):
+    hub.config = replace(hub.config, topology=replace(hub.config.topology, inbox_max_bytes=1 << 50))
+    with pytest.raises(TopologyRefused, match="does not fit in"):
         hub.apply(A)
     for vhost in (hub.vhost, hub.config.hub.vhost):
         with pytest.raises(NotFound):

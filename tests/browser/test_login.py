@@ -25,10 +25,11 @@ from ihm import login
 from ihm.access import Access
 from ihm.provider import Provider
 from ihm.server import application
-from router.settings.config import Config, config_of
+from router.settings.config import Config, load_config
 from tests.support.browser import look, window
 from tests.support.listening import free_port
 from tests.support.provider import CLIENT_SECRET, running_provider
+from tests.support.secret_files import secret_file
 from tests.support.waiting import wait_until
 
 KEY: Final = RSAKey.generate_key(2048, {"kid": "one"})
@@ -54,8 +55,10 @@ class Site(NamedTuple):
 def configured(folder: Path, issuer: str) -> Config:
     groups = {"operator_groups": ["hub-operators"], "scopes": ["profile", "groups"]}
     table: dict[str, Any] = {section: {"port": 1} for section in ("broker", "http", "watch")}
-    table["login"] = {"issuer": issuer, "client_id": "hubex", "client_secret": CLIENT_SECRET, **groups}
-    return config_of(table | {"ihm": {"port": free_port()}}, folder, {})
+    table["login"] = {"issuer": issuer, "client_secret_file": secret_file(folder, CLIENT_SECRET), **groups}
+    table["ihm"] = {"port": free_port()}
+    (file := folder / "hubex.toml").touch()
+    return load_config(file, {f"HUBEX_{name.upper()}": json.dumps(keys) for name, keys in table.items()})
 
 
 @contextmanager

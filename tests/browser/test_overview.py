@@ -35,7 +35,7 @@ CLIENTS = (
 LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", test=True, budget_bytes=40_000, vhosts=(HERE,))
 ON_BOTH = Client("fr.health.samu140", phone="02 31 00 00 15", vhosts=(HERE, THERE))
 REASONS = {
-    "monitor.password is not set": "monitor.password n'est pas renseigné",
+    "monitor.password_file is not set": "monitor.password_file n'est pas renseigné",
     "memory alarm: publishers are blocked; apart from rabbit@b": (
         "alarme de mémoire : plus rien ne peut être publié ; séparé de rabbit@b"
     ),

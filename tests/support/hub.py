@@ -29,6 +29,7 @@ from deploy.local.hubex_process import ROUTER, HubexProcess
 from router.broker.management import Management
 from router.broker.monitor import Monitor
 from router.broker.queue_consumers import group_by_queue
+from router.broker.queues import own_max_bytes
 from router.core.assignment import QueueConsumers, shard_number, shard_of
 from router.core.clients import Client, Format, Naming
 from router.core.overdue import Deadline
@@ -60,13 +61,7 @@ INPUT_QUEUES = (
 )
 """Whatever the hub must settle: empty when it has."""
 MIB = 1024 * 1024
-SMALL_LIMITS = {
-    "shard_max_bytes": 64 * MIB,
-    "rung_max_bytes": 32 * MIB,
-    "parked_max_bytes": 64 * MIB,
-    "inbox_max_bytes": 64 * MIB,
-    "disk_budget_bytes": 2560 * MIB,
-}
+SMALL_LIMITS = {"inbox_max_bytes": 64 * MIB, "disk_budget_bytes": 2560 * MIB}
 
 A = "fr.health.hub.samu050"
 A2 = "fr.health.samu770"
@@ -94,6 +89,11 @@ CLIENTS = (
     *(Client(f"fr.health.samu{number:03d}") for number in range(1, 9)),
 )
 """A and A2 health clients in JSON (one of each naming), S a fire-service client, PARTNER a partner hub."""
+
+
+def budget_for(shard_bytes: int) -> dict[str, int]:
+    """Return the `topology` that gives this limit to the dispatch queues of a hub with one vhost."""
+    return {"disk_budget_bytes": own_max_bytes(shard_bytes, 1, SHARDS)}
 
 
 @contextmanager

@@ -17,7 +17,7 @@ from tests.support.waiting import PATIENCE_SECONDS
 
 MIB = 1 << 20
 SHARDS = 4
-SMALL = {"shard_max_bytes": 32 * MIB, "rung_max_bytes": 16 * MIB, "parked_max_bytes": 32 * MIB}
+SMALL = {"disk_budget_bytes": 2048 * MIB}
 
 
 class Site(Shell):

@@ -24,10 +24,11 @@ from router.core.clients import Client, Format
 from router.core.message_ids import redact
 from router.settings.config import Config, load_config
 from tests.support.amqp import Properties
-from tests.support.hub import CHECKOUT, FENCE, SMALL_LIMITS, A, Hub, S, wait_until
+from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, budget_for, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
 from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
+from tests.support.secret_files import secret_file
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 PARKED = names.PARKED
@@ -442,8 +443,8 @@ def test_parked_replay_keeps_the_message_parked_when_its_dispatch_queue_is_missi
 def test_parked_replay_keeps_the_remaining_messages_parked_when_the_dispatch_queue_is_full(
     cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    tight = SMALL_LIMITS | {"shard_max_bytes": 1024}
-    with Hub(cluster, tmp_path_factory.mktemp("full"), CLIENTS, vhost="parked-full", topology=tight) as hub:
+    tight = {"topology": budget_for(1024), "delivery": {"max_message_bytes": 1024}}
+    with Hub(cluster, tmp_path_factory.mktemp("full"), CLIENTS, vhost="parked-full", **tight) as hub:
         hub.apply()
         count = 10
         for _ in range(count):
@@ -479,7 +480,7 @@ def test_parked_drop_deletes_and_audits_only_the_named_messages(hub: Hub) -> Non
 def test_parked_list_reports_connection_and_vhost_errors_in_one_line(hub: Hub) -> None:
     arguments = ("parked", "list", "--config", str(hub.config))
     for environment, words in (
-        ({"HUBEX_BROKER__PASSWORD_FILE": "", "HUBEX_BROKER__PASSWORD": "wrong"}, "refuses the login"),
+        ({"HUBEX_BROKER__PASSWORD_FILE": secret_file(hub.folder, "wrong")}, "refuses the login"),
         ({"HUBEX_BROKER__PORT": "1"}, "no broker answers"),
         ({"HUBEX_MANAGEMENT__URL": "https://127.0.0.1:1"}, "its delivery limit is unknown"),
         ({"HUBEX_HUB__VHOST": "missing"}, "'missing'"),

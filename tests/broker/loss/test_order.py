@@ -16,7 +16,7 @@ IN_FLIGHT_MIN = 200
 def test_two_workers_under_load_keep_the_message_order_of_each_client(
     make_hub: Callable[..., Hub], scale: Scale
 ) -> None:
-    hub = make_hub(CLIENTS, topology={"shard_max_bytes": 256 * MIB, "disk_budget_bytes": 8192 * MIB})
+    hub = make_hub(CLIENTS, topology={"disk_budget_bytes": 8192 * MIB})
     count = scale(6_000, 200_000)
     in_flight: list[int] = []
     with hub.run() as router, hub.load(count=count, window=scale(20, 100), invalid_share=0.1) as load:

@@ -27,6 +27,7 @@ from router.status.watches import WatchState
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import FENCE, SHARDS, A, Hub, S, wait_until
 from tests.support.listening import free_port
+from tests.support.secret_files import secret_file
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
@@ -238,7 +239,9 @@ def test_health_lists_a_second_router_replica_and_is_degraded_when_it_stops(hub:
 
 def test_health_is_degraded_with_a_reason_when_the_monitoring_login_is_refused(hub: Hub, tmp_path: Path) -> None:
     """The management API is only asked; messages pass without it."""
-    other = Hub(hub.cluster, tmp_path, CLIENTS, vhost="health", monitor={"password": "wrong", "password_file": ""})
+    other = Hub(
+        hub.cluster, tmp_path, CLIENTS, vhost="health", monitor={"password_file": secret_file(tmp_path, "wrong")}
+    )
     hub.stop()
     try:
         with other:

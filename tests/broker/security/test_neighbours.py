@@ -38,7 +38,7 @@ from tests.support.flood import (
     login_of,
     read,
 )
-from tests.support.hub import MIB, SMALL_LIMITS, Hub
+from tests.support.hub import MIB, SMALL_LIMITS, Hub, budget_for
 from tests.support.messages import encoded, inner, message
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
@@ -178,11 +178,11 @@ def test_other_clients_are_served_while_one_client_floods(
 def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_other_client(
     make_hub: Callable[..., Hub],
 ) -> None:
-    """The limits are so small that the flood would fill the client's inbox, the retry queues and the parking queue."""
-    limits = dict.fromkeys(SMALL_LIMITS.keys() - {"disk_budget_bytes"}, MIB // 4) | {"shard_max_bytes": 2 * MIB}
+    """The limits are so small that the flood fills the client's inbox, and its reports would fill a retry queue."""
+    limits = budget_for(2 * MIB) | {"inbox_max_bytes": MIB // 4}
     count, budget_count = 1200, 600
     looping = Client(FLOODER, test=True, budget_bytes=budget_count * LEAST_BYTES)
-    hub = make_hub((looping, *NEIGHBOURS), topology=SMALL_LIMITS | limits, deadlines=(), workers={"count": 1})
+    hub = make_hub((looping, *NEIGHBOURS), topology=limits, deadlines=(), workers={"count": 1})
     fates = endure(hub, Flood("invalid-small", reads=False, waits_for_confirms=True), 5 * PATIENCE_SECONDS, count)
     assert fates["reported"] and fates["recorded"] == set(range(1, count + 1)) - fates["reported"]
     assert {each["unreported"] for each in hub.events("refused") if "unreported" in each} == {Untold.INBOX_FULL}

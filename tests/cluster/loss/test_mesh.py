@@ -8,7 +8,7 @@ import pytest
 
 from bench.ledger import Verdict
 from router.core.clients import Ordering
-from tests.support.hub import Hub
+from tests.support.hub import Hub, budget_for
 from tests.support.load import BATCH, Load
 from tests.support.mesh import FIRE, SAMU, SDIS, Mesh, linked_hubs
 from tests.support.needs import RABBITMQ
@@ -33,7 +33,7 @@ def relay() -> Iterator[Relay]:
 def mesh(tmp_path_factory: pytest.TempPathFactory, relay: Relay, request: pytest.FixtureRequest) -> Iterator[Mesh]:
     """`request.param`: the ordering of both hubs. In strict order their dispatch queues are small."""
     strict = request.param is Ordering.STRICT
-    topology = {"shard_max_bytes": SMALL_SHARD_BYTES if strict else 64 * SMALL_SHARD_BYTES}
+    topology = budget_for(SMALL_SHARD_BYTES if strict else 64 * SMALL_SHARD_BYTES)
     folder = tmp_path_factory.mktemp("mesh")
     with linked_hubs(folder, ordering=request.param, port=relay.port, workers=WORKERS, topology=topology) as made:
         relay.target = made.fire.cluster.amqp_port

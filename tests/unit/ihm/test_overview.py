@@ -74,7 +74,7 @@ def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
     found = gathering(Api([], away=True)).figures(CONTENT)
     assert found.causes[-1].details == ("nobody there",)
     assert (found.calls, found.parked, found.clients[0].verdicts) == (None, None, [])
-    assert gathering(None).figures(CONTENT).causes[-1].details == ("monitor.password is not set",)
+    assert gathering(None).figures(CONTENT).causes[-1].details == ("monitor.password_file is not set",)
 
 
 def test_without_a_router_and_a_watch_nothing_is_claimed() -> None:

@@ -18,6 +18,7 @@ from ihm.provider import Attempt, Identity, LoginError, Provider, Refusal, _clai
 from router.observe.person import Source
 from router.settings.sections import LoginConfig
 from tests.support.pages import served
+from tests.support.secret_files import secret_file
 
 ENDPOINTS = '"authorization_endpoint": "URL/a", "jwks_uri": "URL/k", "token_endpoint"'
 
@@ -63,9 +64,10 @@ def unsigned(claims: dict[str, Any]) -> str:
 
 
 @pytest.fixture(scope="module")
-def identify() -> Iterator[Identify]:
+def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
     """A login at a provider with the given habits. A firewall in front of it refuses Python's name."""
     habits: dict[str, Any] = {}
+    secret = secret_file(tmp_path_factory.mktemp("login"), "s")
 
     def answer(request: Request) -> Response:
         if "python" in request.headers["user-agent"].lower():
@@ -91,7 +93,9 @@ def identify() -> Iterator[Identify]:
     def log_in(levels: tuple[str, ...] = (), **given: Any) -> Identity:
         habits.clear()
         habits.update(given)
-        provider = Provider(LoginConfig(issuer=issuer, client_secret="s", acr_values=levels), "http://localhost/back")
+        provider = Provider(
+            LoginConfig(issuer=issuer, client_secret_file=secret, acr_values=levels), "http://localhost/back"
+        )
         assert parse_qs(provider.login_url(ATTEMPT)).get("acr_values", [""]) == [" ".join(levels)]
         return provider.identify("code", ATTEMPT)
 

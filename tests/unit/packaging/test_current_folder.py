@@ -8,6 +8,7 @@ import pytest
 
 from deploy.local.hubex_process import HubexProcess
 from tests.support.listening import free_port
+from tests.support.secret_files import secret_file
 from tests.support.waiting import wait_until
 
 ROOT = Path(__file__).parents[3]
@@ -20,8 +21,9 @@ def test_the_router_and_its_worker_run_no_module_of_the_current_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     config, log, port = tmp_path / "hubex.toml", tmp_path / "router.stderr", free_port()
+    password = secret_file(tmp_path, "x")
     config.write_text(
-        f'broker = {{port = 1, password = "x"}}\nworkers.count = 1\nhttp.port = {port}\n'
+        f'broker = {{port = 1, password_file = "{password}"}}\nworkers.count = 1\nhttp.port = {port}\n'
         'management.url = "http://127.0.0.1:1"'
     )
     for module in ("validators", "router", "cli", "msgspec", "json"):

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from router.observe.events import MessageEvent
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
+from tests.support.secret_files import secret_file
 from watch import index as index_module
 from watch.api import Events, IndexedEvent, Query, WatchClient
 from watch.index import KEPT_SECONDS, Index
@@ -129,7 +130,7 @@ def test_a_reader_that_changes_to_an_older_watch_gets_its_events(index: Index, t
 def test_who_waits_is_woken_by_the_next_event(file: Path, index: Index) -> None:
     findings = Findings()
     with served(WatchPages(findings, file).routes()) as port, ThreadPoolExecutor() as threads:
-        watch = WatchClient(WatchConfig(port=port, token=WATCH_TOKEN), 60.0)
+        watch = WatchClient(WatchConfig(port=port, token_file=secret_file(file.parent, WATCH_TOKEN)), 60.0)
         waiting = threads.submit(watch.following, index.last)
         assert watch.following(0, 0.0).events == []
         index.add(batch(event(1)), T0)

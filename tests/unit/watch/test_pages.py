@@ -14,6 +14,7 @@ from router.observe.catalogue import METRICS, Home
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
+from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, entry, event
 from watch.api import EventsError, Query, WatchClient
 from watch.listening import Listener
@@ -45,8 +46,8 @@ def port(findings: Findings, file: Path, tmp_path: Path) -> Iterator[int]:
 
 
 @pytest.fixture
-def client(port: int) -> WatchClient:
-    return WatchClient(WatchConfig(port=port, token=WATCH_TOKEN))
+def client(port: int, tmp_path: Path) -> WatchClient:
+    return WatchClient(WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN)))
 
 
 def test_every_metric_of_the_watch_is_exported(port: int) -> None:
@@ -131,7 +132,7 @@ def test_the_probe_tells_nothing_of_the_broker(port: int) -> None:
 def test_a_new_token_needs_no_restart_and_without_one_nobody_enters(port: int, tmp_path: Path) -> None:
     (tmp_path / "token").write_text(WATCH_TOKEN.upper())
     with pytest.raises(EventsError, match="it has another watch.token"):
-        WatchClient(WatchConfig(port=port, token=WATCH_TOKEN)).summary()
+        WatchClient(WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN))).summary()
     assert WatchClient(WatchConfig(port=port, token_file=str(tmp_path / "token"))).summary()
     (tmp_path / "token").write_text("short")
     assert [page(port, "/summary", token)[0] for token in ("", " ", "short")] == [401, 401, 401]

@@ -270,7 +270,7 @@ def test_a_vhost_with_clients_cannot_be_removed_from_the_directory(config: Confi
 
 @pytest.mark.parametrize(
     ("queue", "is_refused"),
-    [(names.PARKED, True), ("dispatch.03", True), (names.CASES, False), (names.DIRECTORY, False)],
+    [(names.PARKED, True), ("dispatch.03", True), (names.CASES, False)],
 )
 def test_a_vhost_can_be_removed_from_the_directory_only_when_no_message_waits_in_it(
     config: Config, queue: str, is_refused: bool
@@ -496,7 +496,7 @@ def test_the_monitoring_user_must_have_exactly_the_monitoring_tag(config: Config
     actual = applied(config, version())
     actual = replace(actual, users={**actual.users, "hubex-monitor": tags})
     assert not repaired(config, actual).faults  # nobody logs in as it
-    config = replace(config, monitor=replace(config.monitor, password="secret"))
+    config = replace(config, monitor=replace(config.monitor, password_file="secret"))
     result = repaired(config, actual)
     assert not any(isinstance(each, CreateUser) for each in result.operations)
     assert [fault.path for fault in result.faults] == ([] if tags == ("monitoring",) else ["monitor.user"])
@@ -505,7 +505,7 @@ def test_the_monitoring_user_must_have_exactly_the_monitoring_tag(config: Config
 def test_the_monitoring_user_is_created_only_when_its_password_is_configured(config: Config) -> None:
     actual = applied(config, version())
     assert repaired(config, actual).operations == ()
-    config = replace(config, monitor=replace(config.monitor, password="secret"))
+    config = replace(config, monitor=replace(config.monitor, password_file="secret"))
     made, *let_in = repaired(config, actual).operations
     assert made == CreateUser("hubex-monitor", True, "monitoring")
     nothing = Rights("hubex-monitor", "^$", "^$", "^$")
@@ -520,5 +520,5 @@ def test_the_disk_budget_is_checked_only_when_hub_queues_or_limits_change(config
     lost = tuple(queue for queue in poor.vhosts[VHOST].queues if queue.name != "dispatch.00")
     result = repaired(config, changed(poor, queues=lost), A)
     assert result.operations == (CreateQueue(VHOST, Queue("dispatch.00", True)),) and result.faults
-    raised = repaired(config_in(shard_max_bytes=GIB), poor, A)
+    raised = repaired(config_in(inbox_max_bytes=2 * GIB), poor, A)
     assert [type(o) for o in raised.operations] == [PutPolicy] and raised.faults

@@ -1,20 +1,16 @@
 """The sum of the limits and the disk."""
 
+import pytest
+
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
-from admin.topology.faults import budget_faults, own_max_bytes
+from admin.topology.desired import desired_vhosts
+from admin.topology.faults import budget_faults, needed_bytes
+from router.broker.foreign_policies import find_strongest
 from router.settings.config import Config
-from tests.unit.admin.topology.support import config_in, content
+from tests.unit.admin.topology.support import config_in, content, version
 
 MIB = 1 << 20
-LIMITS = {
-    "shard_max_bytes": 100 * MIB,
-    "rung_max_bytes": 10 * MIB,
-    "dead_max_bytes": 5 * MIB,
-    "parked_max_bytes": 20 * MIB,
-    "unknown_max_bytes": 4 * MIB,
-    "inbox_max_bytes": 300 * MIB,
-}
-ONE_VHOST = (4 * 100 + 3 * 10 + 4 * 5 + 20 + 4 + 16 + 1 + 16) * MIB
+ONE_VHOST = (4 * 256 + 3 * 128 + 4 * 64 + 256 + 64 + 16 + 1 + 16) * MIB
 OWN_VHOST = (16 + 256) * MIB
 WHOLE = ONE_VHOST + OWN_VHOST
 
@@ -25,18 +21,18 @@ def refusals(config: Config, free: int | None, *queues: ActualQueue) -> list[str
 
 
 def test_the_disk_budget_counts_the_internal_queues_of_all_vhosts() -> None:
-    assert own_max_bytes(config_in(**LIMITS), content(shards=4)) == WHOLE
-    assert own_max_bytes(config_in(**LIMITS), content(shards=4, vhosts="vw")) == 2 * ONE_VHOST + OWN_VHOST
+    assert needed_bytes(config_in(), content(shards=4)) == WHOLE
+    assert needed_bytes(config_in(), content(shards=4, vhosts="vw")) == 2 * ONE_VHOST + OWN_VHOST
 
 
 def test_queue_limits_above_half_of_the_free_disk_are_refused() -> None:
-    config = config_in(**LIMITS)
+    config = config_in()
     assert refusals(config, 2 * WHOLE) == []
     assert refusals(config, 2 * WHOLE - 2) == ["topology"]
 
 
 def test_bytes_already_stored_in_hub_queues_count_as_available_disk() -> None:
-    config = config_in(**LIMITS)
+    config = config_in()
     stored = ActualQueue("dispatch.00", message_bytes=90 * MIB), ActualQueue("hub.parked", message_bytes=10 * MIB)
     inbox = ActualQueue("fr.x.message", message_bytes=1000 * MIB)
     assert refusals(config, 2 * WHOLE - 100 * MIB, *stored) == []
@@ -44,14 +40,27 @@ def test_bytes_already_stored_in_hub_queues_count_as_available_disk() -> None:
 
 
 def test_the_disk_budget_must_have_room_for_one_full_inbox() -> None:
-    config = config_in(**{**LIMITS, "inbox_max_bytes": 800 * MIB})
-    assert refusals(config, 1600 * MIB) == []
-    assert refusals(config, 1599 * MIB) == ["topology.inbox_max_bytes"]
+    config = config_in(inbox_max_bytes=8000 * MIB)
+    assert refusals(config, 16000 * MIB) == []
+    assert refusals(config, 15999 * MIB) == ["topology.inbox_max_bytes"]
 
 
-def test_a_configured_disk_budget_overrides_the_measured_free_disk() -> None:
-    assert refusals(config_in(**LIMITS, disk_budget_bytes=WHOLE), None) == []
-    assert refusals(config_in(**LIMITS, disk_budget_bytes=WHOLE - 1), 1 << 50) == ["topology"]
+def test_a_budget_is_refused_if_a_dispatch_queue_could_not_hold_the_largest_message() -> None:
+    least = int(7.75 * MIB) + 33 * MIB + OWN_VHOST
+    assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least), None) == []
+    assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least - 1), 1 << 50) == ["topology"]
+
+
+@pytest.mark.parametrize(
+    ("budget", "vhosts", "shards"), [(400 * MIB, "v", 1), (10**9 + 7, "vw", 8), (10**12, "uvw", 99)]
+)
+def test_the_limits_of_the_hubs_own_queues_add_up_to_the_budget(budget: int, vhosts: str, shards: int) -> None:
+    total = 0
+    for vhost in desired_vhosts(config_in(disk_budget_bytes=budget), version(shards=shards, vhosts=vhosts)):
+        for queue in vhost.queues:
+            policies = find_strongest(vhost.policies, queue.name)
+            total += queue.stream_max_bytes or int(policies[0].definition["max-length-bytes"])
+    assert budget - 1024 < total <= budget
 
 
 def test_a_disk_budget_must_be_configured_when_the_broker_reports_no_free_disk() -> None:

@@ -37,7 +37,7 @@ def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
         (
             "[broker]\nprot = 1",
             "broker.prot",
-            "host, port, public_address, user, password, password_file, ca_file, certificate_file, key_file",
+            "host, port, public_address, user, password_file, ca_file, certificate_file, key_file",
         ),
         ("[brocker]\nport = 1", "brocker", "broker, management, monitor, packs"),
         ('[broker]\nport = "5672"', "broker.port", "a whole number from 1 to 65535"),
@@ -66,7 +66,6 @@ def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
         ("[broker]\nuser = 'hubex-admin'", "management.user", "an administrator apart"),
         ("[monitor]\nuser = 'hubex-router'", "monitor.user", "a monitoring user of its own"),
         ("[monitor]\nuser = 'hubex-admin'", "monitor.user", "a monitoring user of its own"),
-        ("[monitor]\npassword = 'a'\npassword_file = 'b'", "monitor.password", "one of the two"),
         ("[broker]\nhost = '[::1]'", "broker.host", "without brackets or port"),
         ("[broker]\nhost = 'mq:5671'", "broker.host", "without brackets or port"),
         ("[broker]\npublic_address = '::1:5671'", "broker.public_address", "text like"),
@@ -75,7 +74,8 @@ def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
         ("ihm.host = '::'\n[login]\nissuer = 'https://id.example'\noperator_groups = ['a']", "ihm.url", "https://"),
         ("[watch]\nuser = 'hubex-admin'", "watch.user", "a user that reads events only"),
         ("[watch]\nuser = 'hubex-router'", "watch.user", "a user that reads events only"),
-        ("[broker]\npassword = 'a'\npassword_file = 'b'", "broker.password", "one of the two"),
+        ("[broker]\npassword = 'a'", "broker.password", "password_file"),
+        ("[topology]\nshard_max_bytes = 1024", "topology.shard_max_bytes", "disk_budget_bytes"),
         (
             "[workers]\nundecided_max_bytes=1048576\n[delivery]\nmax_message_bytes=2000000",
             "workers.undecided_max_bytes",
@@ -138,7 +138,7 @@ def test_environment_variables_override_the_configuration_file(tmp_path: Path) -
         tmp_path,
         "[broker]\nport = 1\nuser = 'u'\n[workers]\ncount = 1",
         HUBEX_BROKER__PORT="5700",
-        HUBEX_BROKER__PASSWORD="0123",
+        HUBEX_HUB__VHOST="0123",
         HUBEX_DELIVERY__CONFIRM_TIMEOUT_SECONDS="0.5",
         HUBEX_DIRECTORY__EXTRA_IDS='["A_b"]',
         HUBEX_WORKERS="7",
@@ -148,7 +148,7 @@ def test_environment_variables_override_the_configuration_file(tmp_path: Path) -
         HUBEX_PORT="tcp://10.0.0.1:80",
         OTHER__THING="z",
     )
-    assert (config.broker.port, config.broker.user, config.broker.secret()) == (5700, "u", "0123")
+    assert (config.broker.port, config.broker.user, config.hub.vhost) == (5700, "u", "0123")
     assert config.delivery.confirm_timeout_seconds == 0.5
     assert config.directory.extra_ids == ("A_b",) and config.workers.count == 1
 
@@ -189,21 +189,16 @@ def test_an_out_of_range_environment_variable_is_rejected_with_the_path_of_its_s
     assert refused(tmp_path, HUBEX_HTTP__PORT="0").path == "http.port"
 
 
-@pytest.mark.parametrize("text", [f"[broker]\npassword = ['{SECRET}']", f"[management]\nurl = 'http://u:{SECRET}@h'"])
+@pytest.mark.parametrize(
+    "text", [f"[broker]\npassword_file = ['{SECRET}']", f"[management]\nurl = 'http://u:{SECRET}@h'"]
+)
 def test_a_configuration_error_never_echoes_a_text_value(tmp_path: Path, text: str) -> None:
     assert SECRET not in str(refused(tmp_path, text))
 
 
 def test_a_configuration_error_never_echoes_a_numeric_password(tmp_path: Path) -> None:
-    error = refused(tmp_path, "[broker]\npassword = 123456")
+    error = refused(tmp_path, "[broker]\npassword_file = 123456")
     assert "123456" not in str(error) and "is a number" in str(error)
-
-
-def test_the_repr_of_the_configuration_hides_passwords(tmp_path: Path) -> None:
-    config = load(tmp_path, f"[broker]\npassword='{SECRET}'\n[management]\npassword='{SECRET}'")
-    for shown in (repr(config), str(config), f"{config.broker}", repr(config.management)):
-        assert SECRET not in shown
-    assert config.broker.secret() == config.management.secret() == SECRET
 
 
 def test_secrets_come_from_files_beside_the_configuration(tmp_path: Path) -> None:

@@ -35,7 +35,7 @@ def test_http_requests_ignore_proxy_environment_variables(
         request = urllib.request.Request(collector.url, b"[]")
         with opener().open(request, timeout=5) as answer:
             assert answer.status == 200
-        config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": collector.url, "HUBEX_ELASTICSEARCH__API_KEY": "key"})
+        config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": collector.url})
         with pytest.raises(ElasticsearchError):  # a collector of spans finds no lines
             newest_shipped(config.elasticsearch, "a")
         assert [path for path, _ in collector.posts] == ["/v1/traces", "/v1/traces/hubex-logs-*/_search"]

@@ -109,7 +109,7 @@ def test_health_shows_a_hub_link_after_it_is_added_and_not_after_it_is_removed()
 
 def test_link_health_is_unknown_without_a_monitoring_user() -> None:
     (part,) = BrokerReader(CONFIG, None, "replica", lambda: LAYOUT).parts()
-    assert (part.health, part.why) == (Health.DEGRADED, "not known: monitor.password is not set")
+    assert (part.health, part.why) == (Health.DEGRADED, "not known: monitor.password_file is not set")
 
 
 def test_the_client_list_shows_all_shovel_connections_of_a_link_as_one_line() -> None:
