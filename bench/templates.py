@@ -1,4 +1,4 @@
-"""Makes many different bodies from the samples in `bench/samples/*.json`.
+"""Makes many different bodies from the samples in `examples/messages/load/*.json`.
 
 A sample is a message with these conventions. A key with `?` at its end is present in about every second body. A key
 with `*` has a list, of which one to three elements are taken. `{a|b}` in a string becomes a or b, `{word}` a random
@@ -7,13 +7,14 @@ word, like all names in `POOLS`. The whole string `{#lat}` becomes a number, lik
 
 import re
 from collections.abc import Callable, Mapping
-from pathlib import Path
 from random import Random
 from typing import Any, Final
 
 import msgspec
 
-SAMPLES: Final = Path(__file__).parent / "samples"
+from examples import MESSAGES
+
+SAMPLES: Final = MESSAGES / "load"
 DROP_SHARE: Final = 0.47
 REPEATS: Final = (1, 1, 1, 2, 2, 3)
 """The possible lengths of a list. Three is the smallest limit in the models."""
@@ -111,10 +112,10 @@ class Sample(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     message: dict[str, Any]
 
 
-def load_samples(folder: Path = SAMPLES) -> dict[str, Sample]:
+def load_samples() -> dict[str, Sample]:
     """Load all samples, by file name without suffix. Raises ValueError for an invalid file."""
     samples = {}
-    for path in sorted(folder.glob("*.json")):
+    for path in sorted(SAMPLES.glob("*.json")):
         try:
             samples[path.stem] = msgspec.json.decode(path.read_bytes(), type=Sample)
         except msgspec.DecodeError as error:

@@ -7,13 +7,13 @@ import codecs
 import re
 from collections.abc import Mapping
 from datetime import datetime, timedelta
-from importlib.resources import files
 from typing import Any, Final
 
 import orjson
 from lxml import etree
 from msgspec import Struct
 
+from examples import MESSAGES
 from router.names import KIND_OF_DISTRIBUTION
 from validators.xml.lexical import token
 
@@ -278,7 +278,7 @@ def sample_case() -> bytes:
 
     It is a fire-service case from `fr.fire.nexsis.sdis-50` to `fr.health.hub.samu050`.
     """
-    return files("clientlib").joinpath("rc_eda.json").read_bytes()
+    return (MESSAGES / "case.json").read_bytes()
 
 
 # ---- as text for a terminal ----------------------------------------------------------------------

@@ -1,1 +1,6 @@
-"""Whole clients of the hub for editors to copy: see README.md. A package only so that the wheel has them."""
+"""Whole clients for editors to copy, and all sample messages: see README.md."""
+
+from pathlib import Path
+from typing import Final
+
+MESSAGES: Final = Path(__file__).parent / "messages"

@@ -12,12 +12,13 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from clientlib.messages import USE_CASES, strip_bom
+from examples import MESSAGES
 from ihm.recette.values import MOST_DEPTH, is_searchable, is_supported, leaves, path_of, select, size_of
 from ihm.stories import KIND_OF_ROOT
 from validators import Pack
 from validators.documents import Document, judge, verdict
 
-OWN_BOOK: Final = Path(__file__).parent / "own" / "book.json"
+OWN_BOOK: Final = MESSAGES / "book" / "book.json"
 MOST_BYTES: Final = 4_000_000
 """Of the files of all steps together. A file counts each time that a step names it."""
 MOST_CASE_BYTES: Final = 250_000

@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from datetime import datetime
 from functools import cache
-from importlib.resources import files
 from typing import Any, Final
 
 import orjson
 
 from clientlib.messages import MessageIdentity, new_id, new_message
+from examples import MESSAGES
 from ihm.specs.fields import Field, Models
 from validators.limits import admit
 from validators.manifest import UseCase
@@ -103,8 +103,8 @@ def _told_of(field: Field) -> tuple[Any, ...]:
 def _told() -> dict[tuple[str, ...], tuple[Any, ...]]:
     """Collect the values in all stories, keyed by the last two names of their path and by the last one alone."""
     found: dict[tuple[str, ...], dict[Any, None]] = {}
-    for file in files("ihm.stories").iterdir():
-        if file.name.endswith(".json") and file.name != "index.json":
+    for file in sorted(MESSAGES.glob("stories/*.json")):
+        if file.name != "index.json":
             for way, value in _leaves((), orjson.loads(file.read_bytes())):
                 found.setdefault(way, {})[value] = None
                 found.setdefault(way[-1:], {})[value] = None

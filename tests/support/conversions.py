@@ -6,14 +6,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from examples import MESSAGES
 from router.settings.pack_folders import shipped_packs
 from tests.support.messages import Body, inner
 from tests.support.party import Party
 from validators.code_maps import CODE_MAPS, Rows
 
-SAMPLES: dict[str, Any] = json.loads(
-    (Path(__file__).parents[1] / "unit/router/conversions/samples.json").read_text("utf-8")
-)
+SAMPLES: dict[str, Any] = json.loads((MESSAGES / "tests/conversions.json").read_text("utf-8"))
 HEADER = ("messageId", "sender", "sentAt", "kind", "status", "recipient")
 
 

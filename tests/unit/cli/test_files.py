@@ -18,7 +18,7 @@ from validators.documents import judge
 
 Shell = Callable[..., tuple[int, str, str]]
 SAMPLES = REFERENCE / "samples"
-BODIES = json.loads((Path(__file__).parents[1] / "router/conversions/samples.json").read_text("utf-8"))
+BODIES = json.loads((OWN / "conversions.json").read_text("utf-8"))
 needs_samples = pytest.mark.skipif(not SAMPLES.is_dir(), reason="no ../shared here")
 
 

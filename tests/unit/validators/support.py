@@ -8,11 +8,12 @@ from typing import Any
 import orjson
 
 import schemas
+from examples import MESSAGES
 from validators import ContentFaults, Fault, Pack, load_pack
 
 PACKS = ("v1", "v2", "v3")
 PACK_FOLDER = Path(schemas.__file__).parent / "v3"
-OWN = Path(__file__).parent / "samples"
+OWN = MESSAGES / "tests"
 REFERENCE = Path(__file__).parents[4] / "shared" / "reference"
 
 

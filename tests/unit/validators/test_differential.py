@@ -9,7 +9,6 @@ import copy
 from collections import Counter
 from collections.abc import Callable
 from functools import cache
-from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -17,6 +16,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from examples import MESSAGES
 from tests.unit.validators.generate import DATES, mutate, mutated, value_of
 from tests.unit.validators.published_strategy import strategy_of
 from tests.unit.validators.reference import reference
@@ -30,7 +30,7 @@ pytestmark = pytest.mark.slow
 Scale = Callable[[int, int], int]
 
 CASES = [(name, case) for name in PACKS for case in pack(name).manifest.use_cases]
-CONVERTED = Path(__file__).parents[1] / "router" / "conversions" / "samples.json"
+CONVERTED = MESSAGES / "tests/conversions.json"
 FAMILIES = sorted({case.model for _, case in CASES})
 
 

@@ -3,20 +3,19 @@
 import json
 from collections import Counter
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from router.conversions.convert import PERIMETERS, Side
 from router.conversions.refusals import NotConvertible
+from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, use_case_in, whole
 from tests.unit.validators.support import REFERENCE
 
 FIRE = Side("v3", PERIMETERS[1])
 SIDES = (Side("v1"), Side("v2"), Side("v3"), FIRE)
 UNANNOUNCED = "Send an RS-RI that announces it"
-OWN = json.loads((Path(__file__).parent / "samples.json").read_text("utf-8"))
 PUBLISHED = sorted(path for kind in ("examples", "valid") for path in REFERENCE.glob(f"samples/{kind}/*/*.json"))
 
 
@@ -43,9 +42,9 @@ def _every_way(use_case: dict[str, Any]) -> Iterator[tuple[str, str]]:
                 waiting.append(target)
 
 
-@pytest.mark.parametrize("model", OWN)
+@pytest.mark.parametrize("model", SAMPLES)
 def test_each_sample_message_converts_to_a_valid_v2_message(model: str) -> None:
-    reached = {way for way, outcome in _every_way(OWN[model]) if outcome == "valid"}
+    reached = {way for way, outcome in _every_way(SAMPLES[model]) if outcome == "valid"}
     assert "v3 15-15 -> v2 15-15" in reached or "v3 15-18 -> v2 15-15" in reached
 
 

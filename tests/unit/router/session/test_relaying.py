@@ -19,6 +19,7 @@ from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.core.sharing import Policy, Sharing, SharingRule
 from router.core.waiting import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS
+from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import use_case_in, whole
 from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2
 from tests.unit.router.session.stage import Stage
@@ -26,7 +27,6 @@ from tests.unit.router.session.two_vhosts import (
     AMBULANCE,
     CASE,
     HERE,
-    SAMPLES,
     THERE,
     a_case,
     changed,

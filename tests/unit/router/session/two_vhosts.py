@@ -1,7 +1,5 @@
 """The rules of two vhosts of different perimeters, and messages about the vehicles of one case."""
 
-import json
-from pathlib import Path
 from typing import Any
 
 from msgspec.structs import replace
@@ -9,12 +7,12 @@ from msgspec.structs import replace
 from router.conversions.convert import PERIMETERS, Side
 from router.core.clients import Client
 from router.core.decisions import Rules
+from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import whole
 from tests.unit.router.core import making
 from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2
 
 HERE, THERE = Side("v3"), Side("v3", PERIMETERS[1])
-SAMPLES: dict[str, Any] = json.loads((Path(__file__).parents[1] / "conversions/samples.json").read_text("utf-8"))
 CASE = "fr.health.samu440.C1"
 
 

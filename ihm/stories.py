@@ -1,4 +1,4 @@
-"""Sample messages with invented people and real towns. `index.json` lists their cards; each group tells one case.
+"""Makes messages of `examples/messages/stories/`. `index.json` lists their cards; each group tells one case.
 
 A story's file is the valid body of its use case. When it becomes a message, its times are shifted from 15:00 on 12
 January 2026 to now, and the ids in `_MARKS` are replaced.
@@ -8,17 +8,17 @@ import re
 from collections.abc import Mapping
 from datetime import datetime
 from functools import cache
-from importlib.resources import files
 from typing import Any, Final
 from uuid import uuid4
 
 import orjson
 
 from clientlib.messages import USE_CASES, MessageIdentity, date_time, new_id, new_message
+from examples import MESSAGES
 from router.core.perimeter import MAY_LEAVE
 from validators import Pack
 
-_FOLDER: Final = files(__package__ or "ihm.stories")
+_FOLDER: Final = MESSAGES / "stories"
 _SENT_AT: Final = datetime.fromisoformat("2026-01-12T15:00:00+01:00")
 KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
 _CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE = _MARKS = (
