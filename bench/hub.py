@@ -1,8 +1,7 @@
 """The hub that a bench runs on: its clients, its configuration, and its topology on a local cluster."""
 
 import contextlib
-import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -12,7 +11,7 @@ from admin.topology.file import apply
 from bench.amqp import Address
 from bench.bodies import PACK
 from bench.job import Target
-from deploy.local import LocalCluster, LocalClusterError, Shape, state_root, temporary_cluster
+from deploy.local import LocalCluster, LocalClusterError
 from router.broker.management import Management, ManagementError, NotFound, management_of
 from router.broker.queues import DEFAULT_SHARD_MAX_BYTES, own_max_bytes
 from router.core.assignment import shard_of
@@ -73,26 +72,6 @@ def make_markers(shards: int) -> list[Client]:
         found.setdefault(shard_of(client.id, shards), client)
         index += 1
     return [found[shard] for shard in range(shards)]
-
-
-@contextlib.contextmanager
-def open_cluster(name: str, shape: Shape | None) -> Iterator[tuple[LocalCluster, Path]]:
-    """Start the local cluster `name`, or a new one of this shape; yield it with a temporary folder.
-
-    The folder and a new cluster are removed at the end.
-    """
-    with contextlib.ExitStack() as stack:
-        if name:
-            cluster = LocalCluster.open(state_root(), name)
-            if cluster.certificates:
-                raise LocalClusterError(
-                    f"{name} has certificates, and what the hub is compared with logs in with passwords: make one by "
-                    "hubex local up --no-tls --name NAME"
-                )
-            cluster.up()
-        else:
-            cluster = stack.enter_context(temporary_cluster(state_root(), "bench", shape))
-        yield cluster, Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-", dir=cluster.folder)))
 
 
 class BenchHub:

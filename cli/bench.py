@@ -17,7 +17,6 @@ from bench.chaos.result import TIMELINE_HEADING, Strike, timeline_row
 from bench.chaos.result import summary as chaos_summary
 from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
-from bench.hub import open_cluster
 from bench.processes import LoadError
 from bench.results import (
     FASTSTREAM,
@@ -41,7 +40,7 @@ from cli.parts.terminal import progress_bar, say
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape
 from deploy.local.layout import NODES
 from deploy.local.network import check_namespaces
-from deploy.local.places import checkout
+from deploy.local.places import checkout, state_root, temporary_cluster
 from router.broker.management import ManagementError
 from router.errors import BrokerError
 
@@ -90,7 +89,6 @@ def run(
         float, typer.Option(min=0, max=1, help="Share of the clients that write to an older version.")
     ] = 0.0,
     size: Annotated[int, typer.Option(min=0, max=10_000_000, help="Bytes that smaller bodies grow to.")] = 0,
-    run_up: Annotated[int, typer.Option(min=-1, help="Messages before the measured time; -1: a tenth.")] = -1,
     against: Annotated[
         str,
         typer.Option(
@@ -99,7 +97,6 @@ def run(
     ] = "",
     results: Results = DEFAULT_RESULTS,
     nodes: Nodes = 1,
-    cluster: Annotated[str, typer.Option(help="Use this local cluster (without TLS) instead of a new one.")] = "",
 ) -> None:
     """Measure each message's latency under load; with --prefill, the rate of draining a backlog.
 
@@ -111,7 +108,7 @@ def run(
         fail(f"bench run: --against is one of {', '.join(AGAINST)}, not {against!r}")
     if prefill and (rate or seconds):
         fail("bench run: a drain has no --rate and no --seconds: leave them out, or --prefill")
-    if seconds and (messages or run_up >= 0):
+    if seconds and messages:
         fail("bench run: give --seconds or a number of messages, not both")
     if routers_alone and AGAINST[against] not in ((), (UNCONVERTED,)):
         fail("bench run: only the router refuses and converts: with invalid messages or XML say --against none")
@@ -124,7 +121,7 @@ def run(
     messages = messages or (0 if seconds else DEFAULT_MESSAGES)
     options = Options(
         messages=messages,
-        run_up=messages // 10 if run_up < 0 else run_up,
+        run_up=messages // 10,
         rounds=rounds or (DRAIN_ROUNDS if prefill else 1),
         clients=clients,
         workers=workers,
@@ -142,7 +139,7 @@ def run(
         converted_share=converted_share,
         size_bytes=size,
     )
-    _measure("run", options, nodes, results, cluster)
+    _measure("run", options, nodes, results)
 
 
 def compare(
@@ -298,23 +295,24 @@ class Console:
 
 
 @contextmanager
-def _broker(
-    command: str, cluster: str = "", shape: Shape | None = None
-) -> Iterator[tuple[LocalCluster, Path, Console]]:
-    """Yield the named local cluster (or a new one of this shape), a folder for the bench's files, and the console."""
+def _broker(command: str, shape: Shape | None = None) -> Iterator[tuple[LocalCluster, Path, Console]]:
+    """Yield a new local cluster of this shape, a folder for the bench's files, and the console."""
     # SIGTERM must end the router and the broker too.
     when_terminated(lambda number, _: sys.exit(128 + number))
     errors = (LocalClusterError, BrokerNotFound, LoadError, BrokerError, ManagementError, ValueError)
-    with failing(*errors, prefix=f"bench {command}: "), progress_bar() as bar, open_cluster(cluster, shape) as opened:
-        yield *opened, Console(bar)
+    with (
+        failing(*errors, prefix=f"bench {command}: "),
+        progress_bar() as bar,
+        temporary_cluster(state_root(), "bench", shape) as cluster,
+    ):
+        (folder := cluster.folder / "bench").mkdir()
+        yield cluster, folder, Console(bar)
 
 
-def _measure(command: str, options: Options, nodes: int, results: Path, cluster: str = "") -> None:
+def _measure(command: str, options: Options, nodes: int, results: Path) -> None:
     if nodes not in (1, NODES):
         fail(f"bench {command}: --nodes is 1 or {NODES}")
-    if cluster and nodes > 1:
-        fail(f"bench {command}: --nodes applies to a new cluster only: leave it out to use {cluster}")
-    with _broker(command, cluster, Shape(nodes, lb=nodes > 1)) as (broker, folder, console):
+    with _broker(command, Shape(nodes, lb=nodes > 1)) as (broker, folder, console):
         options = replace(options, nodes=len(broker.nodes))
         found = Bench(broker, folder, options, console).run(console.finished, command)
         path = write(found, results)

@@ -34,24 +34,16 @@ def register(app: typer.Typer) -> None:
     )
 
 
-def list_(reason: Reason = "", body: Body = False, vhost: Vhost = "", config: ConfigFile = None) -> None:
-    """List what is parked, oldest first. No payload without --body."""
+def list_(reason: Reason = "", vhost: Vhost = "", config: ConfigFile = None) -> None:
+    """List what is parked, oldest first, without payloads."""
 
-    async def work(settings: Config, audit: Audit) -> list[tuple[str, ...]]:
-        rows = []
-        async for held in _look(settings, vhost):
-            if not reason or held.parked.reason == reason:
-                rows.append(formatting.row(held.parked))
-                if body:
-                    print_table(rows[-1:], formatting.HEADING)
-                    _show_body(audit, "parked list --body", held)
-        return rows
+    async def work(settings: Config) -> list[tuple[str, ...]]:
+        found = (held.parked async for held in _look(settings, vhost))
+        return [formatting.row(parked) async for parked in found if reason in ("", parked.reason)]
 
     with failing(ClientError):
-        settings = settings_of(config)
-        rows = asyncio.run(work(settings, Audit.of(settings)))
-    if not body:
-        print_table(rows, formatting.HEADING)
+        rows = asyncio.run(work(settings_of(config)))
+    print_table(rows, formatting.HEADING)
     say(f"{len(rows)} parked message{'' if len(rows) == 1 else 's'}")
 
 
@@ -71,7 +63,8 @@ def show(
                 found = True
                 say(formatting.details(held.parked))
                 if body:
-                    _show_body(Audit.of(settings), "parked show --body", held)
+                    _note(Audit.of(settings), "parked show --body", held.parked)
+                    typer.echo(printable_body(held.delivery.body))
         return found
 
     with failing(ClientError):
@@ -173,11 +166,6 @@ def _vhosts(version: Version, vhost: str) -> list[str]:
 def _note(audit: Audit, action: str, parked: Parked) -> None:
     names = ("vhost", "id", "client", "reason", "body_sha256")
     audit.note(action, reference=redact(parked.reference), **{name: getattr(parked, name) for name in names})
-
-
-def _show_body(audit: Audit, action: str, held: Held) -> None:
-    _note(audit, action, held.parked)
-    typer.echo(printable_body(held.delivery.body))
 
 
 def _missing(ids: set[str]) -> None:

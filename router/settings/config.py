@@ -1,8 +1,8 @@
 """The configuration: one TOML file, read strictly, each key overridable by the environment.
 
-`HUBEX_<SECTION>__<KEY>` (`HUBEX_BROKER__PORT=5700`) overrides the file. Lists and tables are JSON. Unknown variables
-are an error only with a double underscore, because platforms set others (Kubernetes sets `HUBEX_PORT` in every pod when
-a service has the name hubex).
+`HUBEX_<SECTION>__<KEY>` (`HUBEX_BROKER__PORT=5700`) overrides the file. Lists are JSON. Unknown variables
+are an error only with a double underscore or a table as value, because platforms set others (Kubernetes sets
+`HUBEX_PORT` in every pod when a service has the name hubex).
 """
 
 import ipaddress
@@ -22,10 +22,11 @@ from router.settings.sections import ConfigError as ConfigError
 from router.settings.strict import SettingsFault, describe, description, read_struct, takes_text
 
 ENV_PREFIX: Final = "HUBEX_"
-OTHER_VARIABLES: Final = frozenset(
-    {"HUBEX_CONFIG", "HUBEX_OPERATOR", "HUBEX_SUPERVISOR_FD", "HUBEX_WORKERS", "HUBEX_RABBITMQ"}
-)
-"""Variables of the hub that are not configuration keys."""
+_VARIABLES: Final = {
+    f"{ENV_PREFIX}{section.name}__{field.name}".upper(): (section.name, field)
+    for section in fields(Config)
+    for field in fields(section.type)
+}
 
 DEFAULT_FILE: Final = "hubex.toml"
 
@@ -70,55 +71,24 @@ def from_bytes(text: bytes) -> Config:
 
 def _override(table: dict[str, Any], environ: Mapping[str, str], faults: list[SettingsFault]) -> None:
     """Change the file's table by the environment."""
-    # Sorted, so that a whole section (`HUBEX_BROKER`) comes before its keys (`HUBEX_BROKER__PORT`).
-    for variable in sorted(environ):
-        if not variable.startswith(ENV_PREFIX) or variable in OTHER_VARIABLES:
-            continue
+    for variable, text in sorted(environ.items()):
         if variable in _VARIABLES:
             section, field = _VARIABLES[variable]
             try:
-                value = _value(field, environ[variable])
+                value = text if takes_text(field) else msgspec.json.decode(text)
             except msgspec.DecodeError:
-                allowed = f"{describe(field.type)} (lists and tables as JSON)"
-                faults.append(SettingsFault(variable, "cannot be read", allowed))
+                faults.append(SettingsFault(variable, "cannot be read", f"{describe(field.type)} (lists as JSON)"))
                 continue
-            _lay(table, value, *((section, field.name) if section else (field.name,)))
-        elif "__" in variable:
+            if isinstance(keys := table.setdefault(section, {}), dict):  # else the file's own fault is told
+                keys[field.name] = value
+        elif variable.startswith(ENV_PREFIX) and ("__" in variable or text.startswith("{")):
             faults.append(SettingsFault(variable, "is not a configuration key", ", ".join(_nearest(variable))))
-
-
-def _value(field: FieldInfo, text: str) -> Any:
-    return text if takes_text(field) else msgspec.json.decode(text)
-
-
-def _lay(table: dict[str, Any], value: Any, name: str, key: str | None = None) -> None:
-    """Set one key of a section, or a whole section: tables are merged, everything else is replaced."""
-    if key is not None:
-        value = {key: value}
-    old = table.get(name, {})
-    table[name] = {**old, **value} if isinstance(old, dict) and isinstance(value, dict) else value
 
 
 def _nearest(variable: str) -> Iterable[str]:
     """Suggest names for a mistyped variable: those of its section, or else the sections."""
-    section = variable.partition("__")[0] + "__"
-    return [known for known in _VARIABLES if known.startswith(section)] or _SECTION_VARIABLES
-
-
-def _variables() -> Iterable[tuple[str, tuple[str, FieldInfo]]]:
-    for section in fields(Config):
-        name = f"{ENV_PREFIX}{section.name.upper()}"
-        yield name, ("", section)
-        for field in fields(section.type):
-            yield f"{name}__{field.name.upper()}", (section.name, field)
-
-
-_VARIABLES: Final = {name: at for name, at in _variables() if name not in OTHER_VARIABLES}
-"""Variable -> (section, key); ("", section) for a whole section."""
-
-_SECTION_VARIABLES: Final = tuple(
-    dict.fromkeys(f"{name.partition('__')[0]}__<KEY>" for name in _VARIABLES if "__" in name)
-)
+    near = [known for known in _VARIABLES if known.startswith(variable.partition("__")[0] + "__")]
+    return near or [f"{ENV_PREFIX}{section.name.upper()}__<KEY>" for section in fields(Config)]
 
 
 def _contradictions(config: Config) -> Iterable[SettingsFault]:

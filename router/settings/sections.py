@@ -194,14 +194,19 @@ class TopologyConfig(_Section, frozen=True):
     # Some 300 000 messages of 3.3 KB, for a recipient that is away for a day. Nothing is reserved.
     inbox_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each inbox.")] = GIB
     # A client has one or two, and after a crash the broker still counts the old ones for a while.
-    client_max_connections: Annotated[int, Meta(ge=1, description="Connections of a client, on the whole broker.")] = 20
-    # A client needs four for each connection. One that opens a channel for each message stops here.
-    client_max_channels: Annotated[int, Meta(ge=1, description="Its channels, all connections together.")] = 100
+    client_max_connections: Annotated[
+        int, Meta(ge=1, description="Connections of a client, on the whole broker; five times as many channels.")
+    ] = 20
     # docs/delivery.md#queue-limits
     disk_budget_bytes: Annotated[
         int,
         Meta(ge=0, description="What the hub's own queues share; 0: 3 GiB for each vhost of eight dispatch queues."),
     ] = 0
+
+    @property
+    def client_max_channels(self) -> int:
+        """A client needs four for each connection. One that opens a channel for each message stops here."""
+        return 5 * self.client_max_connections
 
 
 class WorkersConfig(_Section, frozen=True):

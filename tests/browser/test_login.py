@@ -21,6 +21,7 @@ from joserfc.util import urlsafe_b64encode
 from msgspec.structs import replace
 from playwright.sync_api import Browser, Page, expect
 
+from deploy.local.access import settings_toml
 from ihm import login
 from ihm.access import Access
 from ihm.provider import Provider
@@ -57,8 +58,8 @@ def configured(folder: Path, issuer: str) -> Config:
     table: dict[str, Any] = {section: {"port": 1} for section in ("broker", "http", "watch")}
     table["login"] = {"issuer": issuer, "client_secret_file": secret_file(folder, CLIENT_SECRET), **groups}
     table["ihm"] = {"port": free_port()}
-    (file := folder / "hubex.toml").touch()
-    return load_config(file, {f"HUBEX_{name.upper()}": json.dumps(keys) for name, keys in table.items()})
+    (file := folder / "hubex.toml").write_text(settings_toml(table))
+    return load_config(file, {})
 
 
 @contextmanager

@@ -184,8 +184,7 @@ def test_parked_commands_print_payloads_only_with_the_body_option_and_audit_it(h
     assert "nacked" in shown and "application/json" in shown and f"{len(body)} bytes" in shown
     assert audited(hub) == []
     assert body.decode() in parked(hub, "show", identifier, "--body").stdout.splitlines()
-    assert body.decode() in parked(hub, "list", "--body").stdout.splitlines()
-    assert audited(hub) == [("show --body", identifier), ("list --body", identifier)]
+    assert audited(hub) == [("show --body", identifier)]
 
 
 def test_parked_show_finds_every_copy_with_a_given_distribution_id(hub: Hub) -> None:
@@ -204,8 +203,7 @@ def test_parked_bodies_are_not_shown_replayed_or_dropped_if_the_audit_log_is_unw
     (identifier,) = ids(hub)
     (hub.folder / "audit.log").mkdir()
     try:
-        looks = (("show", identifier, "--body"), ("list", "--body"))
-        for arguments in (*looks, ("replay", "--all"), ("drop", identifier)):
+        for arguments in (("show", identifier, "--body"), ("replay", "--all"), ("drop", identifier)):
             done = parked(hub, *arguments)
             assert done.returncode == 2 and "audit file" in done.stderr and done.stderr.count("\n") == 1, done
             assert SECRET not in done.stdout

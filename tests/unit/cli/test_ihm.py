@@ -48,7 +48,8 @@ def test_revoking_a_guest_says_when_it_downloaded_no_private_key(shell: Shell) -
 def test_operator_invitations_are_refused_when_an_identity_provider_is_configured(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("HUBEX_LOGIN", '{"issuer": "https://id.example.org", "operator_groups": ["operators"]}')
+    monkeypatch.setenv("HUBEX_LOGIN__ISSUER", "https://id.example.org")
+    monkeypatch.setenv("HUBEX_LOGIN__OPERATOR_GROUPS", '["operators"]')
     code, _, error = shell("ihm", "invite", "--operator", "--for", "marie")
     assert code == 2 and "identity provider" in error
     assert shell("ihm", "invite", A, "--for", "marie")[0] == 0

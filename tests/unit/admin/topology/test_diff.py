@@ -204,8 +204,8 @@ def _user_of(operation: Operation) -> str:
 def test_the_topology_plan_corrects_user_limits_that_differ_from_the_configuration(config: Config) -> None:
     actual = replace(applied(config, version(A)), user_limits={A.id: UserLimits(20, 5)})
     assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 20 connections, 100 channels"]
-    config = config_in(client_max_connections=3, client_max_channels=5)
-    assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 3 connections, 5 channels"]
+    config = config_in(client_max_connections=3)
+    assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 3 connections, 15 channels"]
 
 
 def test_no_user_limits_are_planned_on_a_broker_that_does_not_support_them(config: Config) -> None:

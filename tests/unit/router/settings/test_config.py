@@ -153,18 +153,6 @@ def test_environment_variables_override_the_configuration_file(tmp_path: Path) -
     assert config.directory.extra_ids == ("A_b",) and config.workers.count == 1
 
 
-def test_a_json_environment_variable_sets_a_section_and_single_key_variables_override_it(tmp_path: Path) -> None:
-    config = load(
-        tmp_path,
-        "[http]\nhost = '::1'",
-        HUBEX_HTTP='{"port": 1}',
-        HUBEX_BROKER='{"port": 1, "user": "u"}',
-        HUBEX_BROKER__PORT="2",
-    )
-    assert (config.http.host, config.http.port) == ("::1", 1)
-    assert (config.broker.port, config.broker.user) == (2, "u")
-
-
 @pytest.mark.parametrize(
     "variable, value, allowed",
     [
@@ -174,8 +162,8 @@ def test_a_json_environment_variable_sets_a_section_and_single_key_variables_ove
         ("HUBEX_broker__port", "1", "HUBEX_BROKER__<KEY>"),
         ("HUBEX_BROKER__PORT", "many", "a whole number from 1 to 65535"),
         ("HUBEX_BROKER__PORT", "", "a whole number from 1 to 65535"),
-        ("HUBEX_DIRECTORY__EXTRA_IDS", "a,b", "a list of: text (lists and tables as JSON)"),
-        ("HUBEX_BROKER", "[", "JSON"),
+        ("HUBEX_DIRECTORY__EXTRA_IDS", "a,b", "a list of: text (lists as JSON)"),
+        ("HUBEX_BROKER", '{"port": 1}', "HUBEX_BROKER__PORT"),
     ],
 )
 def test_an_invalid_environment_variable_is_rejected_with_the_allowed_values(
