@@ -26,7 +26,6 @@ from router.settings.pack_folders import pack_folders
 VHOST: Final = "bench"
 OLDER: Final = f"{VHOST}-v2"
 """The vhost of the version before that of the bench, with `all_packs`."""
-MIB: Final = 1024 * 1024
 ENDLESS_BUDGET_BYTES: Final = 1 << 47
 """A GiB each second, all day long, and more."""
 MARKED_BY: Final = "fr.health.bench.mark"

@@ -98,9 +98,9 @@ def routes_of(pairs: Sequence[tuple[Client, Client]], xml_senders: float = 0.0) 
     )
 
 
-def ring(clients: Sequence[Client], step: int = 1) -> list[tuple[Client, Client]]:
-    """Pair each client with the one `step` places after it, so that each inbox has one sender."""
-    return [(client, clients[(index + step) % len(clients)]) for index, client in enumerate(clients)]
+def ring(clients: Sequence[Client]) -> list[tuple[Client, Client]]:
+    """Pair each client with the next, so that each inbox has one sender."""
+    return [(client, clients[(index + 1) % len(clients)]) for index, client in enumerate(clients)]
 
 
 def mailboxes_of(pairs: Sequence[tuple[Client, Client]]) -> dict[str, tuple[str, ...]]:

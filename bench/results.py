@@ -31,7 +31,6 @@ RIVALS: Final = (NULL, FASTSTREAM)
 FORWARDERS: Final = (ROUTER, SHOVEL, SHOVEL_TCP, *RIVALS)
 """The forwarders of `hubex bench compare`."""
 MICRO: Final = 1e6
-MIB: Final = 1024 * 1024
 
 
 class Options(Struct, frozen=True, kw_only=True):

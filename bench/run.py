@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from bench.bodies import Bodies, parse_mix
 from bench.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
-from bench.hub import MARKER_INBOX, MIB, BenchHub, make_client, make_clients, make_markers, with_older_recipients
+from bench.hub import MARKER_INBOX, BenchHub, make_client, make_clients, make_markers, with_older_recipients
 from bench.job import ring, routes_of
 from bench.journal import RecordKind, records
 from bench.latency import measure
@@ -23,6 +23,7 @@ from bench.procstat import cpu_seconds, describe_machine, load_average, yardstic
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster
 from router.core.clients import Format
+from router.settings.sections import MIB
 
 DRAIN_SECONDS: Final = 600.0
 IDLE_WAIT_SECONDS: Final = 60.0

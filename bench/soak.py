@@ -8,18 +8,21 @@ import shutil
 import threading
 import time
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from statistics import linear_regression, median
 from typing import Final
 
+import psutil
 from msgspec import Struct
 from msgspec.structs import replace
 
 from bench.forwarders import RouterForwarder
-from bench.procstat import PROC, tree
-from bench.results import MIB, Options, Result, ResultFile, Round
+from bench.procstat import tree
+from bench.results import Options, Result, ResultFile, Round
 from bench.run import Bench, Finished, Say
 from deploy.local import LocalCluster
+from router.settings.sections import MIB
 
 SEGMENT_SECONDS: Final = 300.0
 RUN_UP_SHARE: Final = 0.1
@@ -101,16 +104,9 @@ class Sampler:
         while not self._end.wait(self._every_seconds):
             now = time.monotonic() - begun
             for process in tree(self._pid):
-                if count := descriptors(process.pid):  # 0: it has just ended
+                with suppress(psutil.Error):  # it has just ended
+                    count = psutil.Process(process.pid).num_fds()
                     self._samples.append(Sample(now, process.pid, process.rss_bytes, count))
-
-
-def descriptors(pid: int, proc: Path = PROC) -> int:
-    """Count the open file descriptors of a process; 0 if it is gone."""
-    try:
-        return len(os.listdir(proc / str(pid) / "fd"))
-    except OSError:
-        return 0
 
 
 def find_growth(samples: Iterable[Sample]) -> Iterable[str]:

@@ -8,9 +8,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from bench.results import MIB, ROUTER, Options, Result, ResultFile
+from bench.results import ROUTER, Options, Result, ResultFile
 from bench.run import Bench, Finished, Say
 from deploy.local import LocalCluster
+from router.settings.sections import MIB
 
 HEADING: Final = ("workers", "prefetch", "shards", "msg/s", "CPU µs/msg", "broker µs/msg", "RSS MiB/worker", "kept")
 

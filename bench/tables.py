@@ -6,7 +6,8 @@ from typing import Final
 
 from bench.latency import PERCENTILES, by_name
 from bench.plot import page
-from bench.results import FORWARDERS, MIB, ROUTER, UNCONVERTED, Options, Result, Round
+from bench.results import FORWARDERS, ROUTER, UNCONVERTED, Options, Result, Round
+from router.settings.sections import MIB
 
 HEADING: Final = (
     "round", "forwarder", "msg/s", "seconds", "CPU µs/msg", "broker µs/msg", "lost", "dup unmarked", "dup marked",

@@ -7,7 +7,7 @@ The header must be there where the use case has one. What the models leave open 
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -22,8 +22,6 @@ from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
 from validators.verdict import Verdict
 from validators.xml import XmlForm, XmlReading
-
-_FITTING_ELEMENT: Final[dict[str, Any]] = {"jsonContent": {"embeddedJsonContent": {"message": {}}}}
 
 
 class Model(NamedTuple):
@@ -84,20 +82,6 @@ class Pack:
         """Return the results of `check` and `warnings`, decoding most messages only once."""
         models = self._accept_listed(content)
         return (models, ()) if models is not None else (self.check(content), self.warnings(content))
-
-    def check_envelope(self, body: bytes) -> tuple[Fault, ...]:
-        """Return the faults of a message's envelope, without looking into its content elements."""
-        try:
-            value = parse(body)
-            twice = self._repeats(mark_duplicates(body, value))
-            twice = tuple(fault for fault in twice if not fault.path.startswith("$.content["))
-            if isinstance(value, dict) and isinstance(value.get("content"), list):
-                value["content"] = [_FITTING_ELEMENT] if value["content"] else []
-            if twice or not self._envelope.valid(value):
-                return self._faults(value, self._envelope, twice, with_messages=False)
-        except ContentFaults as refused:
-            return refused.faults
-        return ()
 
     def check_message(self, body: bytes) -> tuple[Fault, ...]:
         """Return all faults of a whole message, the envelope's first."""
@@ -178,15 +162,13 @@ class Pack:
             return None
         return model.name
 
-    def _faults(
-        self, value: Any, outline: Model, twice: tuple[Fault, ...], with_messages: bool = True
-    ) -> tuple[Fault, ...]:
+    def _faults(self, value: Any, outline: Model, twice: tuple[Fault, ...]) -> tuple[Fault, ...]:
         findings = Findings()
         with suppress(EnoughFaults):
             for fault in twice:
                 findings.add(fault.path, fault.rule, fault.expected, fault.found)
             collect(value, outline.node, "$", findings)
-            for path, message in _messages(value) if with_messages else ():
+            for path, message in _messages(value):
                 self._collect_message(message, path, findings)
         # The verdict stands even where no fault can be named; the tests know of no such case.
         return findings.faults() or (Fault("$", "model", outline.name, "object"),)

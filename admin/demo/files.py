@@ -11,8 +11,8 @@ from deploy.local import LocalCluster
 from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format
 from router.core.vhosts import FIRE, HEALTH, Vhost
 from router.settings.directory_file import write_directory
+from router.settings.sections import MIB
 
-MIB: Final = 1024 * 1024
 MESSAGE: Final = "message.json"
 DIRECTORY: Final = "clients.toml"
 """The default of `directory.file`."""

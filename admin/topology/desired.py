@@ -12,6 +12,7 @@ from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shov
 from router.broker.queues import (
     DIRECTORY_STREAM,
     EVENTS_STREAM,
+    FANOUT_QUEUES,
     hub_exchanges,
     hub_policies,
     hub_queues,
@@ -127,15 +128,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
 
 def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
     yield Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "")
-    for name in (
-        *names.DEAD_QUEUES,
-        names.OVERDUE,
-        names.PARKED,
-        names.UNREADABLE,
-        names.PROBE,
-        names.CASES,
-        *(delay.name for delay in names.RETRY_QUEUES),
-    ):
+    for name in FANOUT_QUEUES:
         yield Binding(name, name, "")
     # Retry queues dead-letter each message back to the queue that it came from.
     for name in (*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):

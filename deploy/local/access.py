@@ -1,7 +1,7 @@
 """How a local cluster is reached: addresses, ports, users, and a hub's configuration that fits it."""
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
@@ -43,11 +43,6 @@ class Access:
     def management_ca_file(self) -> str:
         """The trusted authority; "" without TLS."""
         return str(self.certificates.authority.bundle) if self.certificates else ""
-
-    @property
-    def prometheus_port(self) -> int:
-        """The metrics port, on each node's own address."""
-        return self.ports.prometheus
 
     @property
     def admin_password(self) -> str:
@@ -114,15 +109,11 @@ class Access:
 
 
 def settings_toml(table: Mapping[str, Any]) -> str:
-    """Format `section -> {key: value}` and `section -> [{key: value}, ...]` as TOML."""
-    return "\n".join("".join(f"{line}\n" for line in lines) for lines in _blocks(table))
-
-
-def _blocks(table: Mapping[str, Any]) -> Iterator[list[str]]:
-    for name, value in table.items():
-        header, entries = (f"[{name}]", [value]) if isinstance(value, Mapping) else (f"[[{name}]]", value)
-        for entry in entries:
-            yield [header, *(f"{key} = {_literal(item)}" for key, item in entry.items())]
+    """Format `section -> {key: value}` as TOML."""
+    return "\n".join(
+        f"[{name}]\n" + "".join(f"{key} = {_literal(value)}\n" for key, value in keys.items())
+        for name, keys in table.items()
+    )
 
 
 def _literal(value: Any) -> str:

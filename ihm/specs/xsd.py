@@ -6,7 +6,6 @@ the envelope's (`main.xsd`), the message's (the base namespace), and one a use c
 
 import re
 from decimal import Decimal
-from functools import cache
 from xml.sax.saxutils import escape, quoteattr
 
 from lxml import etree
@@ -39,7 +38,7 @@ class _File:
         self._types: dict[int, str] = {}
         self.parts: list[str] = []
 
-    def text(self, imports: dict[str, str], attributes: str = "") -> str:
+    def text(self, imports: dict[str, str]) -> str:
         imported = "".join(f'<xs:import namespace="{ns}" schemaLocation="{at}"/>' for ns, at in imports.items())
         prefixes = "".join(f' xmlns:n{i}="{ns}"' for i, ns in enumerate(imports))
         head = f'<xs:schema xmlns:xs="http://www.w3.org/2001/XMLSchema" xmlns="{self.namespace}"{prefixes}'
@@ -114,20 +113,6 @@ def _xsd_pattern(pattern: str) -> str:
     return re.sub(r"([^\\])-\]", r"\1\\-]", body).replace("(?:", "(")
 
 
-def is_valid(pack: Pack, body: bytes) -> bool:
-    """Return whether a whole message or a bare use case is valid against the XML Schema."""
-    root = etree.fromstring(body)
-    # libxml2 does not hold a reference to an attribute to its fixed value: that is done here.
-    links = ((etree.QName(element), element.get(f"{{{XLINK}}}type")) for element in root.iter("*"))
-    envelope = pack.manifest.envelope
-    fixed = all(
-        link in (None, "extended" if name.localname == envelope.root else "resource")
-        for name, link in links
-        if name.namespace == envelope.namespace
-    )
-    return _schema_of(pack).validate(root) and fixed
-
-
 def case_file(pack: Pack, root: str) -> str:
     """Return the XML Schema of one use case."""
     case = next(case for case in pack.manifest.use_cases if case.root == root)
@@ -165,23 +150,6 @@ def _files(pack: Pack) -> dict[str, str]:
             '<xs:attribute name="type" type="xs:string"/></xs:schema>'
         ),
     }
-
-
-@cache
-def _schema_of(pack: Pack) -> etree.XMLSchema:
-    """Compile the validator of whole messages and bare use cases."""
-    made = _files(pack)
-    parser = etree.XMLParser(no_network=True)
-    parser.resolvers.add(_Files(made))
-    return etree.XMLSchema(etree.fromstring(made["main.xsd"].encode(), parser, base_url="memory:/main.xsd"))
-
-
-class _Files(etree.Resolver):
-    def __init__(self, files: dict[str, str]) -> None:
-        self._files = files
-
-    def resolve(self, system_url: str, public_id: str, context: object) -> object:  # type: ignore[override]
-        return self.resolve_string(self._files[system_url.rpartition("/")[2]], context)  # type: ignore[call-arg]
 
 
 def _message(pack: Pack, header: Object, cases: dict[str, Object]) -> str:

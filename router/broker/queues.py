@@ -43,21 +43,16 @@ RETRY_SHARE: Final = 0.5
 SMALL_SHARE: Final = 0.25
 """The same for dead letters, which are settled at once, and for unreadable ones and unknown keys, which are rare."""
 
+_PLAIN_QUEUES: Final = (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES))
+FANOUT_QUEUES: Final = (*names.DEAD_QUEUES, names.OVERDUE, names.CASES, *_PLAIN_QUEUES)
+"""The queues that have an exchange of their own name."""
 INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
 """Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own queues."""
 
 
 def hub_exchanges() -> Iterable[Exchange]:
     yield Exchange(names.UNKNOWN_EXCHANGE, "fanout")
-    for queue in (
-        *names.DEAD_QUEUES,
-        names.OVERDUE,
-        names.PARKED,
-        names.UNREADABLE,
-        names.PROBE,
-        names.CASES,
-        *(delay.name for delay in names.RETRY_QUEUES),
-    ):
+    for queue in FANOUT_QUEUES:
         yield Exchange(queue, "fanout")
     yield Exchange(names.SHARD_EXCHANGE, "direct")
     yield Exchange(names.INBOX_EXCHANGE, "direct")
@@ -70,7 +65,7 @@ def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
     for name in (*names.DEAD_QUEUES, names.OVERDUE):
         yield Queue(name, single_active=True)
     yield Queue(names.CASES, stream_max_bytes=CASES_MAX_BYTES, stream_max_age="1D")
-    for name in (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES)):
+    for name in _PLAIN_QUEUES:
         yield Queue(name)
     for name in shards:
         yield Queue(name, single_active=True)

@@ -26,12 +26,7 @@ _IS_FILE: Final = {"file": True}
 
 
 class ConfigError(SettingsError):
-    """The configuration cannot be used. `path` and `allowed` are those of the first fault."""
-
-    def __init__(self, *faults: SettingsFault) -> None:
-        super().__init__(*faults)
-        self.path = faults[0].path
-        self.allowed = faults[0].allowed
+    """The configuration cannot be used."""
 
 
 class _Section(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -339,7 +334,7 @@ class IhmConfig(_Section, frozen=True):
     @property
     def address(self) -> str:
         """The base URL for links to the test interface."""
-        return self.url or f"http://{f'[{self.host}]' if ':' in self.host else self.host}:{self.port}"
+        return self.url or f"http://{host_and_port(self.host, self.port)}"
 
 
 class LoginConfig(_Section, frozen=True):

@@ -38,7 +38,7 @@ def exported(cluster: LocalCluster) -> set[str]:
     jobs = {job["job_name"]: job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"]}
     detailed = jobs["rabbitmq-queues"]
     families = "&".join(f"family={family}" for family in detailed["params"]["family"])
-    pages = [page(cluster.prometheus_port, path) for path in ("/metrics", f"{detailed['metrics_path']}?{families}")]
+    pages = [page(cluster.ports.prometheus, path) for path in ("/metrics", f"{detailed['metrics_path']}?{families}")]
     of_the_broker = {name for text in pages for name in re.findall(r"^# TYPE (\S+)", text, re.MULTILINE)}
     recorded = {rule["record"] for rule in rules() if "record" in rule}
     return of_the_broker | recorded | set(of_the_hub()) | OF_PROMETHEUS

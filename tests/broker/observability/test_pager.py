@@ -55,7 +55,7 @@ def test_failing_real_clients_trigger_alerts_within_five_minutes_and_test_client
         hub.start()
         watch.start()
         with monitoring(
-            folder, hub.http_port, cluster.prometheus_port, watch_port=watch.port, is_hurried=False
+            folder, hub.http_port, cluster.ports.prometheus, watch_port=watch.port, is_hurried=False
         ) as told:
             began = time.monotonic()
             # Test clients first: a page for one would not come later than that for its real twin.

@@ -40,7 +40,7 @@ def receivers(hub: Hub, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Re
     folder = tmp_path_factory.mktemp("monitoring")
     with (
         Watch(hub) as watch,
-        monitoring(folder, hub.http_port, hub.cluster.prometheus_port, watch_port=watch.port) as running,
+        monitoring(folder, hub.http_port, hub.cluster.ports.prometheus, watch_port=watch.port) as running,
     ):
         watch.start()
         running.wait("watchdog", "Watchdog", "firing")

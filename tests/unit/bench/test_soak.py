@@ -1,12 +1,10 @@
 """A soak fails on a slope, of memory or descriptors, and on a process that went, and not on noise."""
 
-import os
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from random import Random
 
-from bench.results import MIB
-from bench.soak import Sample, descriptors, find_growth
+from bench.soak import Sample, find_growth
+from router.settings.sections import MIB
 
 
 def samples(memory: Callable[[float], float], files: Callable[[float], float] = lambda _: 20) -> Iterator[Sample]:
@@ -39,10 +37,3 @@ def test_the_leak_detector_reports_processes_that_exited_or_started_during_the_r
     other = [Sample(s.seconds, 8, s.rss_bytes, 20) for s in samples(lambda _: 50) if s.seconds >= 2000]
     assert [text.split(" was ")[0] for text in find_growth(gone + other)] == ["process 7", "process 8"]
     assert list(find_growth([])) == ["no samples"]
-
-
-def test_the_leak_detector_counts_the_open_file_descriptors_of_a_process(tmp_path: Path) -> None:
-    before = descriptors(os.getpid())
-    with (tmp_path / "one").open("w"), (tmp_path / "two").open("w"):
-        assert descriptors(os.getpid()) == before + 2
-    assert descriptors(os.getpid(), tmp_path) == 0

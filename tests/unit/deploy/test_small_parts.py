@@ -69,7 +69,7 @@ def test_a_port_block_with_one_port_taken_is_not_free() -> None:
 
 def test_generated_toml_settings_are_parsed_back_unchanged() -> None:
     table = {
-        "vhosts": [{"name": 'é"\\\n', "pack": "v3"}],
+        "hub": {"vhost": 'é"\\\n'},
         "log": {"target": "-", "number": 1.5, "yes": True, "list": ["a", "b"]},
     }
     assert tomllib.loads(settings_toml(table)) == table

@@ -44,7 +44,6 @@ def test_own_messages_are_accepted() -> None:
     for root, body in own_bodies().items():
         whole = wrapped(root, body)
         assert pack().check_message(dumped(whole)) == (), root
-        assert pack().check_envelope(dumped(whole)) == ()
         assert len(pack().check(content_bytes(whole))) == 1
 
 
@@ -102,17 +101,15 @@ def test_faults_of_envelope_and_content_are_both_listed() -> None:
         ("$.extra", "unknown"),
     }
     assert refused(whole) == envelope | {(".createCase.caseId", "required")}
-    assert at(pack().check_envelope(dumped(whole))) == envelope
     assert at(faults_of(content_bytes(whole))) == {(".createCase.caseId", "required")}
 
 
-def test_the_envelope_alone_does_not_look_into_the_content() -> None:
+def test_a_message_with_a_malformed_content_list_is_refused() -> None:
     for content in ([1], [{"unknown": 1}], [None, []]):
         whole = {**own_message(), "content": content}
-        assert pack().check_envelope(dumped(whole)) == ()
         assert pack().check_message(dumped(whole)) != ()
     for bad, rule in (([], "min_items"), ({}, "type"), (None, "type")):
-        assert at(pack().check_envelope(dumped({**own_message(), "content": bad}))) == {("$.content", rule)}
+        assert at(pack().check_message(dumped({**own_message(), "content": bad}))) == {("$.content", rule)}
 
 
 def test_no_use_case_and_two_use_cases_are_refused() -> None:
@@ -193,8 +190,7 @@ def test_what_the_models_leave_open_passes() -> None:
 def test_what_is_no_content(content: bytes, expected: set[tuple[str, str]]) -> None:
     assert at(faults_of(content)) == expected
     assert accept(content) is None
-    for check in (pack().check_message, pack().check_envelope):
-        assert check(content) != ()
+    assert pack().check_message(content) != ()
 
 
 OPEN_PLACES = (
@@ -324,8 +320,7 @@ def test_any_bytes_give_a_verdict_and_nothing_else(scale: Any) -> None:
             _spoil(body, rnd)
         raw = bytes(body)
         whole = pack().check_message(raw)
-        envelope = pack().check_envelope(raw)
-        assert isinstance(whole, tuple) and set(envelope) <= set(whole)
+        assert isinstance(whole, tuple)
         # Whatever stands for the content.
         begin = raw.find(b'"content": ') + len(b'"content": ')
         part = raw[begin:-1]

@@ -71,7 +71,6 @@ def test_repeats_are_told_beside_the_other_faults() -> None:
     whole = own_message() | {"senderID": 7}
     body = doubled(whole, ("distributionID",), "x")
     assert at(pack().check_message(body)) == {("$.distributionID", "repeated"), ("$.senderID", "type")}
-    assert at(pack().check_envelope(body)) == {("$.distributionID", "repeated"), ("$.senderID", "type")}
 
 
 def test_what_readers_see() -> None:

@@ -87,7 +87,7 @@ def test_an_invalid_setting_is_rejected_with_its_path_and_the_allowed_values(
     tmp_path: Path, text: str, path: str, allowed: str
 ) -> None:
     error = refused(tmp_path, text)
-    assert error.path == path and allowed in error.allowed and path in str(error)
+    assert error.faults[0].path == path and allowed in error.faults[0].allowed and path in str(error)
 
 
 @pytest.mark.parametrize(
@@ -170,11 +170,11 @@ def test_an_invalid_environment_variable_is_rejected_with_the_allowed_values(
     tmp_path: Path, variable: str, value: str, allowed: str
 ) -> None:
     error = refused(tmp_path, **{variable: value})
-    assert error.path == variable and allowed in error.allowed and len(error.faults) == 1
+    assert error.faults[0].path == variable and allowed in error.faults[0].allowed and len(error.faults) == 1
 
 
 def test_an_out_of_range_environment_variable_is_rejected_with_the_path_of_its_setting(tmp_path: Path) -> None:
-    assert refused(tmp_path, HUBEX_HTTP__PORT="0").path == "http.port"
+    assert refused(tmp_path, HUBEX_HTTP__PORT="0").faults[0].path == "http.port"
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from lxml import etree
 
-from ihm.specs.xsd import is_valid
+from tests.support.xsd import is_valid
 from tests.unit.validators.support import dumped
 from tests.unit.validators.xml.mutations import mutate
 from tests.unit.validators.xml.support import PACKS, some_message, xml_faults

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ihm.specs.xsd import is_valid
+from tests.support.xsd import is_valid
 from tests.unit.validators import forms
 from tests.unit.validators.forms import ALIAS, NOREQ, PARTS, bare, in_message, own
 from tests.unit.validators.support import case_of, dumped, own_bodies, pack, wrapped
