@@ -37,13 +37,13 @@ def send(ledger: Ledger, client: str = A, to: str = B, use_case: str = "RS-EDA",
     return ledger.sent[identifier]
 
 
-def test_it_imports_nothing_of_the_hub() -> None:
+def test_the_test_oracle_imports_no_hub_code() -> None:
     code = "import sys, tests.support.model.words; print(*{name.partition('.')[0] for name in sys.modules})"
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
     assert {name for name in done.stdout.split() if (ROOT / name).is_dir()} == {"tests"}
 
 
-def test_a_message_is_open_until_it_is_read() -> None:
+def test_the_test_oracle_keeps_a_message_outstanding_until_it_is_read() -> None:
     ledger = Ledger(FIRST)
     sent = send(ledger)
     assert (ledger.open(), ledger.due([INBOX_OF_B]), ledger.due([])) == ([sent], [sent], [])
@@ -51,7 +51,7 @@ def test_a_message_is_open_until_it_is_read() -> None:
     assert ledger.open() == []
 
 
-def test_a_copy_and_a_late_message_need_the_mark() -> None:
+def test_the_test_oracle_rejects_unmarked_duplicates_and_reordering() -> None:
     ledger = Ledger(FIRST)
     first, second = send(ledger), send(ledger)
     for is_marked in (False, True):
@@ -62,7 +62,7 @@ def test_a_copy_and_a_late_message_need_the_mark() -> None:
         ledger.read(first, INBOX_OF_B, 0, "RS-EDA", "", is_marked=False)
 
 
-def test_nothing_forbidden_may_arrive_and_nothing_allowed_be_refused() -> None:
+def test_the_test_oracle_rejects_forbidden_deliveries_and_unjustified_refusals() -> None:
     ledger = Ledger(replace(FIRST, policy="no-cases-to-north"))
     with pytest.raises(Violation, match="forbidden"):
         ledger.read(send(ledger), INBOX_OF_B, 0, "RS-EDA", "", is_marked=False)
@@ -72,25 +72,25 @@ def test_nothing_forbidden_may_arrive_and_nothing_allowed_be_refused() -> None:
         ledger.reported(send(ledger, A, SDIS), INFO_OF_A, 501, "")
 
 
-def test_the_id_of_a_partner_does_not_make_it_a_health_client() -> None:
+def test_the_test_oracle_does_not_treat_a_partner_with_a_health_id_as_a_health_client() -> None:
     ledger = Ledger(FIRST)
     with pytest.raises(Violation, match="patient"):
         ledger.read(send(ledger, A, NEXSIS), Inbox(NEXSIS, "fire", "message"), 0, "RC-EDA", CANARY, is_marked=False)
     assert send(Ledger(FIRST.moved(NEXSIS, "v2")), A, NEXSIS).inboxes == {}
 
 
-def test_a_message_stays_on_a_vhost_where_its_recipient_receives_and_else_goes_to_the_last() -> None:
+def test_the_test_oracle_routes_to_the_same_vhost_if_possible_and_else_to_the_last() -> None:
     for receives in (("v2", "v3"), ("v3", "v2")):
         member = FIRST.moved(E, *receives).members[E]
         assert [member.route(vhost) for vhost in ("v2", "v3", "fire", "gps")] == ["v2", "v3", receives[-1], None]
 
 
-def test_a_declined_use_case_is_refused_also_when_a_conversion_makes_it() -> None:
+def test_the_test_oracle_expects_a_declined_use_case_to_be_refused_after_conversion_too() -> None:
     for message in (Message(A, "v2", E, "RS-SR"), Message(SDIS, "fire", E, "RC-RI")):
         assert FIRST.verdict(message, None) == (None, (), {501})
 
 
-def test_a_client_that_reads_no_reports_is_owed_a_line_in_the_log() -> None:
+def test_the_test_oracle_requires_a_log_line_for_a_client_with_reports_disabled() -> None:
     ledger = Ledger(FIRST)
     ledger.confirmed(Message(NEXSIS, "fire", A, "RC-EDA", flaw="cut_json"), "0", ())
     (refused,), other = ledger.due([LOG]), send(ledger, A, "fr.health.nobody")
@@ -102,14 +102,14 @@ def test_a_client_that_reads_no_reports_is_owed_a_line_in_the_log() -> None:
     assert ledger.open() == [other]
 
 
-def test_a_killed_worker_excuses_no_missing_record() -> None:
+def test_the_test_oracle_requires_the_log_line_of_a_report_even_after_a_worker_kill() -> None:
     ledger = Ledger(FIRST)
     ledger.confirmed(Message(NEXSIS, "fire", A, "RC-EDA", flaw="cut_json"), "0", ())
     ledger.worker_killed()
     assert len(ledger.due([LOG])) == 1
 
 
-def test_a_record_stands_for_a_report_only_if_the_senders_own_inbox_was_full() -> None:
+def test_the_test_oracle_accepts_a_log_only_report_only_if_the_senders_inbox_was_full() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(Inbox(B, "v3", "info"))
     refused, case = send(ledger, A, "fr.health.nobody"), send(ledger)
@@ -126,7 +126,7 @@ def test_a_record_stands_for_a_report_only_if_the_senders_own_inbox_was_full() -
     assert (ledger.open(), ledger.unnoticed()) == ([case], [])
 
 
-def test_a_clients_report_is_recorded_only_if_its_recipients_inbox_was_full() -> None:
+def test_the_test_oracle_accepts_a_log_only_client_report_only_if_its_target_inbox_was_full() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(INFO_OF_A)
     for client, to in ((A, B), (C, A)):
@@ -138,7 +138,7 @@ def test_a_clients_report_is_recorded_only_if_its_recipients_inbox_was_full() ->
     assert ledger.open() == [to_b]
 
 
-def test_the_hostile_client_goes_untold_only_after_enough_messages_to_fill_its_inbox() -> None:
+def test_the_test_oracle_believes_an_info_inbox_full_only_after_enough_refused_messages() -> None:
     ledger, mistyped = Ledger(FIRST), Message(HOSTILE, "v3", "fr.health.nobody", "RS-DR")
     ledger.confirmed(mistyped, "first", ())
     with pytest.raises(Violation, match="listens"):
@@ -148,7 +148,7 @@ def test_the_hostile_client_goes_untold_only_after_enough_messages_to_fill_its_i
     ledger.recorded(ledger.sent["199"], INBOX_FULL, 501, "")
 
 
-def test_a_budget_refusal_needs_enough_earlier_bytes_of_the_same_client() -> None:
+def test_the_test_oracle_accepts_a_budget_refusal_only_after_enough_bytes_from_that_client() -> None:
     ledger = Ledger(FIRST)
     for number, client in enumerate((HOSTILE, HOSTILE, C)):
         ledger.confirmed(Message(client, "v3", "fr.health.nobody", "RS-DR"), str(number), (), 64 * KIB)
@@ -160,7 +160,7 @@ def test_a_budget_refusal_needs_enough_earlier_bytes_of_the_same_client() -> Non
     assert ledger.open() == [first, neighbours]
 
 
-def test_poison_and_nothing_else_is_parked_as_poison() -> None:
+def test_the_test_oracle_rejects_parking_a_harmless_message_as_poison() -> None:
     ledger = Ledger(FIRST)
     ledger.confirmed(Message(HOSTILE, "v3", B, "RS-DR", poison=True), "poison", ())
     neighbours, cause = send(ledger), "it is parked (poison); it may still be delivered"
@@ -170,7 +170,7 @@ def test_poison_and_nothing_else_is_parked_as_poison() -> None:
     assert ledger.open() == [neighbours]
 
 
-def test_a_refused_error_report_is_open_until_it_is_found_parked() -> None:
+def test_the_test_oracle_requires_a_refused_error_report_to_be_parked() -> None:
     ledger = Ledger(FIRST)
     for to in (B, "fr.health.nobody"):
         ledger.confirmed(Message(A, "v2", to, "RS-ERROR", "Error"), to, ())
@@ -183,13 +183,13 @@ def test_a_refused_error_report_is_open_until_it_is_found_parked() -> None:
     assert ledger.open() == [good]
 
 
-def test_the_status_of_a_vehicle_must_arrive() -> None:
+def test_the_test_oracle_rejects_a_delivery_that_lacks_the_sent_vehicle_status() -> None:
     ledger = Ledger(FIRST)
     with pytest.raises(Violation, match="swallowed"):
         ledger.read(send(ledger, A, SDIS, "RS-RI", "08:42"), INBOX_OF_SDIS, 0, "RC-RI", "08:41", is_marked=False)
 
 
-def test_a_full_inbox_holds_up_its_own_messages_and_their_followers_in_strict_order() -> None:
+def test_the_test_oracle_lets_a_full_inbox_delay_only_its_own_and_strict_order_messages() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(INBOX_OF_B)
     sent = [send(ledger, client, to) for client in (A, C) for to in (B, SDIS)]
@@ -200,7 +200,7 @@ def test_a_full_inbox_holds_up_its_own_messages_and_their_followers_in_strict_or
         ledger.reported(sent[1], INFO_OF_A, 500, "it is parked")
 
 
-def test_a_case_is_owed_one_notice_which_does_not_settle_it() -> None:
+def test_the_test_oracle_expects_one_overdue_notice_per_case_and_still_awaits_delivery() -> None:
     ledger = Ledger(FIRST)
     case, untimed, declined = send(ledger), send(ledger, use_case="RS-RI"), send(ledger, SDIS, B, "RC-EDA")
     assert ledger.unnoticed() == [case]
@@ -284,7 +284,9 @@ AWAY = f"{B} is not connected, at least since 1970-01-01 00:0"
         (TRACE, lambda scene: scene.trace("lost"), Scene.restore),
     ],
 )
-def test_a_word_is_false_until_it_has_happened(invariant: str, say: Act, make_true: Act) -> None:
+def test_the_test_oracle_rejects_a_hub_statement_about_something_that_has_not_happened(
+    invariant: str, say: Act, make_true: Act
+) -> None:
     scene = Scene()
     scene.now += 2
     with pytest.raises(Violation, match=invariant):
@@ -301,7 +303,9 @@ def test_a_word_is_false_until_it_has_happened(invariant: str, say: Act, make_tr
         (VERDICT, lambda scene: scene.verdict("served"), Scene.hang_up),
     ],
 )
-def test_a_word_is_false_long_after_the_opposite_has_happened(invariant: str, say: Act, make_false: Act) -> None:
+def test_the_test_oracle_rejects_a_hub_statement_that_is_long_out_of_date(
+    invariant: str, say: Act, make_false: Act
+) -> None:
     untouched, changed = Scene(), Scene()
     make_false(changed)
     untouched.now = changed.now = changed.now + LAG_SECONDS + 1
@@ -310,7 +314,7 @@ def test_a_word_is_false_long_after_the_opposite_has_happened(invariant: str, sa
         say(changed)
 
 
-def test_a_notice_may_not_invent_a_time_or_a_sentence() -> None:
+def test_the_test_oracle_rejects_a_notice_with_a_wrong_time_or_an_unknown_sentence() -> None:
     scene = Scene()
     scene.hang_up()
     scene.now += 2

@@ -14,7 +14,7 @@ from tests.support.selection import changed_since, covers_any, is_for_landing, i
 TESTS = Path(__file__).parents[1]
 
 
-def test_every_test_lies_in_the_folder_of_what_it_needs() -> None:
+def test_every_test_file_is_in_one_of_the_five_test_folders() -> None:
     folders = {file.relative_to(TESTS).parts[0] for file in TESTS.rglob("test_*.py")}
     assert folders == {"unit", "broker", "cluster", "browser", "deployed"}
 
@@ -29,7 +29,7 @@ def test_no_file_imports_a_test_file_or_a_conftest() -> None:
     assert found == [], "move what they share to tests/support"
 
 
-def test_every_covered_path_exists() -> None:
+def test_every_path_in_a_covers_marker_exists() -> None:
     marks = [
         (file.name, ast.literal_eval(path))
         for file in TESTS.rglob("test_*.py")
@@ -44,7 +44,7 @@ def test_every_covered_path_exists() -> None:
     ("changed", "runs"),
     [("router/amqp/reader.py", True), ("router/amqp2.py", False), ("tests/unit/test_suite.py", True)],
 )
-def test_a_long_test_runs_for_its_paths_and_its_own_file(
+def test_a_long_test_is_selected_when_its_covered_paths_or_its_own_file_change(
     request: pytest.FixtureRequest, changed: str, runs: bool
 ) -> None:
     assert is_quick(request.node) and not covers_any(request.node, [TESTS.parent / changed])
@@ -53,7 +53,7 @@ def test_a_long_test_runs_for_its_paths_and_its_own_file(
 
 
 @pytest.mark.skipif(not shutil.which("git"), reason="there is no git")
-def test_changes_are_committed_edited_and_new_files(tmp_path: Path) -> None:
+def test_the_since_option_finds_committed_edited_and_untracked_files(tmp_path: Path) -> None:
     script = """git init; touch same edited; git add .; git commit -m 1; git tag base
         touch committed; git add .; git commit -m 2; echo more >edited; touch new"""
     git = 'git() { command git -c user.name=a -c user.email=a@example.org -c commit.gpgsign=false "$@"; }; '
@@ -63,7 +63,7 @@ def test_changes_are_committed_edited_and_new_files(tmp_path: Path) -> None:
         changed_since("nowhere", tmp_path)
 
 
-def test_programs_take_a_ctrl_c_whoever_started_the_suite() -> None:
+def test_subprocesses_of_the_test_suite_have_the_default_sigint_handler() -> None:
     code = "import signal, sys; sys.exit(signal.getsignal(signal.SIGINT) is not signal.default_int_handler)"
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
 

@@ -37,7 +37,7 @@ def rows(*parts: Part, broker: BrokerView | None = None, watch: str = "") -> lis
     return [passing, *(cause.kind for cause in found)]
 
 
-def test_a_broker_that_is_down_is_one_row_and_hides_no_other_cause() -> None:
+def test_the_overview_shows_a_broker_outage_as_one_row_and_keeps_unrelated_faults() -> None:
     unknown = [degraded(kind, why="not known: away") for kind in causes.ASK_THE_BROKER]
     parts = (*NO_WORKER, NO_PORT, degraded(PartKind.DIRECTORY), *unknown)
     assert rows(*parts, broker=AWAY, watch="hears nothing") == ["none", "broker"]
@@ -45,30 +45,30 @@ def test_a_broker_that_is_down_is_one_row_and_hides_no_other_cause() -> None:
     assert rows(NO_PORT, broker=AWAY) == ["none", "broker"], "frozen: the workers have not noticed yet"
 
 
-def test_one_witness_does_not_make_the_broker_down() -> None:
+def test_the_overview_does_not_report_the_broker_down_on_a_single_failed_check() -> None:
     assert rows(broker=AWAY) == ["all", "management"]
     assert rows(NO_PORT) == ["some", "balancer"]
     assert rows(*NO_WORKER, watch="hears nothing") == ["none", "hub"]
 
 
-def test_messages_pass_without_this_machines_router_if_another_one_reads() -> None:
+def test_the_overview_says_messages_flow_if_another_router_replica_is_consuming() -> None:
     read = BrokerView(queues=(QueueDepth("dispatch.00", "v", consumers=1),))
     assert rows(NO_ROUTER, broker=read) == ["all", "hub"]
     assert rows(NO_ROUTER, broker=BrokerView(queues=(QueueDepth("dispatch.00", "v"),))) == ["none", "hub"]
 
 
-def test_an_alarm_stops_all_messages_and_explains_the_queues() -> None:
+def test_the_overview_shows_a_broker_alarm_as_the_single_cause_of_stalled_queues() -> None:
     nodes = Nodes().parts([Node("rabbit@a", running=True, disk_free_alarm=True)], 0.0)
     assert rows(*nodes, degraded(PartKind.QUEUES), watch="hears nothing") == ["none", "alarm"]
 
 
-def test_a_revocation_list_that_has_ended_is_not_taken_for_a_broker_that_is_down() -> None:
+def test_the_overview_does_not_mistake_an_expired_crl_for_a_broker_outage() -> None:
     ended = Part(PartKind.REVOCATION_LIST, "a.r0", Health.DOWN, "ended")
     assert rows(ended, NO_PORT) == ["some", "revocation list"]
     assert rows(ended, NO_PORT, *NO_WORKER) == ["none", "revocation list"]
 
 
-def test_a_node_that_reports_nothing_gets_no_second_row_for_its_members() -> None:
+def test_the_overview_shows_no_extra_queue_replica_row_for_an_unresponsive_node() -> None:
     nodes = [Node(f"rabbit@{name}", running=True) for name in "abc"]
     members = list(member_parts(nodes, ["v"]))
     assert rows(*Nodes().parts(nodes, 0.0), *members) == ["all", "management"], "it has just started"
@@ -76,25 +76,25 @@ def test_a_node_that_reports_nothing_gets_no_second_row_for_its_members() -> Non
     assert rows(*members) == ["all", "members"]
 
 
-def test_parts_of_one_kind_share_a_row() -> None:
+def test_the_overview_groups_health_faults_of_one_kind_in_one_row() -> None:
     assert rows(degraded(PartKind.QUEUES, "v"), degraded(PartKind.QUEUES, "w")) == ["some", "queues"]
     assert rows(degraded(PartKind.HUB), NO_WORKER[1]) == ["all", "replica"]
     assert rows(degraded(PartKind.WATCH), watch="no answer") == ["all", "watch"]
 
 
-def test_a_broken_link_has_a_row_unless_it_is_among_the_calls() -> None:
+def test_the_overview_shows_a_broken_link_unless_its_partner_is_already_listed() -> None:
     assert find_causes(report([degraded(PartKind.LINK)]), BrokerView(), "", {"v"}) == ("all", [])
     assert rows(degraded(PartKind.LINK)) == ["some", "link"]
 
 
 @pytest.mark.parametrize("kind", [*PartKind, causes.BROKER, causes.ALARM, causes.MANAGEMENT])
-def test_each_kind_has_a_french_and_an_english_sentence(kind: str) -> None:
+def test_each_kind_of_health_component_has_a_french_and_an_english_text(kind: str) -> None:
     texts = r",\s+".join(['"([^"]+)"', '"[^"]*"'] * 2)
     found = re.search(rf'^  "{kind}": \[{texts}\]', (PAGES / "health.js").read_text(), re.MULTILINE)
     assert found and found[1] != found[2], "add it to KINDS in ihm/pages/health.js"
 
 
-def test_each_reason_for_a_call_and_each_refusal_has_its_words() -> None:
+def test_each_client_problem_and_refusal_code_has_a_text_in_the_web_ui() -> None:
     names = [
         *(f"call {reason}" for reason in Reason if reason is not Reason.LOST),
         *(f"refusal {cause}" for cause in (*Code, BY_POLICY, BY_BUDGET)),
@@ -117,7 +117,7 @@ A = Client("fr.health.a", vhosts=("v",), phone="15")
         (900, 9, []),
     ],
 )
-def test_a_sender_is_called_until_its_flood_has_ended_and_it_has_read_its_reports(
+def test_the_overview_lists_a_flooding_sender_until_it_stops_and_reads_its_reports(
     seconds: int, reports: int, found: list[tuple[str, int]]
 ) -> None:
     day = ClientDay(A.id, 0, 0, 0, 0, {BY_BUDGET: 7, "300": 1}, 0, None, None, 3, 100.0, 100.0)

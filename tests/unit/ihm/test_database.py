@@ -38,7 +38,7 @@ def rows(file: Path, query: str) -> list[Any]:
         return database.execute(query).fetchall()
 
 
-def test_the_files_of_the_first_release_are_upgraded_without_loss(tmp_path: Path) -> None:
+def test_web_ui_databases_of_the_first_release_are_migrated_without_data_loss(tmp_path: Path) -> None:
     file, _ = (old_file(tmp_path, name) for name in FILES)
     with closing(Access(file)) as access, closing(Players(file)) as players, closing(History(file)) as history:
         guest = access.guest("cookie")
@@ -56,7 +56,7 @@ def test_the_files_of_the_first_release_are_upgraded_without_loss(tmp_path: Path
 
 
 @pytest.mark.parametrize("name", FILES)
-def test_an_upgraded_file_has_the_tables_and_the_version_of_a_new_one(tmp_path: Path, name: str) -> None:
+def test_a_migrated_database_has_the_same_schema_and_version_as_a_new_one(tmp_path: Path, name: str) -> None:
     """Fails when somebody edits a step instead of adding one."""
     files = old_file(tmp_path, name), tmp_path / "new.sqlite"
     for file in files:
@@ -66,13 +66,13 @@ def test_an_upgraded_file_has_the_tables_and_the_version_of_a_new_one(tmp_path: 
     assert old == new
 
 
-def test_a_file_gets_only_the_steps_that_it_lacks(tmp_path: Path) -> None:
+def test_opening_a_database_runs_only_its_missing_migrations(tmp_path: Path) -> None:
     for steps in (STEPS[:1], STEPS, STEPS):
         open_database(tmp_path / "a", steps).close()
     assert rows(tmp_path / "a", "SELECT * FROM word") == [("a;b", 7)]
 
 
-def test_an_upgrade_that_fails_leaves_no_step_behind(tmp_path: Path) -> None:
+def test_a_failed_database_migration_is_rolled_back_completely(tmp_path: Path) -> None:
     open_database(tmp_path / "a", STEPS[:1]).close()
     with pytest.raises(SettingsError, match="no such table: absent"):
         open_database(tmp_path / "a", (*STEPS, "DELETE FROM word; DROP TABLE absent"))
@@ -80,7 +80,7 @@ def test_an_upgrade_that_fails_leaves_no_step_behind(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("journal", ["WAL", "DELETE"])
-def test_a_file_of_a_newer_release_is_refused_and_left_as_it_is(tmp_path: Path, journal: str) -> None:
+def test_a_database_of_a_newer_release_is_refused_and_left_unchanged(tmp_path: Path, journal: str) -> None:
     file = tmp_path / "a.sqlite"
     with closing(open_database(file, STEPS)) as database:
         database.execute(f"PRAGMA journal_mode = {journal}")
@@ -90,7 +90,7 @@ def test_a_file_of_a_newer_release_is_refused_and_left_as_it_is(tmp_path: Path, 
     assert file.read_bytes() == before
 
 
-def test_a_file_that_is_no_database_is_refused_and_left_as_it_is(tmp_path: Path) -> None:
+def test_a_file_that_is_not_sqlite_is_refused_and_left_unchanged(tmp_path: Path) -> None:
     (tmp_path / "a").write_text("a letter\n" * 200)
     for file in (tmp_path / "a", tmp_path / "missing" / "a"):
         with pytest.raises(SettingsError, match=r"ihm\.file: cannot be used"):
@@ -108,7 +108,7 @@ def open_together(files: list[Path], barrier: Barrier) -> None:
         raise
 
 
-def test_processes_that_open_a_file_at_once_run_each_step_once(tmp_path: Path) -> None:
+def test_processes_opening_a_database_concurrently_run_each_migration_once(tmp_path: Path) -> None:
     files, context = [tmp_path / str(number) for number in range(40)], multiprocessing.get_context("spawn")
     for file in files[::2]:
         open_database(file, STEPS[:1]).close()
@@ -122,7 +122,7 @@ def test_processes_that_open_a_file_at_once_run_each_step_once(tmp_path: Path) -
     assert all(rows(file, "SELECT * FROM word") == [("a;b", 7)] for file in files)
 
 
-def test_opening_a_new_file_waits_for_a_process_that_is_making_it(tmp_path: Path) -> None:
+def test_opening_a_new_database_waits_for_another_process_that_holds_its_lock(tmp_path: Path) -> None:
     other = sqlite3.connect(tmp_path / "a", isolation_level=None, check_same_thread=False)
     other.execute("BEGIN IMMEDIATE")
     ending = threading.Timer(0.2, other.close)
@@ -131,7 +131,7 @@ def test_opening_a_new_file_waits_for_a_process_that_is_making_it(tmp_path: Path
     ending.join()
 
 
-def test_a_store_forgets_only_one_clients_earlier_runs(tmp_path: Path) -> None:
+def test_purging_acceptance_runs_deletes_only_the_older_runs_of_the_given_client(tmp_path: Path) -> None:
     file, _ = (old_file(tmp_path, name) for name in FILES)
     with closing(Store(file)) as store:
         for before, left in (({EDITOR: 0.0, "fr.health.other": float("inf")}, 1), ({EDITOR: float("inf")}, 0)):

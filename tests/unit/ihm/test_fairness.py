@@ -5,7 +5,7 @@ import asyncio
 from ihm.fairness import turn
 
 
-def test_a_guest_passes_the_queue_of_another_whose_turns_end_also_by_errors() -> None:
+def test_a_guest_does_not_wait_behind_the_queued_failing_requests_of_another_guest() -> None:
     began = []
 
     async def work(guest: str) -> None:

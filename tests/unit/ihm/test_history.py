@@ -42,7 +42,7 @@ def actions(history: History, message: Message, client: str = "") -> list[str]:
 
 
 @pytest.mark.parametrize("at_once", [7, PAGE_ROWS + 3])
-def test_pages_leave_out_no_message_of_the_same_moment(history: History, at_once: int) -> None:
+def test_history_pagination_skips_no_message_with_an_equal_timestamp(history: History, at_once: int) -> None:
     wanted = {f"{SENDER}_{number}" for number in range(PAGE_ROWS * 3)}
     for number, identifier in enumerate(sorted(wanted)):
         history.keep_body(written(identifier, float(number // at_once)), SENDER, b"{}")
@@ -54,7 +54,7 @@ def test_pages_leave_out_no_message_of_the_same_moment(history: History, at_once
     assert len(listed) == len(wanted) and set(listed) == wanted
 
 
-def test_whoever_writes_anothers_id_gets_nothing_of_that_message(history: History) -> None:
+def test_reusing_the_message_id_of_another_client_reveals_nothing_in_the_history(history: History) -> None:
     """He sees his own attempt alone, and its owner sees no change."""
     stolen, answer = f"{SENDER}_1", f"{RECIPIENT}_ack"
     history.keep_body(written(stolen, 1.0), SENDER, b"the owner's")
@@ -76,7 +76,7 @@ def test_whoever_writes_anothers_id_gets_nothing_of_that_message(history: Histor
     assert [message.id for message in history.messages("v", STRANGER)] == [stolen]
 
 
-def test_what_the_hub_could_not_read_stays_as_the_body_says_it(history: History) -> None:
+def test_the_history_keeps_the_use_case_of_a_sent_message_that_the_hub_could_not_parse(history: History) -> None:
     identifier = f"{SENDER}_1"
     history.keep_body(replace(written(identifier, 1.0), use_case="createCase", kind="Report"), SENDER, b"{}")
     history.take([line(identifier, "refused", status_code=300)])
@@ -85,7 +85,7 @@ def test_what_the_hub_could_not_read_stays_as_the_body_says_it(history: History)
 
 
 @pytest.mark.parametrize("last", ("received", "retried", "parked", "refused"))
-def test_a_recipient_sees_nothing_of_a_message_that_has_not_reached_it(history: History, last: str) -> None:
+def test_the_history_hides_an_undelivered_message_from_its_recipient(history: History, last: str) -> None:
     history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), SENDER, b"{}")
     assert history.changed_since(0, "v", RECIPIENT) == []
     history.take([line("sent", "received"), line("sent", last)])
@@ -94,7 +94,7 @@ def test_a_recipient_sees_nothing_of_a_message_that_has_not_reached_it(history: 
     assert [message.title for message in history.messages("v", SENDER, "nantes")] == ["Malaise, Nantes"]
 
 
-def test_a_recipient_sees_no_word_of_a_refused_body_with_the_id_of_a_delivered_one(history: History) -> None:
+def test_the_history_hides_from_the_recipient_a_refused_body_that_reuses_a_delivered_id(history: History) -> None:
     history.take([line("sent", "forwarded")])
     history.keep_body(replace(written("sent", 1.0), title="delivered"), RECIPIENT, b"{}")
     history.keep_body(replace(written("sent", 2.0), title="secret"), SENDER, b"{}")
@@ -104,7 +104,7 @@ def test_a_recipient_sees_no_word_of_a_refused_body_with_the_id_of_a_delivered_o
 
 @pytest.mark.parametrize("refused_at", (1.0, 3.0))
 @pytest.mark.parametrize("addressed_to", (RECIPIENT, ""))
-def test_a_recipient_sees_nothing_of_a_refused_attempt_with_the_id_of_a_delivered_message(
+def test_the_history_hides_from_the_recipient_refusal_events_that_reuse_a_delivered_id(
     history: History, refused_at: float, addressed_to: str
 ) -> None:
     secret: dict[str, Any] = {"at": refused_at, "recipient": addressed_to, "use_case": "RS-EDA", "case_id": "secret"}
@@ -118,7 +118,7 @@ def test_a_recipient_sees_nothing_of_a_refused_attempt_with_the_id_of_a_delivere
     assert "refused" in actions(history, row, SENDER)
 
 
-def test_a_refused_body_without_an_id_is_listed_for_its_publisher(history: History) -> None:
+def test_the_history_lists_a_refused_message_without_an_id_for_its_publisher(history: History) -> None:
     unread: dict[str, Any] = {"sender": "", "recipient": "", "body_sha256": "ab" * 32}
     history.take([line("", "received", **unread), line("", "refused", **unread)])
     (found,) = history.messages("v", SENDER)
@@ -126,7 +126,9 @@ def test_a_refused_body_without_an_id_is_listed_for_its_publisher(history: Histo
 
 
 @pytest.mark.parametrize("by_page", (True, False))
-def test_only_what_the_page_did_not_do_counts_for_software(history: History, by_page: bool) -> None:
+def test_messages_sent_through_the_web_ui_do_not_count_as_client_software_activity(
+    history: History, by_page: bool
+) -> None:
     back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "sent"}
     history.take([line("sent", "forwarded"), line("ack", "forwarded", RECIPIENT, 2.0, **back), line("no", "refused")])
     for client in (SENDER, RECIPIENT) if by_page else ():
@@ -136,7 +138,7 @@ def test_only_what_the_page_did_not_do_counts_for_software(history: History, by_
     assert history.by_software("v", RECIPIENT) == Software(False, not by_page, False)
 
 
-def test_a_page_misses_no_change_after_another_process_has_written(history: History, tmp_path: Path) -> None:
+def test_history_polling_misses_no_change_after_another_process_has_written(history: History, tmp_path: Path) -> None:
     with closing(History(tmp_path / "history")) as other:
         for identifier in ("first", "second"):
             other.keep_body(written(identifier, 1.0), SENDER, b"{}")
@@ -145,7 +147,7 @@ def test_a_page_misses_no_change_after_another_process_has_written(history: Hist
     assert [message.id for message in history.changed_since(seen, "v", SENDER)] == ["third"]
 
 
-def test_messages_are_kept_for_seven_days(history: History) -> None:
+def test_the_history_keeps_messages_for_seven_days(history: History) -> None:
     now = KEPT_SECONDS * 2.0
     for identifier, age_seconds in (("old", KEPT_SECONDS + 1), ("young", KEPT_SECONDS - 1)):
         history.keep_body(written(identifier, now - age_seconds), SENDER, b"{}")
@@ -154,7 +156,7 @@ def test_messages_are_kept_for_seven_days(history: History) -> None:
 
 
 @pytest.mark.parametrize("with_bodies", [True, False])
-def test_the_oldest_go_when_there_are_too_many_bytes(
+def test_the_history_deletes_its_oldest_messages_above_its_size_limit(
     history: History, monkeypatch: pytest.MonkeyPatch, with_bodies: bool
 ) -> None:
     """Also where there are states alone, of clients with software of their own."""
@@ -169,7 +171,9 @@ def test_the_oldest_go_when_there_are_too_many_bytes(
 
 
 @pytest.mark.parametrize("state", (State.ACKNOWLEDGED, State.REFUSED))
-def test_both_sides_see_what_became_of_a_converted_message(history: History, state: State) -> None:
+def test_the_history_shows_the_state_of_a_cross_vhost_message_to_sender_and_recipient(
+    history: History, state: State
+) -> None:
     sent = f"{SENDER}_1"
     history.take([line(sent, "received"), line(sent, "forwarded", inbox_vhost="w")])
     back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": sent, "inbox_vhost": "v"}
@@ -180,20 +184,22 @@ def test_both_sides_see_what_became_of_a_converted_message(history: History, sta
         assert [(message.id, message.state) for message in history.messages(vhost, client)] == [(sent, state)]
 
 
-def test_an_answer_from_another_vhost_may_be_heard_before_its_message(history: History) -> None:
+def test_the_history_matches_a_cross_vhost_acknowledgement_that_arrives_before_its_message(history: History) -> None:
     back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "sent", "inbox_vhost": "v"}
     history.take([line("answer", "forwarded", RECIPIENT, 2.0, vhost="w", **back)])
     history.take([line("sent", "forwarded", inbox_vhost="w")])
     assert [message.state for message in history.messages("v", SENDER)] == [State.ACKNOWLEDGED]
 
 
-def test_an_id_that_is_used_again_for_another_vhost_leaves_the_first_case_in_its_row(history: History) -> None:
+def test_reusing_a_message_id_for_another_vhost_does_not_overwrite_its_history_row(history: History) -> None:
     history.take([line("sent", "forwarded", case_id="first")])
     history.take([line("sent", "forwarded", at=2.0, case_id="second", recipient=STRANGER, inbox_vhost="w")])
     assert [message.case_id for message in history.messages("v", RECIPIENT)] == ["first"]
 
 
-def test_a_flood_of_answers_is_bounded_and_takes_nobody_elses_answer_away(history: History, tmp_path: Path) -> None:
+def test_a_flood_of_replies_is_capped_in_the_history_and_evicts_no_reply_of_another_client(
+    history: History, tmp_path: Path
+) -> None:
     def answer(client: str, at: float) -> MessageEvent:
         ids: dict[str, Any] = {"sender": client, "recipient": SENDER, "references": f"{SENDER}_1", "kind": "Ack"}
         return line(f"{client}_1", "forwarded", client, at, **ids)
@@ -209,7 +215,7 @@ def test_a_flood_of_answers_is_bounded_and_takes_nobody_elses_answer_away(histor
         assert database.execute(*count).fetchone() == (0,)
 
 
-def test_a_robots_copy_lists_nothing_is_the_softwares_work_and_ends_with_its_message(history: History) -> None:
+def test_the_test_robot_copy_of_a_message_is_private_to_its_client_and_deleted_with_it(history: History) -> None:
     message = written("sent", 1.0)
     history.keep_robot_copy(message, SENDER, b"{}")
     assert history.messages("v", SENDER) == []
@@ -221,7 +227,9 @@ def test_a_robots_copy_lists_nothing_is_the_softwares_work_and_ends_with_its_mes
 
 
 @pytest.mark.parametrize(("gone", "stays"), [(SENDER, RECIPIENT), (RECIPIENT, SENDER)])
-def test_forgetting_takes_only_one_clients_earlier_contents(history: History, gone: str, stays: str) -> None:
+def test_purging_the_history_deletes_only_the_older_contents_of_the_given_client(
+    history: History, gone: str, stays: str
+) -> None:
     for client in (gone, stays):
         for name, at in (("old", 1.0), ("new", 3.0)):
             history.keep_body(replace(written(name, at), title=name), client, b"{}")

@@ -45,18 +45,22 @@ def watched(monkeypatch: pytest.MonkeyPatch, *verdicts: Verdict, hears: bool = T
     return gathering(Api([])).figures(CONTENT)
 
 
-def test_the_calls_the_overdue_count_and_each_clients_row_are_the_verdicts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_overview_takes_clients_to_call_and_the_overdue_count_from_the_watch(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     hung = Verdict("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2)
     found = watched(monkeypatch, hung, Verdict("fr.health.b", Reason.SERVED, (VHOST,), overdue=1))
     assert (found.calls, found.overdue, found.clients[0].verdicts) == ([hung], 3, [hung])
 
 
-def test_a_watch_that_does_not_hear_leaves_the_calls_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_overview_shows_overdue_figures_as_unknown_when_the_watch_is_not_up_to_date(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     found = watched(monkeypatch, hears=False)
     assert (found.calls, found.overdue) == (None, None)
 
 
-def test_the_longest_queues_first_and_none_that_is_empty() -> None:
+def test_the_overview_lists_the_longest_queues_first_and_omits_empty_ones() -> None:
     queues = [queue("a.in.message", 0), queue("b.in.message", 5, consumers=1), queue("hub.parked", 7), queue("x", None)]
     queues.append(queue("hub.probe", 2))  # expired, and told for a minute more: seen on 3.10.8
     queues.append(queue("hub.directory", 9))  # a stream: its versions wait for nobody
@@ -67,7 +71,7 @@ def test_the_longest_queues_first_and_none_that_is_empty() -> None:
     assert len(waiting(QueueDepth(f"q{number}", VHOST, 1) for number in range(50))) == 12
 
 
-def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
+def test_the_overview_caches_its_broker_query_and_reports_an_unreachable_broker() -> None:
     api = Api([])
     several = gathering(api)
     assert several.figures(CONTENT) is several.figures(CONTENT) and api.asked == 1
@@ -77,7 +81,7 @@ def test_many_pages_ask_once_and_a_broker_that_is_away_is_said() -> None:
     assert gathering(None).figures(CONTENT).causes[-1].details == ("monitor.password_file is not set",)
 
 
-def test_without_a_router_and_a_watch_nothing_is_claimed() -> None:
+def test_the_overview_shows_no_figures_when_router_and_watch_are_unreachable() -> None:
     found = gathering(Api([])).figures(CONTENT)
     assert found.passing == "none" and found.causes[0].details[0].startswith("no answer at http://")
     assert (found.latency, found.overdue, found.minutes) == (None, None, None)

@@ -10,7 +10,7 @@ from tests.support.decisions import RULES
 from tests.support.messages import encoded, message
 
 
-def test_the_answer_has_the_delivered_message_or_the_cause_of_its_refusal() -> None:
+def test_the_message_preview_shows_the_delivered_message_or_the_refusal_cause() -> None:
     sender = next(client for client in RULES.directory.clients if client.is_health)
     good, late = (message(sender.id, sender.id, expires_in_seconds=seconds) for seconds in (3600, -3600))
     told = [json.loads(bytes(answer(preview_of(RULES, sender, encoded(each))).body)) for each in (good, late)]

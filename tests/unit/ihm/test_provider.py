@@ -34,7 +34,9 @@ ENDPOINTS = '"authorization_endpoint": "URL/a", "jwks_uri": "URL/k", "token_endp
         (200, f'{{"issuer": "URL", {ENDPOINTS}: "file:///etc/passwd"}}', Refusal.SETTINGS),
     ],
 )
-def test_a_bad_answer_about_itself_sends_no_browser_there(status: int, body: str, refusal: Refusal) -> None:
+def test_an_invalid_oidc_discovery_document_prevents_the_login_redirect(
+    status: int, body: str, refusal: Refusal
+) -> None:
     def about(request: Request) -> Response:
         return Response(body.replace("URL", issuer), status)
 
@@ -143,28 +145,30 @@ WRONG: dict[str, tuple[Refusal, dict[str, Any]]] = {
 
 
 @pytest.mark.parametrize("habit", CONFORMING)
-def test_a_conforming_provider_identifies_the_person(identify: Identify, habit: str) -> None:
+def test_login_works_with_each_variant_of_a_conforming_oidc_provider(identify: Identify, habit: str) -> None:
     assert identify(**CONFORMING[habit]) == MARIE
 
 
 @pytest.mark.parametrize("fault", WRONG)
-def test_a_wrong_answer_is_refused_for_its_reason(identify: Identify, fault: str) -> None:
+def test_an_invalid_oidc_response_is_refused_with_the_matching_reason(identify: Identify, fault: str) -> None:
     refusal, habits = WRONG[fault]
     with pytest.raises(LoginError) as raised:
         identify(**habits)
     assert raised.value.refusal is refusal
 
 
-def test_wrong_user_info_is_ignored_if_only_the_name_was_missing(identify: Identify) -> None:
+def test_invalid_oidc_user_info_is_ignored_when_only_the_display_name_was_needed(identify: Identify) -> None:
     assert identify(token={"preferred_username": None}, info={"sub": "x"}).name == MARIE.subject
 
 
-def test_a_missing_claim_differs_from_an_empty_one(identify: Identify) -> None:
+def test_login_distinguishes_a_missing_groups_claim_from_an_empty_one(identify: Identify) -> None:
     assert identify(**IN_INFO, info={"groups": None}).groups is None
     assert identify(token={"groups": []}).groups == []
 
 
-def test_the_log_has_the_names_of_claims_and_no_value(identify: Identify, capfd: pytest.CaptureFixture[str]) -> None:
+def test_login_logs_the_names_of_oidc_claims_but_not_their_values(
+    identify: Identify, capfd: pytest.CaptureFixture[str]
+) -> None:
     identify(**IN_INFO)
     assert capfd.readouterr().err.splitlines() == [
         "hubex: login: the ID token has the claims ['aud', 'exp', 'iat', 'iss', 'nonce', 'preferred_username', 'sub']",
@@ -172,12 +176,12 @@ def test_the_log_has_the_names_of_claims_and_no_value(identify: Identify, capfd:
     ]
 
 
-def test_dots_lead_into_a_claim_unless_they_are_part_of_its_name() -> None:
+def test_a_dotted_claim_name_selects_a_nested_claim_unless_it_exists_literally() -> None:
     claims = {"realm_access": {"roles": ["a"]}, "https://id.example/groups": ["b"], "sub": "x"}
     assert _claim(claims, "realm_access.roles") == ["a"] and _claim(claims, "https://id.example/groups") == ["b"]
     assert [_claim(claims, name) for name in ("sub.x", "realm_access.other", "groups")] == [None] * 3
 
 
-def test_a_login_ends_when_the_provider_is_taken_out_of_the_configuration() -> None:
+def test_an_operator_session_ends_when_the_oidc_provider_is_removed_from_the_configuration() -> None:
     operator = Guest("marie", (), True, 1.0, Source.PROVIDER)
     assert (in_force(operator, has_provider=True), in_force(operator, has_provider=False)) == (operator, None)

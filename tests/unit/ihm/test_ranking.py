@@ -77,26 +77,26 @@ def evaluate(tmp_path_factory: pytest.TempPathFactory) -> Evaluate:
 
 
 @pytest.mark.parametrize("name", TAKEN)
-def test_enter_takes_the_code_that_is_meant(evaluate: Evaluate, name: str) -> None:
+def test_the_code_search_picks_the_intended_code_for_typical_queries(evaluate: Evaluate, name: str) -> None:
     wanted = {words: code for code, questions in TAKEN[name].items() for words in questions.split("|")}
     given = {"rows": lists_of("v3")[f"HubSante.{name}"], "asked": list(wanted)}
     assert evaluate("Object.fromEntries(given.asked.map((each) => [each, taken(given.rows, each)]))", given) == wanted
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
-def test_no_code_is_taken_for_the_words_that_it_denies(evaluate: Evaluate, pack: str) -> None:
+def test_the_code_search_never_picks_a_code_whose_label_negates_the_query(evaluate: Evaluate, pack: str) -> None:
     rows = (row for rows in lists_of(pack).values() for row in rows)
     denying = [(row, found[1]) for row in rows if (found := re.search(r"(?i)\b(?:hors|sans|non|pas) ([^,)]+)", row[1]))]
     assert len(denying) > 15
     assert evaluate("given.filter(([row, words]) => taken([row], words))", denying) == []
 
 
-def test_each_code_finds_itself_first(evaluate: Evaluate) -> None:
+def test_searching_for_a_code_ranks_that_code_first(evaluate: Evaluate) -> None:
     lists = list(lists_of("v3").values())
     assert evaluate("given.flatMap((rows) => rows.filter(([code]) => taken(rows, code) !== code))", lists) == []
 
 
-def test_each_meaning_of_the_jargon_is_in_a_nomenclature(evaluate: Evaluate) -> None:
+def test_every_jargon_synonym_of_the_code_search_matches_a_code(evaluate: Evaluate) -> None:
     rows = [row for rows in lists_of("v3").values() for row in rows]
     meanings = 'Object.values(JARGON).flatMap((each) => each.split(","))'
     assert evaluate(f"{meanings}.filter((each) => !taken(given, each))", rows) == []

@@ -76,7 +76,7 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     return sent
 
 
-def test_a_guest_behind_a_flood_waits_for_few_of_its_messages(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_test_robot_answers_a_guest_promptly_while_another_floods_it(monkeypatch: pytest.MonkeyPatch) -> None:
     floods, other = (stories.message("technical", pack(), guest, ROBOT.id) or b"" for guest in (FLOODS, OTHER))
     messages = [*(received(FLOODS, floods, tag) for tag in range(1, 601)), received(OTHER, other)]
     answered = [summary(body).recipient for body in answers_to(messages, monkeypatch)]
@@ -84,7 +84,7 @@ def test_a_guest_behind_a_flood_waits_for_few_of_its_messages(monkeypatch: pytes
     assert answered.count(FLOODS) >= MOST_WAITING - 1
 
 
-def test_the_guest_who_takes_the_most_room_loses_its_newest_message() -> None:
+def test_a_full_test_robot_queue_drops_the_newest_message_of_its_heaviest_guest() -> None:
     turns, half = Turns(), b" " * (MOST_WAITING // 2 - 2) * PLACE_BYTES
     messages = [received(FLOODS, half, 1), received(FLOODS, half, 2), *(received(OTHER, b"", tag) for tag in (3, 4, 5))]
     assert [[each.tag for each in turns.add(message)] for message in messages] == [[], [], [], [], [2]]
@@ -93,7 +93,9 @@ def test_the_guest_who_takes_the_most_room_loses_its_newest_message() -> None:
 
 
 @pytest.mark.parametrize("story", ("chest-request", "chest-case"), ids=("its answer", "its vehicles"))
-def test_a_robot_reports_once_that_it_cannot_send(story: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_test_robot_sends_one_error_report_when_its_reply_would_be_too_large(
+    story: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     body = stories.message(story, pack(), OTHER, ROBOT.id, f"{OTHER}.{'x' * LIMIT_BYTES}") or b""
     acknowledgement, report = answers_to([received(OTHER, body)], monkeypatch)
     error = use_case_of(orjson.loads(report))["error"]
@@ -103,6 +105,6 @@ def test_a_robot_reports_once_that_it_cannot_send(story: str, monkeypatch: pytes
 
 
 @pytest.mark.parametrize("version", ("v1", "v2", "v3"))
-def test_that_report_is_valid(version: str) -> None:
+def test_the_oversized_reply_report_of_the_test_robot_is_schema_valid(version: str) -> None:
     read = summary(stories.message("technical", pack(), OTHER, ROBOT.id) or b"")
     assert pack(version).check_message(too_large_to_answer(ROBOT, pack(version), read, LIMIT_BYTES)) == ()

@@ -11,7 +11,9 @@ from router.core.clients import Client
 from router.settings.config import Config
 
 
-def test_all_but_the_page_is_software_and_a_silent_broker_says_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_client_software_connections_exclude_the_web_ui_and_are_unknown_if_the_api_fails(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     listed = [
         {"name": "1", "user": "a", "vhost": "v", "client_properties": {"connection_name": PAGE_CONNECTION_NAME}},
         {"name": "2", "user": "a", "vhost": "v", "client_properties": {"connection_name": "hubex client a"}},

@@ -38,13 +38,13 @@ def forwarded(name: str, sender: Client, recipient: Client) -> bool:
     return isinstance(decide(sent, rules(clients=(sender, recipient)), time.time()), Forward)
 
 
-def test_each_model_has_a_story() -> None:
+def test_each_use_case_has_a_message_template() -> None:
     models = {case.model for case in pack("v3").manifest.use_cases}
     assert {card["model"] for card in CARDS.values()} == models - MADE_ELSEWHERE
 
 
 @pytest.mark.parametrize("name", CARDS)
-def test_a_story_fits_the_packs_that_it_names(name: str) -> None:
+def test_each_message_template_is_valid_in_exactly_the_schema_packs_it_lists(name: str) -> None:
     judged = {pack_name: judge(pack(pack_name), message(name, pack_name)) for pack_name in PACKS}
     assert [pack_name for pack_name, document in judged.items() if not document.faults] == CARDS[name]["packs"]
     assert judged["v3"].models == (CARDS[name]["model"],)
@@ -52,13 +52,13 @@ def test_a_story_fits_the_packs_that_it_names(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", CARDS)
-def test_the_hub_forwards_a_story_to_whom_the_page_offers_it(name: str) -> None:
+def test_the_hub_forwards_each_message_template_to_the_recipients_offered_for_it(name: str) -> None:
     assert forwarded(name, SAMU, XML_SAMU)
     assert forwarded(name, SAMU, XML_SDIS) is not CARDS[name]["health_only"]
 
 
 @pytest.mark.parametrize("group", GROUPS, ids=lambda group: group["name"])
-def test_a_group_is_one_case_whoever_goes_on_with_it(group: dict[str, Any]) -> None:
+def test_message_templates_of_one_group_continue_the_same_case_for_any_sender(group: dict[str, Any]) -> None:
     first, *others = (card["name"] for card in group["stories"])
     begun = first_id(message(first), CASE_ID)
     assert begun != first_id(message(first), CASE_ID) or not begun
@@ -67,7 +67,7 @@ def test_a_group_is_one_case_whoever_goes_on_with_it(group: dict[str, Any]) -> N
 
 
 @pytest.mark.parametrize("name", CARDS)
-def test_ids_and_times_are_new(name: str) -> None:
+def test_each_use_of_a_message_template_gets_fresh_ids_and_dates(name: str) -> None:
     one, other = message(name).decode(), message(name).decode()
     assert re.search(r"fr\.exemple|\bEX0\b|0000-4000", one) is None
     assert orjson.loads(one)["distributionID"] != orjson.loads(other)["distributionID"]
@@ -86,7 +86,7 @@ def labelled(value: Any) -> Iterator[tuple[str, str]]:
             yield from labelled(inner)
 
 
-def test_labels_are_those_of_their_codes() -> None:
+def test_code_labels_in_message_templates_match_the_code_lists() -> None:
     lists = [orjson.loads((PACK_FOLDER / f"nomenclatures/HubSante.{name}.json").read_bytes()) for name in DRAWN_ON]
     labels = {each["code"]: each["label"] for found in lists for each in found["codes"]}
     given = {pair for name in CARDS for pair in labelled(orjson.loads(message(name)))}

@@ -7,7 +7,7 @@ import pytest
 
 
 @pytest.mark.parametrize("name", ["pages/style.css", "specs/pages/specs.css"])
-def test_a_stylesheet_takes_colours_and_sizes_of_type_from_the_scale(name: str) -> None:
+def test_stylesheets_use_only_shared_variables_for_colours_and_font_sizes(name: str) -> None:
     rules, scale = ((files("ihm") / each).read_text("utf-8") for each in (name, "pages/look.css"))
     assert re.findall(r"#[0-9a-f]{3,8}\b|rgba?\(|font(?:-size)?: [\d.]+", rules) == []
     assert set(re.findall(r"var\((--[\w-]+)", rules)) <= set(re.findall(r"(--[\w-]+):", scale))

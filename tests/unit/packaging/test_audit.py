@@ -31,7 +31,9 @@ def verdict(folder: Path, found: str, said: str = "") -> tuple[int, str]:
         ([CLEAN, BAD], 1, "c 2: X-1, mended in 2.1"),
     ),
 )
-def test_a_vulnerability_fails(tmp_path: Path, packages: list[dict[str, object]], code: int, line: str) -> None:
+def test_the_dependency_audit_fails_on_a_known_vulnerability(
+    tmp_path: Path, packages: list[dict[str, object]], code: int, line: str
+) -> None:
     returned, said = verdict(tmp_path, json.dumps({"dependencies": packages, "fixes": []}))
     assert returned == code and line in said
 
@@ -46,12 +48,14 @@ def test_a_vulnerability_fails(tmp_path: Path, packages: list[dict[str, object]]
         "no answer within 300 s",
     ),
 )
-def test_a_service_out_of_reach_does_not(tmp_path: Path, found: str, line: str) -> None:
+def test_the_dependency_audit_only_warns_when_the_advisory_service_is_unreachable(
+    tmp_path: Path, found: str, line: str
+) -> None:
     returned, said = verdict(tmp_path, found, f"a\n{line}\n")
     assert returned == 0 and f"nothing was audited ({line})" in said
 
 
 @pytest.mark.parametrize("line", ("", "KeyError: 'vulns'", "ERROR:pip_audit._cli:invalid requirements input: x.lock"))
-def test_a_tool_that_breaks_by_itself_fails(tmp_path: Path, line: str) -> None:
+def test_the_dependency_audit_fails_when_pip_audit_itself_breaks(tmp_path: Path, line: str) -> None:
     returned, said = verdict(tmp_path, "", line)
     assert returned == 1 and f"pip-audit failed, and not for want of the advisory service ({line or 'no word'})" in said

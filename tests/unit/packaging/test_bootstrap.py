@@ -88,16 +88,16 @@ def run(tmp_path: Path, checkout: Path, calls: Path) -> Run:
 
 
 @pytest.mark.parametrize("script", ["hubex", "deploy/local/apt_install.sh"])
-def test_the_scripts_are_posix_sh(script: str) -> None:
+def test_the_launcher_scripts_are_valid_posix_sh(script: str) -> None:
     subprocess.run(["sh", "-n", str(ROOT / script)], check=True)
     assert os.access(ROOT / "hubex", os.X_OK)
 
 
-def test_ci_is_bash() -> None:
+def test_the_ci_script_is_valid_bash() -> None:
     subprocess.run(["bash", "-n", str(ROOT / ".ci" / "run")], check=True)
 
 
-def test_the_first_call_installs_by_hashes_and_hands_over_in_the_callers_folder(
+def test_the_launcher_installs_hashed_dependencies_and_runs_hubex_in_the_current_folder(
     run: Run, calls: Path, tmp_path: Path
 ) -> None:
     done = run("send", "a b", "--as", "x")
@@ -113,7 +113,7 @@ def test_the_first_call_installs_by_hashes_and_hands_over_in_the_callers_folder(
 
 
 @pytest.mark.parametrize("changed", ["pyproject.toml", *LOCKS[:2]])
-def test_the_second_call_installs_nothing_until_something_changed(
+def test_the_launcher_reinstalls_only_when_its_dependency_files_change(
     run: Run, calls: Path, checkout: Path, changed: str
 ) -> None:
     run("run")
@@ -124,7 +124,7 @@ def test_the_second_call_installs_nothing_until_something_changed(
     assert "pip install" in calls.read_text()
 
 
-def test_linters_and_rivals_come_with_the_first_test_or_bench(run: Run, calls: Path, checkout: Path) -> None:
+def test_the_launcher_installs_dev_dependencies_only_for_test_and_bench(run: Run, calls: Path, checkout: Path) -> None:
     for words, installed in (("demo", 0), ("test --help", 0), ("test", 1), ("bench micro", 0), ("test", 0)):
         assert run(*words.split()).returncode == 0
         assert calls.read_text().count("requirements/dev.lock") == installed, words
@@ -135,7 +135,7 @@ def test_linters_and_rivals_come_with_the_first_test_or_bench(run: Run, calls: P
     assert calls.read_text().count("pip install") == 1
 
 
-def test_a_failed_installation_is_not_taken_for_a_whole_one(run: Run, calls: Path, checkout: Path) -> None:
+def test_the_launcher_does_not_mark_a_failed_installation_as_complete(run: Run, calls: Path, checkout: Path) -> None:
     run("run")
     (checkout / "pyproject.toml").write_text("# changed")
     _script(checkout / ".venv" / "bin" / "python", '#!/bin/sh\ncase "$*" in *install*) exit 1;; esac\n')
@@ -145,26 +145,26 @@ def test_a_failed_installation_is_not_taken_for_a_whole_one(run: Run, calls: Pat
     assert not (checkout / ".venv" / "hub.stamp").exists()
 
 
-def test_an_old_python_is_named(run: Run) -> None:
+def test_the_launcher_refuses_a_python_older_than_3_11(run: Run) -> None:
     done = run("--help", OLD="1")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr == "hubex: Python 3.11 or newer is needed; python3 is 3.9.2\n"
 
 
-def test_a_missing_venv_module_is_named(run: Run) -> None:
+def test_the_launcher_explains_a_missing_venv_module(run: Run) -> None:
     done = run("--help", NO_ENSUREPIP="1")
     assert done.returncode == 2
     assert done.stderr == "hubex: Python's venv is missing: apt-get install python3-venv\n"
 
 
 @pytest.mark.parametrize("command", ["demo", "local up", "bench run"])
-def test_commands_that_start_a_broker_say_what_is_missing(run: Run, command: str) -> None:
+def test_the_launcher_reports_a_missing_rabbitmq_for_commands_that_start_a_broker(run: Run, command: str) -> None:
     done = run(*command.split(), NO_BROKER="1")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.splitlines()[-1] == "hubex: RabbitMQ is not installed"
 
 
-def test_where_docker_works_it_says_the_command(run: Run, checkout: Path) -> None:
+def test_the_launcher_suggests_a_docker_command_when_rabbitmq_is_missing(run: Run, checkout: Path) -> None:
     done = run("demo", "--once", NO_BROKER="1", stubs={"docker": "#!/bin/sh\n"})
     assert done.returncode == 2
     assert f"docker run --rm -it -v '{checkout}':/hubex" in done.stderr.splitlines()[-1]
@@ -175,14 +175,16 @@ def test_where_docker_works_it_says_the_command(run: Run, checkout: Path) -> Non
     "command, needed",
     [("test", False), ("bench chaos --minutes 1", True), ("local up --nodes 3 --netns", True), ("local up", False)],
 )
-def test_what_cuts_wires_needs_ip(run: Run, command: str, needed: bool) -> None:
+def test_the_launcher_warns_about_missing_iproute2_only_for_commands_that_need_it(
+    run: Run, command: str, needed: bool
+) -> None:
     done = run(*command.split())
     assert done.returncode == 0 and ("ip (iproute2) is missing" in done.stderr) == needed
     assert "iproute2" not in run(*command.split(), stubs={"ip": "#!/bin/sh\n"}).stderr
 
 
 @pytest.mark.parametrize("command", ["topology plan", "local down", "local status", "bench micro", "test"])
-def test_other_commands_need_no_broker(run: Run, command: str) -> None:
+def test_the_launcher_runs_commands_that_start_no_broker_without_rabbitmq(run: Run, command: str) -> None:
     assert run(*command.split(), NO_BROKER="1").returncode == 0
 
 
@@ -208,7 +210,7 @@ INSTALLING = {"apt-get": APT, "apt-cache": "#!/bin/sh\n", "id": "#!/bin/sh\necho
     "words", ["", "--help", "-h", "test --help", "test -h", "test tests/broker --help", "demo --help", "local",
               "local up --lb --netns --help", "bench", "bench chaos -h"],
 )  # fmt: skip
-def test_help_installs_no_package(run: Run, calls: Path, words: str) -> None:
+def test_the_launcher_installs_no_system_package_when_asked_for_help(run: Run, calls: Path, words: str) -> None:
     done = run(*words.split(), NO_BROKER="1", stubs=INSTALLING)
     assert (done.returncode, done.stdout.count("ran in")) == (0, 1)
     assert "apt-get" not in calls.read_text() and "missing" not in done.stderr
@@ -216,7 +218,7 @@ def test_help_installs_no_package(run: Run, calls: Path, words: str) -> None:
     assert "apt-get" not in calls.read_text()
 
 
-def test_an_installation_touches_no_service(run: Run, calls: Path, tmp_path: Path) -> None:
+def test_the_launcher_installs_system_packages_without_touching_services(run: Run, calls: Path, tmp_path: Path) -> None:
     """Not by what packages call, nor afterwards; whoever calls the same tools elsewhere reaches them."""
     run("bench", "chaos", stubs=INSTALLING, SCRIPTS=SCRIPTS, TMPDIR=str(tmp_path))
     said = calls.read_text()
@@ -227,7 +229,7 @@ def test_an_installation_touches_no_service(run: Run, calls: Path, tmp_path: Pat
     assert not list(tmp_path.glob("tmp.*")), "its own tools are gone"
 
 
-def test_without_root_or_sudo_nothing_is_installed(run: Run, calls: Path) -> None:
+def test_the_launcher_installs_no_system_package_without_root_or_sudo(run: Run, calls: Path) -> None:
     stubs = {"apt-get": APT, "id": "#!/bin/sh\necho 1000\n", "sudo": "#!/bin/sh\nexit 1\n"}
     done = run("bench", "chaos", stubs=stubs)
     assert "apt-get" not in calls.read_text()

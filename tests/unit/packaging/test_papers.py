@@ -27,18 +27,18 @@ def _names(requirements: list[str]) -> set[str]:
 
 
 @pytest.mark.parametrize("lock", [*LOCKS, "requirements/ansible.lock"])
-def test_every_locked_package_has_hashes_and_none_an_address(lock: str) -> None:
+def test_lock_files_have_hashes_for_every_package_and_no_urls(lock: str) -> None:
     assert len(_entries(lock)) > 5
     assert "://" not in (ROOT / lock).read_text()
 
 
-def test_the_lock_files_agree() -> None:
+def test_all_lock_files_pin_the_same_package_versions() -> None:
     """What runs, and what builds the wheel, is in the same versions where the tests are."""
     *parts, everything = (_entries(lock) for lock in LOCKS)
     assert all(part.items() <= everything.items() for part in parts)
 
 
-def test_everything_that_the_project_asks_for_is_locked() -> None:
+def test_every_dependency_in_pyproject_is_in_its_lock_file() -> None:
     assert _names(PROJECT["dependencies"]) <= set(_entries("requirements/hub.lock"))
     assert _names(PROJECT["optional-dependencies"]["dev"]) <= set(_entries("requirements/dev.lock"))
     assert _names(PROJECT["optional-dependencies"]["otel"]) <= set(_entries("requirements/otel.lock"))
@@ -61,7 +61,7 @@ def test_documents_and_manifests_name_the_version_of_pyproject() -> None:
     assert {each for each in named if each[1] != PROJECT["version"]} == set()
 
 
-def test_the_image_copies_what_there_is_and_runs_as_nobody_special() -> None:
+def test_the_dockerfile_copies_only_existing_paths_and_runs_as_an_unprivileged_user() -> None:
     lines = (ROOT / "Dockerfile").read_text().splitlines()
     ignored = (ROOT / ".dockerignore").read_text().splitlines()
     copied = {line[1:] for line in ignored if line.startswith("!")}

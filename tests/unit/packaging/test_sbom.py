@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[3]
 
 
-def test_it_has_each_package_script_and_pack_that_ships_and_no_tool(tmp_path: Path) -> None:
+def test_the_sbom_is_valid_and_lists_shipped_components_but_no_dev_tools(tmp_path: Path) -> None:
     done = subprocess.run([sys.executable, ROOT / ".ci/sbom.py", tmp_path], capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
     (file,) = tmp_path.glob("hubex-*.cdx.json")

@@ -25,18 +25,18 @@ def analyze(*arguments: str | Path) -> None:
     assert done.returncode == 0 and not done.stderr, done.stdout + done.stderr
 
 
-def test_the_runbooks_call_for_no_other_unit_of_the_hub() -> None:
+def test_runbook_commands_name_exactly_the_shipped_systemd_units() -> None:
     called = re.findall(r"echo (hubex[\w-]*) ;;$", COMMANDS, re.MULTILINE)
     assert set(called) == set(UNITS)
 
 
 @pytest.mark.parametrize("name", UNITS)
-def test_a_unit_runs_a_command_of_the_hub(name: str) -> None:
+def test_each_systemd_unit_runs_an_existing_hubex_command(name: str) -> None:
     (command,) = re.findall(r"^ExecStart=/opt/hubex/bin/hubex (\w+) ", UNITS[name], re.MULTILINE)
     assert command in groups()
 
 
-def test_a_stop_leaves_time_to_drain_and_tells_the_supervisor_alone() -> None:
+def test_the_systemd_unit_signals_only_the_supervisor_and_allows_time_to_drain() -> None:
     (seconds,) = re.findall(r"^TimeoutStopSec=(\d+)$", UNITS["hubex"], re.MULTILINE)
     assert int(seconds) > Config().workers.drain_seconds + 5
     assert "\nKillMode=mixed\n" in UNITS["hubex"]
@@ -44,7 +44,7 @@ def test_a_stop_leaves_time_to_drain_and_tells_the_supervisor_alone() -> None:
 
 @needs_systemd
 @pytest.mark.parametrize("name", UNITS)
-def test_systemd_takes_a_unit_and_finds_it_closed(name: str, tmp_path: Path) -> None:
+def test_each_systemd_unit_passes_verification_and_the_security_threshold(name: str, tmp_path: Path) -> None:
     unit = tmp_path / f"{name}.service"
     # Its program is not installed here, nor is its user.
     unit.write_text(re.sub(r"User=\w+", "User=daemon", UNITS[name]).replace("/opt/hubex/bin/hubex", sys.executable))

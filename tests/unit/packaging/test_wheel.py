@@ -72,14 +72,14 @@ def test_every_file_of_every_package_is_in_the_wheel(wheel: Path) -> None:
             assert any(name.startswith(f"schemas/{pack}/{part}") and name.endswith(".json") for name in held)
 
 
-def test_nothing_else_is_in_the_wheel_but_its_own_papers(wheel: Path) -> None:
+def test_the_wheel_contains_nothing_but_packages_protocol_and_metadata(wheel: Path) -> None:
     names = zipfile.ZipFile(wheel).namelist()
     others = {name for name in names if name.split("/")[0] not in PACKAGES} - {"docs/protocol.md"}
     assert {name.split("/")[0].rpartition(".")[2] for name in others} == {"dist-info"}
     assert any(name.endswith("licenses/LICENSE") for name in others)
 
 
-def test_the_installed_wheel_gives_hubex(installed: Path) -> None:
+def test_the_installed_wheel_provides_the_hubex_command(installed: Path) -> None:
     done = _hubex(installed, "--help")
     assert done.returncode == 0, done.stderr
     for command in ("run", "topology", "local", "test"):

@@ -26,7 +26,7 @@ def decodes(node: Node, text: bytes) -> bool:
     return generate_check([], maker.fields[id(holder)], maker)(value)
 
 
-def test_absent_is_fine_where_it_may_be_and_null_never() -> None:
+def test_the_fast_validator_allows_absent_optional_fields_but_never_null() -> None:
     node = Object("a", {"must": Number(), "may": Text()}, frozenset(("must",)))
     assert decodes(node, b'{"must": 1}')
     assert decodes(node, b'{"must": 1, "may": ""}')
@@ -34,32 +34,32 @@ def test_absent_is_fine_where_it_may_be_and_null_never() -> None:
         assert not decodes(node, refused)
 
 
-def test_names_that_python_does_not_allow() -> None:
+def test_the_fast_validator_handles_field_names_that_are_not_python_identifiers() -> None:
     node = Object("class", {"class": Text(), "a-b": Text(), "1": Text(), "é": Text(), "__init__": Text()})
     assert decodes(node, '{"class": "", "a-b": "", "1": "", "é": "", "__init__": ""}'.encode())
 
 
-def test_a_whole_number_within_64_bits() -> None:
+def test_the_fast_validator_accepts_only_integers_within_64_bits() -> None:
     for accepted in (b"0", b"-9223372036854775808", b"9223372036854775807"):
         assert decodes(Number(integer=True), accepted)
     for left in (b"1.0", b"9223372036854775808", b"9" * 400, b"true", b'"1"'):
         assert not decodes(Number(integer=True), left)
 
 
-def test_lists_and_codes() -> None:
+def test_the_fast_validator_enforces_list_lengths_and_enum_values() -> None:
     node = Array(Text(codes=("A", "B")), 1, 2)
     assert decodes(node, b'["A"]') and decodes(node, b'["B", "A"]')
     for refused in (b"[]", b'["A", "A", "A"]', b'["C"]', b'"A"', b"[null]"):
         assert not decodes(node, refused)
 
 
-def test_date_times_with_or_without_a_pattern() -> None:
+def test_the_fast_validator_checks_date_times_and_defers_those_with_a_custom_pattern() -> None:
     assert decodes(Text(date_time=True), b'"2024-01-31T00:00:00.5Z"')
     assert not decodes(Text(date_time=True), b'"2024-01-32T00:00:00Z"')
     assert not decodes(Text(pattern="^2024", date_time=True), b'"2024-01-31T00:00:00Z"')  # left to the slow path
 
 
-def test_date_times_of_a_message_are_checked_together_and_none_hides_another() -> None:
+def test_batch_date_time_validation_finds_an_invalid_value_in_any_position() -> None:
     one = "2024-01-31T12:00:00+01:00"
     assert are_date_times([]) and are_date_times([one]) and are_date_times([one] * 50)
     for wrong in ("", "\n", f"{one}\n", f"\n{one}", f"{one}\n{one}", one[:-1], f"{one}0", one.replace("31", "32")):
@@ -74,7 +74,7 @@ def test_date_times_of_a_message_are_checked_together_and_none_hides_another() -
         assert decodes(holder, text) is (bad not in (must, may, first, second)), text
 
 
-def test_texts_are_checked_wherever_they_are() -> None:
+def test_the_fast_validator_checks_string_patterns_in_nested_objects_and_lists() -> None:
     code = Text(pattern="^[A-Z]{2}$")
     inner = Object("inner", {"code": code, "free": Text()})
     outer = Object("outer", {"one": inner, "many": Array(inner), "lists": Array(Array(code))}, frozenset(("one",)))
@@ -84,7 +84,7 @@ def test_texts_are_checked_wherever_they_are() -> None:
     assert decodes(outer, b'{"one":{"free":"xy"}}')
 
 
-def test_of_several_choices_one_is_found_if_it_is_alone() -> None:
+def test_the_one_of_check_returns_a_choice_only_when_exactly_one_is_present() -> None:
     made = msgspec.defstruct("Made", [("a", int | None, None), ("b", int | None, None), ("c", int | None, None)])
     choose = only_one({"a": "A", "c": "C"})
     assert (choose(made(a=0)), choose(made(c=1)), choose(made(b=1, c=1))) == ("A", "C", "C")
@@ -92,7 +92,7 @@ def test_of_several_choices_one_is_found_if_it_is_alone() -> None:
 
 
 @pytest.mark.parametrize("width, depth", ((2, 20), (1, 40), (1, 120)))
-def test_classes_too_deep_for_a_function_are_left_to_the_slow_path(width: int, depth: int) -> None:
+def test_the_fast_validator_defers_very_deep_schemas_to_the_full_validator(width: int, depth: int) -> None:
     node: Node = Text(pattern="^a$")
     for _ in range(depth):
         node = Object("level", {f"x{at}": Array(node) for at in range(width)})
@@ -101,7 +101,7 @@ def test_classes_too_deep_for_a_function_are_left_to_the_slow_path(width: int, d
 
 
 @pytest.mark.parametrize("required", [True, False])
-def test_what_the_accept_path_cannot_judge_is_left_to_the_slow_path(required: bool) -> None:
+def test_the_fast_validator_defers_open_objects_to_the_full_validator(required: bool) -> None:
     anything = Object("anything", closed=False)
     names = frozenset(("any",) if required else ())
     holder = Object("holder", {"any": anything, "b": Boolean()}, names)
@@ -112,7 +112,7 @@ def test_what_the_accept_path_cannot_judge_is_left_to_the_slow_path(required: bo
         assert decodes(holder, b'{"b": true}') and not decodes(holder, b'{"any": {}}')
 
 
-def test_a_class_that_contains_itself() -> None:
+def test_the_fast_validator_handles_a_recursive_schema() -> None:
     node = Object("tree", {"name": Text()})
     node.fields["child"] = node
     assert decodes(node, b'{"name": ""}')
@@ -123,7 +123,7 @@ def content(message: bytes) -> bytes:
     return b'[{"jsonContent":{"embeddedJsonContent":{"message":%s}}}]' % message
 
 
-def test_acceptor() -> None:
+def test_the_fast_validator_returns_the_use_cases_of_valid_content_and_none_otherwise() -> None:
     header = Object("header", {"may": Text(), "id": Text()}, frozenset(("id",)), closed=False)
     leaf = Object("leaf", {"x": Number()})
     anything = Object("any", closed=False)
@@ -140,7 +140,7 @@ def test_acceptor() -> None:
         assert accept(left) is None
 
 
-def test_acceptor_without_a_usable_header() -> None:
+def test_the_fast_validator_defers_use_cases_whose_header_it_cannot_check() -> None:
     leaf = Object("leaf", {"x": Number()})
     header = Object("header", {"id": Object("any", closed=False)}, frozenset(("id",)), closed=False)
     accept = Acceptor(header, {"a": ("A", True, leaf), "b": ("B", False, leaf)}).accept
@@ -149,7 +149,7 @@ def test_acceptor_without_a_usable_header() -> None:
 
 
 @pytest.mark.parametrize("spoiled", (b"\xff", b"\xc3", b"\xed\xa0\x80"))
-def test_bytes_that_are_not_utf8_are_refused_wherever_they_are(spoiled: bytes) -> None:
+def test_the_fast_validator_rejects_invalid_utf8_at_any_position(spoiled: bytes) -> None:
     """The decoder looks into every byte, as long as no field is skipped: at each place of a message, by both."""
     content = dumped(own_message()["content"])
     for at in range(len(content)):
@@ -175,7 +175,7 @@ UNLISTED = ("no code of any list", "C99.99.99", "L99.99.99", "R99", "M99.99")
 """Texts that some field takes and no nomenclature has."""
 
 
-def test_one_decoding_finds_nothing_to_warn_of_exactly_where_the_walk_finds_nothing() -> None:
+def test_fast_and_full_validation_give_the_same_errors_and_warnings() -> None:
     """Every text of every sample replaced in turn: the fast judgement is that of `check` and `warnings`."""
     warned = clean = 0
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
@@ -202,7 +202,7 @@ def _replaced(value: Any, place: tuple[Any, ...], text: str) -> Any:
     return changed
 
 
-def test_a_sample_draws_all_its_codes_from_the_lists_in_one_decoding() -> None:
+def test_the_sample_case_passes_the_fast_validator_including_its_code_lists() -> None:
     """Else the fast judgement would be two decodings and a walk for every message."""
     raw = dumped(own_message()["content"])
     assert pack()._accept_listed(raw) == ("RC-EDA",)

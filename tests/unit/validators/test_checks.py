@@ -37,7 +37,7 @@ def refused(whole: Any) -> set[tuple[str, str]]:
     return at(faults)
 
 
-def test_own_messages_are_accepted() -> None:
+def test_the_sample_messages_pass_fast_and_full_validation() -> None:
     content = content_bytes(own_message())
     assert accept(content) == pack().check(content) == slow(content) == ("RC-EDA",)
     assert pack().check(msgspec.Raw(content)) == ("RC-EDA",)
@@ -47,7 +47,7 @@ def test_own_messages_are_accepted() -> None:
         assert len(pack().check(content_bytes(whole))) == 1
 
 
-def test_several_content_elements_are_each_checked() -> None:
+def test_validation_checks_every_element_of_the_content() -> None:
     first, second = own_message(), wrapped("reference", own_bodies()["reference"])
     first["content"] += second["content"]
     assert pack().check(content_bytes(first)) == ("RC-EDA", "RC-REF")
@@ -59,7 +59,7 @@ def test_several_content_elements_are_each_checked() -> None:
     }
 
 
-def test_every_fault_of_the_content_is_listed_with_its_path_and_rule() -> None:
+def test_validation_lists_every_content_error_with_its_path_and_rule() -> None:
     whole = own_message()
     case = case_of(whole)
     case["mystery"] = 1
@@ -87,7 +87,7 @@ def test_every_fault_of_the_content_is_listed_with_its_path_and_rule() -> None:
     }
 
 
-def test_faults_of_envelope_and_content_are_both_listed() -> None:
+def test_validation_lists_both_envelope_and_content_errors() -> None:
     whole = own_message()
     del whole["senderID"]
     whole["descriptor"]["language"] = None
@@ -112,7 +112,7 @@ def test_a_message_with_a_malformed_content_list_is_refused() -> None:
         assert at(pack().check_message(dumped({**own_message(), "content": bad}))) == {("$.content", rule)}
 
 
-def test_no_use_case_and_two_use_cases_are_refused() -> None:
+def test_validation_rejects_content_with_no_use_case_or_with_two() -> None:
     assert refused(envelope_of({})) == {("", "use_case")}
     assert refused(envelope_of(header())) == {("", "use_case")}
     assert ("", "use_case") in refused(envelope_of({"mystery": 1, "messageId": "x"}))
@@ -126,7 +126,7 @@ def test_no_use_case_and_two_use_cases_are_refused() -> None:
     }
 
 
-def test_the_header_alone_is_a_use_case_below_its_root() -> None:
+def test_a_distribution_element_on_its_own_is_a_valid_use_case() -> None:
     alone = content_bytes(envelope_of({"distributionElement": header()}))
     assert accept(alone) == pack().check(alone) == ("RC-DE",)
     assert refused(envelope_of({"distributionElement": {**header(), "beside": 1}})) == set()
@@ -136,7 +136,7 @@ def test_the_header_alone_is_a_use_case_below_its_root() -> None:
     assert refused(envelope_of(both)) == {("", "use_case")}
 
 
-def test_the_header_is_due_where_the_use_case_says_so() -> None:
+def test_the_message_header_is_required_only_by_use_cases_that_declare_it() -> None:
     bodies = own_bodies()
     without = refused(envelope_of({"reference": bodies["reference"]}))
     assert without == {(f".{name}", "required") for name in header()}
@@ -146,7 +146,7 @@ def test_the_header_is_due_where_the_use_case_says_so() -> None:
     assert refused(envelope_of({**header(), "customContent": {}})) == set()
 
 
-def test_what_the_models_leave_open_passes() -> None:
+def test_extra_fields_are_accepted_only_where_the_schema_allows_them() -> None:
     whole = own_message()
     message_of(whole)["beside"] = {"anything": [1, None]}
     whole["content"][0]["jsonContent"]["embeddedJsonContent"]["beside"] = 1
@@ -187,7 +187,7 @@ def test_what_the_models_leave_open_passes() -> None:
         (b"\xff\xfe[\x00]\x00", {("$", "utf8")}),
     ],
 )
-def test_what_is_no_content(content: bytes, expected: set[tuple[str, str]]) -> None:
+def test_malformed_content_is_rejected_with_the_expected_errors(content: bytes, expected: set[tuple[str, str]]) -> None:
     assert at(faults_of(content)) == expected
     assert accept(content) is None
     assert pack().check_message(content) != ()
@@ -203,7 +203,7 @@ OPEN_PLACES = (
 
 
 @pytest.mark.parametrize("place", OPEN_PLACES)
-def test_nothing_slips_through_an_open_class(place: bytes) -> None:
+def test_invalid_json_is_rejected_even_inside_an_open_object(place: bytes) -> None:
     for good in (b"1", b'"\xc3\xa9"', b"[[null]]", b"123456789012345678901234567890", b'"\\ud83d\\ude92"'):
         assert faults_of(place % good) == (), good
     for bad in (b"NaN", b"1e999", b'"\\ud800"', b'"\xff"', b'"\xed\xa0\x80"', b"9" * 400, b"[" * 5_000 + b"]" * 5_000):
@@ -257,7 +257,7 @@ def with_body(root: str, raw: str) -> bytes:
         ("null", False),
     ],
 )
-def test_json_semantics(raw: str, accepted: bool) -> None:
+def test_fast_and_full_validation_agree_on_json_edge_cases(raw: str, accepted: bool) -> None:
     content = with_body("technicalNoreq", raw)
     faults = faults_of(content)
     assert (faults == ()) is accepted
@@ -266,7 +266,7 @@ def test_json_semantics(raw: str, accepted: bool) -> None:
     assert any(isinstance(part, Fault) for part in judged) is not accepted
 
 
-def test_max_items_and_unknown_names_at_every_depth() -> None:
+def test_validation_reports_too_many_items_and_nested_unknown_fields() -> None:
     whole = wrapped(
         "technicalNoreq", {"arrayWithMaxLength": list("abcdef"), "objectLevel1": {"object1Level2": {"x": 1}}}
     )
@@ -277,7 +277,7 @@ def test_max_items_and_unknown_names_at_every_depth() -> None:
 
 
 @pytest.mark.parametrize("field", ["caseId", "creation"])
-def test_hostile_texts_in_a_message_do_not_stall(field: str) -> None:
+def test_hostile_strings_do_not_stall_validation(field: str) -> None:
     whole = own_message()
     pack().compile()
     for text in ("a" * 500_000 + "!", "a." * 250_000, "2024-" * 100_000 + "!"):
@@ -287,7 +287,7 @@ def test_hostile_texts_in_a_message_do_not_stall(field: str) -> None:
             assert pack().check_message(body) != ()
 
 
-def test_no_value_and_no_long_name_of_the_payload_is_in_a_fault() -> None:
+def test_validation_errors_contain_no_payload_value_and_no_long_field_name() -> None:
     whole = own_message()
     case_of(whole)["caseId"] = "SECRET VALUE"
     case_of(whole)["creation"] = "SECRET VALUE"
@@ -300,7 +300,7 @@ def test_no_value_and_no_long_name_of_the_payload_is_in_a_fault() -> None:
     assert long.path.isascii() and len(long.path) < 160 and "\n" not in long.path
 
 
-def test_faults_are_bounded_and_the_rest_is_counted() -> None:
+def test_validation_lists_at_most_500_errors_and_counts_the_rest() -> None:
     whole = wrapped("technicalNoreq", {f"x{i}": i for i in range(2_000)})
     faults = pack().check_message(dumped(whole))
     assert len(faults) == 501
@@ -310,7 +310,7 @@ def test_faults_are_bounded_and_the_rest_is_counted() -> None:
     assert pack().check_message(body)[-1].expected == "9500"
 
 
-def test_any_bytes_give_a_verdict_and_nothing_else(scale: Any) -> None:
+def test_randomly_corrupted_messages_never_crash_validation(scale: Any) -> None:
     rnd = Random(11)
     seeds = [dumped(own_message()), *(dumped(wrapped(root, body)) for root, body in own_bodies().items())]
     accepted = 0
@@ -358,7 +358,7 @@ def _spoil(body: bytearray, rnd: Random) -> None:
             body[at_byte:at_byte] = body[at_byte : at_byte + rnd.randrange(60)]
 
 
-def test_the_accept_path_sees_every_byte() -> None:
+def test_the_fast_validator_rejects_content_with_any_single_byte_corrupted() -> None:
     """Whatever single byte is replaced by one that UTF-8 never holds, the content is refused."""
     content = content_bytes(own_message())
     for index in range(len(content)):
@@ -368,7 +368,7 @@ def test_the_accept_path_sees_every_byte() -> None:
     assert accept(content) is not None
 
 
-def test_checks_do_not_change_what_they_are_given() -> None:
+def test_validation_does_not_modify_its_input() -> None:
     body = dumped(own_message())
     before = copy.copy(body)
     pack().check_message(body)

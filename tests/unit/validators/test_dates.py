@@ -19,7 +19,7 @@ from validators.dates import STRICT, STRICT_WITHOUT_FRACTION, is_date_time, pars
         ("2000-02-29T00:00:00-00:00", 951782400.0),
     ],
 )
-def test_reads(text: str, seconds: float) -> None:
+def test_valid_date_times_are_parsed_to_epoch_seconds(text: str, seconds: float) -> None:
     assert parse_date_time(text) == seconds
 
 
@@ -55,14 +55,14 @@ def test_reads(text: str, seconds: float) -> None:
         "2024-01-01T00:00:00+01:00" * 400,
     ],
 )
-def test_refuses(text: str) -> None:
+def test_an_invalid_date_time_is_rejected_without_echoing_its_value(text: str) -> None:
     with pytest.raises(ValueError) as refused:
         parse_date_time(text)
     assert "2024" not in str(refused.value)
 
 
 @pytest.mark.parametrize("strict", [STRICT, STRICT_WITHOUT_FRACTION])
-def test_the_expressions_of_the_accept_path_take_only_date_times_and_miss_only_29_february(strict: str) -> None:
+def test_the_fast_date_regexes_match_exactly_the_valid_date_times_except_29_february(strict: str) -> None:
     takes = re.compile(strict).search
     for year in ("0000", "0001", "1999", "2024"):
         for month in range(14):

@@ -75,7 +75,7 @@ def judge(name: str, case: UseCase, value: Any) -> str:
 
 
 @pytest.mark.parametrize("family", FAMILIES)
-def test_a_model_means_the_same_to_all_three(family: str, scale: Scale) -> None:
+def test_both_validators_agree_with_the_jsonschema_library_on_each_use_case(family: str, scale: Scale) -> None:
     cases = [(name, case) for name, case in CASES if case.model == family]
     count = scale(2_000, 200_000) // len(cases)
     for name, case in cases:
@@ -97,7 +97,7 @@ def test_a_model_means_the_same_to_all_three(family: str, scale: Scale) -> None:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_what_the_schemas_alone_suggest(name: str, scale: Scale) -> None:
+def test_both_validators_agree_with_jsonschema_on_values_generated_from_the_schemas(name: str, scale: Scale) -> None:
     """Values drawn from the schema files by hypothesis-jsonschema: no code of ours has a say in them."""
     count = scale(15, 3_000)
     for case in pack(name).manifest.use_cases:
@@ -164,7 +164,7 @@ def agree(name: str, whole: Any, seen: Counter[str]) -> None:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_a_whole_message_means_the_same_to_all_three(name: str, scale: Scale) -> None:
+def test_both_validators_agree_with_the_jsonschema_library_on_whole_messages(name: str, scale: Scale) -> None:
     seen: Counter[str] = Counter()
 
     @settings(max_examples=scale(600, 60_000), deadline=None, database=None, derandomize=True)
@@ -179,7 +179,7 @@ def test_a_whole_message_means_the_same_to_all_three(name: str, scale: Scale) ->
 
 
 @pytest.mark.parametrize(("name", "case"), CASES, ids=lambda part: getattr(part, "model", part))
-def test_a_whole_message_of_every_model_is_taken(name: str, case: UseCase) -> None:
+def test_a_generated_message_of_every_use_case_is_valid(name: str, case: UseCase) -> None:
     checks, rnd = pack(name), Random(7)
     for _ in range(2):
         body = value_of(checks._use_cases[case.root].node, rnd)

@@ -93,7 +93,7 @@ def described(node: Node, required: bool) -> tuple[Any, ...]:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_every_field_is_as_in_the_tables(name: str) -> None:
+def test_every_schema_field_matches_the_reference_tables(name: str) -> None:
     codes: dict[str, tuple[str, ...]] = {}
     for row in rows(name, "codes.csv"):
         codes[row["list"]] = (*codes.get(row["list"], ()), row["code"])
@@ -123,7 +123,7 @@ def test_every_field_is_as_in_the_tables(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_the_envelope_has_the_order_of_the_protocol(name: str) -> None:
+def test_the_envelope_schema_lists_its_fields_in_protocol_order(name: str) -> None:
     envelope = roots(name)["EDXL-DE-envelope-only"]
     assert " ".join(envelope.fields) == (
         "distributionID senderID dateTimeSent dateTimeExpires distributionStatus distributionKind descriptor content"
@@ -132,7 +132,7 @@ def test_the_envelope_has_the_order_of_the_protocol(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_use_cases_are_as_in_the_table(name: str) -> None:
+def test_the_use_cases_of_each_schema_pack_match_the_reference_table(name: str) -> None:
     manifest = loaded(name).manifest
     base, aliases = BASES[name]
     assert (manifest.pack, manifest.base_namespace, manifest.namespace_aliases) == (name, base, aliases)
@@ -163,7 +163,7 @@ def lists(pack_name: str) -> dict[str, list[tuple[str, str]]]:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_nomenclatures_are_as_in_the_table(name: str) -> None:
+def test_the_code_lists_of_each_schema_pack_match_the_reference_table(name: str) -> None:
     versions = {"v1": "24.08.20", "v2": "24.10.16", "v3": ""}
     found = {}
     for path in (PACK_FOLDER.parent / name / "nomenclatures").iterdir():
@@ -197,7 +197,9 @@ def drawn(pack_name: str) -> list[tuple[str, str, str]]:
 
 
 @pytest.mark.parametrize(("name", "rows_without_field_or_list"), [("v1", 23), ("v2", 23), ("v3", 15)])
-def test_fields_draw_on_the_nomenclatures_of_the_table(name: str, rows_without_field_or_list: int) -> None:
+def test_schema_fields_use_the_code_lists_named_in_the_reference_table(
+    name: str, rows_without_field_or_list: int
+) -> None:
     models, known = roots(name), lists(name)
     linked, nowhere = set(), set()
     for sheet, path, listed in drawn(name):
@@ -216,7 +218,7 @@ def test_fields_draw_on_the_nomenclatures_of_the_table(name: str, rows_without_f
                 assert not drawing or id(node) in linked, (model, place.name, field)
 
 
-def test_the_lists_that_changed_their_names_are_the_same() -> None:
+def test_code_lists_renamed_between_v2_and_v3_have_the_same_codes() -> None:
     for old, new in RENAMED.items():
         codes = {code for code, _ in lists("v3")[new]}
         if old in lists("v2"):
@@ -235,7 +237,7 @@ WITH_WARNINGS = {
 """Published samples with codes that their nomenclature does not have."""
 
 
-def test_published_samples_are_accepted_and_their_codes_known() -> None:
+def test_published_valid_samples_pass_validation_with_only_the_expected_warnings() -> None:
     """They are of v3, all of them."""
     warned = {}
     paths = sorted(path for kind in ("examples", "valid") for path in SAMPLES.glob(f"{kind}/*/*.json"))
@@ -267,7 +269,7 @@ EXPECTED = {
 }
 
 
-def test_published_failing_samples_are_refused_with_every_fault() -> None:
+def test_published_invalid_samples_fail_validation_with_the_expected_number_of_errors() -> None:
     found = {}
     for path in sorted(SAMPLES.glob("failing/*/*.json")):
         body = read(path)

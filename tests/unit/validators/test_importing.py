@@ -53,7 +53,7 @@ def models(pack: Pack) -> dict[str, Node]:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_a_published_pack_comes_back_equal_in_every_fact(name: str, tmp_path: Path) -> None:
+def test_importing_published_schemas_reproduces_the_shipped_pack(name: str, tmp_path: Path) -> None:
     ours = load_pack(SCHEMAS / name)
     theirs = load_pack(written(imported(published(SCHEMAS / name), name), tmp_path / "next"))
     assert theirs.manifest == Manifest(
@@ -72,7 +72,7 @@ def test_a_published_pack_comes_back_equal_in_every_fact(name: str, tmp_path: Pa
         assert facts(before[root]) == facts(after[root]), root
 
 
-def test_an_imported_pack_judges_as_ours(tmp_path: Path) -> None:
+def test_an_imported_schema_pack_validates_like_the_shipped_one(tmp_path: Path) -> None:
     ours = load_pack(PACK_FOLDER)
     theirs = load_pack(written(imported(published(PACK_FOLDER)), tmp_path / "next"))
     bodies = [own_message(), *(wrapped(root, body) for root, body in own_bodies().items())]
@@ -88,7 +88,7 @@ def test_an_imported_pack_judges_as_ours(tmp_path: Path) -> None:
         theirs.check(content_bytes(wrapped("nothing", {})))
 
 
-def test_code_lists_are_taken_out_once_and_publishers_annotations_left_out() -> None:
+def test_schema_import_extracts_each_code_list_once_and_drops_vendor_annotations() -> None:
     made = imported(published(PACK_FOLDER))
     listed = {name: content for name, content in made.items() if name.startswith("codes/")}
     bodies = [json.dumps({**content, "$id": ""}) for content in listed.values()]
@@ -99,7 +99,7 @@ def test_code_lists_are_taken_out_once_and_publishers_annotations_left_out() -> 
         assert name.startswith("codes/") or '"enum"' not in text, name
 
 
-def test_other_shapes_of_the_envelope_say_the_same() -> None:
+def test_schema_import_gives_the_same_manifest_for_equivalent_envelope_layouts() -> None:
     """`./RC-DE.schema.json#`, the header and the case in one `allOf`, cases below a second `oneOf`."""
     plain = published(PACK_FOLDER)
     other = json.loads(json.dumps(plain))
@@ -130,7 +130,7 @@ def test_other_shapes_of_the_envelope_say_the_same() -> None:
     assert made["manifest.json"] == wanted["manifest.json"]
 
 
-def test_the_header_alone_is_a_use_case_where_the_envelope_has_it() -> None:
+def test_schema_import_makes_the_header_a_use_case_only_if_the_envelope_allows_it() -> None:
     files = published(PACK_FOLDER)
     alone = {
         "model": "RC-DE",
@@ -150,7 +150,7 @@ def test_the_header_alone_is_a_use_case_where_the_envelope_has_it() -> None:
     assert "RC-DE" not in [case["model"] for case in without["use_cases"]]
 
 
-def test_the_version_is_the_models_latest_else_that_of_the_namespace() -> None:
+def test_schema_import_takes_the_latest_schema_version_or_else_that_of_the_namespace() -> None:
     files = published(PACK_FOLDER)
     for content in files.values():
         content.pop("version", None)
@@ -166,7 +166,7 @@ def refused(files: dict[str, Any]) -> tuple[str, ...]:
     return broken.value.faults
 
 
-def test_every_fault_is_named_at_once() -> None:
+def test_schema_import_reports_all_errors_together() -> None:
     files = published(PACK_FOLDER)
     del files["RC-REF.schema.json"], files["RC-DE.schema.json"]
     files["RS-SR.schema.json"] = 5
@@ -209,13 +209,15 @@ def endless(files: dict[str, Any]) -> None:
         (without_header, "one header is due, found: none"),
     ],
 )
-def test_what_is_no_envelope_is_told(change: Callable[[dict[str, Any]], None], told: str) -> None:
+def test_schema_import_rejects_a_release_without_a_usable_envelope_schema(
+    change: Callable[[dict[str, Any]], None], told: str
+) -> None:
     files = published(PACK_FOLDER)
     change(files)
     assert refused(files) == (told,)
 
 
-def test_an_envelope_of_another_name_is_found_and_the_best_of_several_taken() -> None:
+def test_schema_import_finds_the_envelope_schema_under_an_alternative_file_name() -> None:
     files = published(PACK_FOLDER)
     whole = imported(files)
     files["EDXL-DE-full-with-GEO.schema.json"] = files["EDXL-DE-full.schema.json"]
@@ -224,7 +226,7 @@ def test_an_envelope_of_another_name_is_found_and_the_best_of_several_taken() ->
     assert imported(files) == whole
 
 
-def test_names_of_code_lists_stay_in_their_folder() -> None:
+def test_schema_import_prevents_path_traversal_through_code_list_names() -> None:
     files = published(PACK_FOLDER)
     files["RC-REF.schema.json"]["properties"]["../../x/y"] = {"type": "string", "enum": ["A"]}
     files["RC-REF.schema.json"]["properties"][".._.._x_y"] = {"type": "string", "enum": ["B"]}

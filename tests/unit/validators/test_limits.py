@@ -69,7 +69,7 @@ def is_day(value: object) -> bool:
 
 
 @pytest.mark.parametrize("name", FIELDS)
-def test_every_path_agrees_with_the_reference_in_both_formats(name: str, pack: Pack) -> None:
+def test_length_range_and_date_limits_agree_with_jsonschema_in_json_and_xml(name: str, pack: Pack) -> None:
     formats = FormatChecker(formats=())
     formats.checks("date", raises=ValueError)(is_day)
     reference = Draft7Validator(schema_of(FIELDS), format_checker=formats)
@@ -92,7 +92,7 @@ def test_every_path_agrees_with_the_reference_in_both_formats(name: str, pack: P
     assert seen == {True, False}
 
 
-def test_blanks_around_a_date_are_part_of_it_in_json_only(pack: Pack) -> None:
+def test_whitespace_around_a_date_is_ignored_in_xml_and_rejected_in_json(pack: Pack) -> None:
     xml = f'<beds xmlns="{NAMESPACE}"><day>\n 2024-01-31 </day></beds>'.encode()
     assert (judge(pack, xml).faults, judge(pack, xml).json) == ((), b'{"beds":{"day":"2024-01-31"}}')
     assert pack.check_case("beds", {"day": "2024-01-31\n"}, "$")
@@ -115,7 +115,7 @@ def test_blanks_around_a_date_are_part_of_it_in_json_only(pack: Pack) -> None:
         ),
     ],
 )
-def test_a_fault_names_the_limit_and_not_the_value(
+def test_a_limit_error_names_the_limit_and_not_the_value(
     pack: Pack, name: str, value: Any, french: str, english: str
 ) -> None:
     (fault,) = pack.check_case("beds", {name: value}, "$")
@@ -136,7 +136,7 @@ def test_a_fault_names_the_limit_and_not_the_value(
         ({"type": "string", "format": "email"}, "format 'email' is not supported"),
     ],
 )
-def test_a_senseless_limit_is_a_fault_of_the_pack(field: dict[str, Any], told: str) -> None:
+def test_a_schema_with_an_invalid_limit_keyword_is_rejected(field: dict[str, Any], told: str) -> None:
     reader = SchemaReader("a", schema_of({"x": field}), {})
     reader.root()
     assert reader.faults == [f"a#/x: {told}"]
@@ -150,7 +150,9 @@ def test_the_specifications_show_the_limits_and_a_valid_example(folder: Path, pa
     assert lines >= {"ward 0..1 text (length ≥ 2, ≤ 4) ward", "day 0..1 date day", "share 0..1 number (> 0, < 1) share"}
 
 
-def test_a_comparison_says_whom_a_changed_limit_breaks(folder: Path, tmp_path: Path) -> None:
+def test_the_schema_diff_says_whether_a_changed_limit_breaks_senders_or_recipients(
+    folder: Path, tmp_path: Path
+) -> None:
     changed = {
         "ward": {"type": "string", "minLength": 3, "maxLength": 4},
         "free": {"type": "integer", "minimum": 2},

@@ -25,7 +25,7 @@ def with_codes(**codes: str) -> Any:
     return whole
 
 
-def test_a_code_outside_its_nomenclature_is_a_warning_and_no_refusal() -> None:
+def test_a_code_outside_its_code_list_gives_a_warning_and_not_an_error() -> None:
     unknown = content_bytes(with_codes(whatsHappen="C99.99.99", healthMotive="M99.99"))
     assert pack().check(unknown) == ("RC-EDA",)
     place = f"{MESSAGE}.createCase.qualification"
@@ -37,7 +37,7 @@ def test_a_code_outside_its_nomenclature_is_a_warning_and_no_refusal() -> None:
     assert pack().check(known) == ("RC-EDA",) and pack().warnings(known) == ()
 
 
-def test_items_of_a_list_are_told_apart_and_counted_as_one_field() -> None:
+def test_code_warnings_in_a_list_have_indexed_paths_and_one_field_name() -> None:
     whole = own_message()
     case_of(whole)["qualification"]["riskThreat"] = [{"code": code, "label": "x"} for code in ("R01", "R98", "R99")]
     warnings = pack().warnings(content_bytes(whole))
@@ -46,14 +46,14 @@ def test_items_of_a_list_are_told_apart_and_counted_as_one_field() -> None:
     assert {field_of(warning) for warning in warnings} == {"createCase.qualification.riskThreat.code"}
 
 
-def test_the_body_of_one_use_case_alone() -> None:
+def test_code_warnings_are_also_given_for_a_use_case_without_envelope() -> None:
     body = case_of(with_codes(whatsHappen="C99.99.99"))
     (warning,) = pack().warnings_of_case("createCase", body, "$.createCase")
     assert warning.path == "$.createCase.qualification.whatsHappen.code"
     assert field_of(warning) == "createCase.qualification.whatsHappen.code"
 
 
-def test_every_element_of_the_content_is_looked_at() -> None:
+def test_code_warnings_cover_every_element_of_the_content() -> None:
     whole = with_codes(whatsHappen="C99.99.99")
     whole["content"] = [*wrapped("technicalNoreq", {})["content"], *whole["content"]]
     (warning,) = pack().warnings(content_bytes(whole))
@@ -64,11 +64,11 @@ def test_every_element_of_the_content_is_looked_at() -> None:
     "content",
     [b"{", b"\xff", b"[1]", b"{}", content_bytes(envelope_of({**header(), "createCase": {"qualification": [7]}}))],
 )
-def test_what_is_no_valid_content_raises_nothing(content: bytes) -> None:
+def test_the_code_list_check_returns_no_warnings_for_malformed_content(content: bytes) -> None:
     assert pack().warnings(content) == ()
 
 
-def test_a_warning_reads_as_a_sentence_without_the_code() -> None:
+def test_a_code_warning_names_the_path_and_list_but_not_the_code() -> None:
     (warning,) = pack().warnings(content_bytes(with_codes(whatsHappen="C99.99.99")))
     place = f"{MESSAGE}.createCase.qualification.whatsHappen.code"
     assert sentence(warning, "fr") == f"{place} : code absent de la nomenclature HubSante.fait"
@@ -81,7 +81,7 @@ def warnings(value: Any, node: Object) -> list[Fault]:
     return found
 
 
-def test_classes_that_contain_themselves_and_lists_of_lists() -> None:
+def test_code_warnings_are_found_in_recursive_objects_and_nested_lists() -> None:
     tree = Object("tree", {"code": LISTED})
     tree.fields["below"] = Array(Array(tree))
     value = {"below": [[{"code": "A"}, {"code": "C", "below": [[{"code": "D"}]]}]]}
@@ -91,13 +91,13 @@ def test_classes_that_contain_themselves_and_lists_of_lists() -> None:
     ]
 
 
-def test_a_class_leads_to_a_code_through_another_that_is_found_later() -> None:
+def test_code_warnings_are_found_through_intermediate_objects() -> None:
     low = Object("low", {"code": LISTED})
     high = Object("high", {"plain": Text(), "middle": Object("middle", {"low": low})})
     assert [warning.path for warning in warnings({"middle": {"low": {"code": "x"}}}, high)] == ["$.middle.low.code"]
 
 
-def test_the_number_of_warnings_is_bounded() -> None:
+def test_the_number_of_code_warnings_is_limited() -> None:
     node = Object("many", {"codes": Array(LISTED)})
     assert len(warnings({"codes": ["x"] * (MAX_FAULTS * 10)}, node)) == MAX_WARNINGS
 
@@ -110,7 +110,7 @@ def read_text(schema: dict[str, Any]) -> Text:
     return node
 
 
-def test_no_warning_can_come_where_the_enumeration_is_within_the_list() -> None:
+def test_an_enum_contained_in_its_code_list_needs_no_code_list_check() -> None:
     assert read_text({}).nomenclature is None
     within = read_text({"enum": ["A"], "x-nomenclature": "L"})
     assert (within.nomenclature, within.nomenclature_codes) == ("L", None)
@@ -119,12 +119,12 @@ def test_no_warning_can_come_where_the_enumeration_is_within_the_list() -> None:
     assert read_text({"x-nomenclature": "L"}).nomenclature_codes == frozenset(("A", "B ", "TSU"))
 
 
-def test_blanks_around_an_enumerated_code_do_not_make_it_another() -> None:
+def test_whitespace_is_ignored_when_matching_an_enum_against_its_code_list() -> None:
     assert read_text({"enum": ["A", "TSU "], "x-nomenclature": "L"}).nomenclature_codes is None
 
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
-def test_every_nomenclature_is_named_after_its_file_and_has_no_empty_code(name: str) -> None:
+def test_every_code_list_is_named_after_its_file_and_has_no_empty_code(name: str) -> None:
     folder = Path(__file__).parents[3] / "schemas" / name / "nomenclatures"
     for path in folder.iterdir():
         content = json.loads(path.read_text("utf-8"))
@@ -132,7 +132,7 @@ def test_every_nomenclature_is_named_after_its_file_and_has_no_empty_code(name: 
         assert all(code["code"].strip() for code in content["codes"]), path.name
 
 
-def test_a_megabyte_of_codes_is_walked_in_bounded_time() -> None:
+def test_thirty_thousand_unknown_codes_give_only_the_maximum_number_of_warnings() -> None:
     whole = own_message()
     case_of(whole)["qualification"]["riskThreat"] = [{"code": "R99", "label": ""}] * 30_000
     content = orjson.dumps(whole["content"])

@@ -16,14 +16,14 @@ FOLDERS = [PACK_FOLDER.parent / name for name in ("v1", "v2", "v3")]
 @pytest.mark.parametrize(
     ("name", "version", "use_cases"), [("v1", "2.0+24.08.20", 16), ("v2", "2.0+24.10.16", 21), ("v3", "1.9", 23)]
 )
-def test_packs_load_and_name_their_use_cases(name: str, version: str, use_cases: int) -> None:
+def test_each_shipped_schema_pack_loads_with_its_version_and_use_cases(name: str, version: str, use_cases: int) -> None:
     loaded = load_pack(PACK_FOLDER.parent / name)
     assert (loaded.name, loaded.version) == (name, version)
     assert len(loaded.manifest.use_cases) == use_cases
 
 
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
-def test_the_envelope_schema_and_the_manifest_say_the_same(folder: Path) -> None:
+def test_the_envelope_schema_and_the_pack_manifest_list_the_same_use_cases(folder: Path) -> None:
     manifest = load_pack(folder).manifest
     message = json.loads((folder / manifest.envelope.file).read_text())["definitions"]["Message"]
     one_root, branches = message["allOf"]
@@ -49,11 +49,11 @@ def test_every_schema_and_code_list_is_used(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
-def test_code_lists_are_in_files_of_their_own(folder: Path) -> None:
+def test_shipped_schemas_contain_no_inline_enums(folder: Path) -> None:
     assert not [path.name for path in folder.glob("*.schema.json") if '"enum"' in path.read_text()]
 
 
-def test_fields_keep_the_order_of_the_schema() -> None:
+def test_loading_a_schema_keeps_the_order_of_its_fields() -> None:
     assert list(pack()._header.node.fields) == ["messageId", "sender", "sentAt", "kind", "status", "recipient"]
 
 
@@ -75,7 +75,7 @@ def faults(folder: Path) -> tuple[str, ...]:
     return broken.value.faults
 
 
-def test_a_broken_pack_is_refused_whole_and_every_fault_named(copied: Path) -> None:
+def test_a_broken_schema_pack_is_rejected_with_all_its_errors(copied: Path) -> None:
     (copied / "RC-REF.schema.json").unlink()
     (copied / "RS-SR.schema.json").write_text("{")
     (copied / "GEO-REQ.schema.json").write_text("[]")
@@ -123,7 +123,7 @@ def test_a_broken_pack_is_refused_whole_and_every_fault_named(copied: Path) -> N
         assert any(fault.startswith(part) for fault in found), (part, found)
 
 
-def test_faults_of_the_manifest(copied: Path) -> None:
+def test_an_invalid_or_missing_pack_manifest_is_rejected_with_its_errors(copied: Path) -> None:
     manifest = copied / "manifest.json"
     edit(manifest, lambda m: m["use_cases"].append(m["use_cases"][0]))
     assert faults(copied) == ("manifest.json: two use cases have the same root element",)
@@ -147,19 +147,19 @@ def test_faults_of_the_manifest(copied: Path) -> None:
     assert faults(copied) == ("manifest.json: No such file or directory",)
 
 
-def test_a_pack_without_use_cases_is_none(copied: Path) -> None:
+def test_a_schema_pack_without_use_cases_is_rejected(copied: Path) -> None:
     edit(copied / "manifest.json", lambda m: m.update(use_cases=[]))
     assert faults(copied) == ("manifest.json: $.use_cases: is empty",)
 
 
-def test_a_loaded_pack_needs_its_files_no_more(copied: Path) -> None:
+def test_a_loaded_schema_pack_works_after_its_files_are_deleted(copied: Path) -> None:
     loaded = load_pack(copied)
     shutil.rmtree(copied)
     loaded.compile()
     assert loaded.check(content_bytes(own_message())) == ("RC-EDA",)
 
 
-def test_the_way_to_the_message_must_be_there(copied: Path) -> None:
+def test_a_pack_whose_envelope_schema_has_no_path_to_the_message_is_rejected(copied: Path) -> None:
     envelope = copied / "EDXL-DE.schema.json"
     whole = envelope.read_text()
     for change, told in (
@@ -197,7 +197,7 @@ JUNK: tuple[Any, ...] = (
 )
 
 
-def test_whatever_is_wrong_a_pack_loads_or_is_refused_with_its_faults(copied: Path) -> None:
+def test_a_randomly_corrupted_schema_pack_either_loads_or_raises_a_pack_error(copied: Path) -> None:
     """No other error: a hub that reloads must be able to keep the pack it has."""
     chance = random.Random(3)
     refused = 0

@@ -22,12 +22,12 @@ IMPORTED = [r"^[A-Z]{3}-\d{2,4}(/(ab|cd))+$", r"^x[^a-z]\s?$|^y$"]
 
 
 @pytest.mark.parametrize("lang", ["fr", "en"])
-def test_no_sentence_has_a_regular_expression_and_each_has_an_example_that_fits(lang: Lang) -> None:
+def test_a_pattern_error_shows_a_matching_example_instead_of_the_regex(lang: Lang) -> None:
     for pattern in (*SHIPPED, *IMPORTED):
         said = explanation(Fault("$", "pattern", pattern, "string"), lang)
         assert not set(said) & set("\\[]{}^$|*"), said
         assert said.endswith(f" {example_of(pattern)}") and matcher(pattern)(example_of(pattern)), pattern
 
 
-def test_each_shipped_pattern_has_words_of_its_own() -> None:
+def test_each_shipped_schema_pattern_has_its_own_plain_language_description() -> None:
     assert SHIPPED and [each for each in SHIPPED if rule_of(each, "en") == rule_of(IMPORTED[0], "en")] == []

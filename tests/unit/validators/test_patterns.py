@@ -89,12 +89,12 @@ HOSTILE = [
 
 
 @pytest.mark.parametrize(("pattern", "text", "found"), ECMA_TABLE)
-def test_ecma_semantics(pattern: str, text: str, found: bool) -> None:
+def test_schema_patterns_follow_ecma_262_semantics(pattern: str, text: str, found: bool) -> None:
     assert bool(matcher(pattern)(text)) is found
 
 
 @pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
-def test_a_pattern_means_the_same_as_in_a_plain_reading(pattern: str) -> None:
+def test_the_pattern_matcher_agrees_with_a_reference_regex_on_random_strings(pattern: str) -> None:
     rnd, match = Random(3), matcher(pattern)
     hits = 0
     for _ in range(2_000):
@@ -111,7 +111,7 @@ def test_a_pattern_means_the_same_as_in_a_plain_reading(pattern: str) -> None:
 
 
 @pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
-def test_hostile_texts_do_not_stall(pattern: str) -> None:
+def test_hostile_strings_do_not_stall_the_pattern_matcher(pattern: str) -> None:
     match = matcher(pattern)
     for text in HOSTILE:
         with no_stall(text[:20]):
@@ -128,7 +128,7 @@ def _random_pattern(rnd: Random, depth: int = 2) -> str:
     return text
 
 
-def test_whatever_pattern_is_taken_no_text_stalls_it(scale: Callable[[int, int], int]) -> None:
+def test_no_accepted_random_pattern_stalls_on_hostile_strings(scale: Callable[[int, int], int]) -> None:
     rnd, taken, wanted = Random(8), 0, scale(60, 3_000)
     while taken < wanted:
         pattern = rnd.choice(("^", "")) + _random_pattern(rnd) + rnd.choice(("$", ""))
@@ -176,7 +176,7 @@ def test_whatever_pattern_is_taken_no_text_stalls_it(scale: Callable[[int, int],
         "^(a|)$",
     ],
 )
-def test_what_is_malformed_or_not_regular_is_refused(pattern: str) -> None:
+def test_malformed_and_non_regular_patterns_are_rejected(pattern: str) -> None:
     with pytest.raises(PatternError):
         matcher(pattern)
 
@@ -195,6 +195,6 @@ def test_what_is_malformed_or_not_regular_is_refused(pattern: str) -> None:
         "c*b{2,}$",
     ),
 )
-def test_what_a_text_could_make_slow_is_refused(pattern: str) -> None:
+def test_patterns_prone_to_catastrophic_backtracking_are_rejected(pattern: str) -> None:
     with pytest.raises(PatternError, match="very long"):
         matcher(pattern)

@@ -42,19 +42,19 @@ def only(files: dict[str, Any], *models: str) -> dict[str, Any]:
     return files
 
 
-def test_a_new_model_gets_the_namespace_of_its_xsd() -> None:
+def test_schema_import_takes_the_namespace_of_a_new_use_case_from_its_xsd() -> None:
     declared = xsds(V3) | {"other-name.xsd": xsd("resourcesStatusCisu", f"{NEW}:resourcesstatuscisu")}
     assert namespaces(with_status(), declared)["resourcesStatusCisu"] == f"{NEW}:resourcesstatuscisu"
 
 
 @pytest.mark.parametrize("options", [{}, {"generation": "v3"}, {"base": NEW}])
-def test_a_new_model_without_xsd_is_asked_for(options: dict[str, str]) -> None:
+def test_schema_import_requires_a_namespace_option_for_a_new_use_case_without_xsd(options: dict[str, str]) -> None:
     assert fault(with_status(), xsds(V3), **options).endswith("give --namespace resourcesStatusCisu=URI")
     given = {"resourcesStatusCisu": "urn:site"}
     assert namespaces(with_status(), xsds(V3), namespaces=given, **options).items() >= given.items()
 
 
-def test_a_known_model_without_xsd_gets_the_shipped_namespace_only_by_an_option() -> None:
+def test_schema_import_uses_a_shipped_namespace_only_with_the_generation_option() -> None:
     declared = xsds(V3)
     del declared["RS-RI.xsd"]
     assert fault(published(V3), declared).startswith("RS-RI: no XSD declares resourcesInfo")
@@ -62,7 +62,7 @@ def test_a_known_model_without_xsd_gets_the_shipped_namespace_only_by_an_option(
     assert "namespaces of RS-RI, from the shipped pack v3: no XSD declares them" in sources
 
 
-def test_the_xsd_of_the_model_wins_over_the_shipped_pack_and_over_a_stale_xsd() -> None:
+def test_schema_import_prefers_the_xsd_named_after_the_use_case_for_its_namespace() -> None:
     declared = xsds(V3) | {"RS-RI.xsd": xsd("resourcesInfo", "urn:own"), "A.xsd": xsd("resourcesInfo", "urn:stale")}
     assert namespaces(published(V3), declared, generation="v3")["resourcesInfo"] == "urn:own"
     declared["B.xsd"] = declared.pop("RS-RI.xsd")
@@ -72,7 +72,7 @@ def test_the_xsd_of_the_model_wins_over_the_shipped_pack_and_over_a_stale_xsd() 
 @pytest.mark.parametrize(
     ("text", "told"), [(b"<schema", "RS-RI.xsd: "), (xsd("resourcesInfo", ""), "RS-RI.xsd has no targetNamespace")]
 )
-def test_a_broken_xsd_is_a_fault(text: bytes, told: str) -> None:
+def test_schema_import_rejects_a_malformed_xsd(text: bytes, told: str) -> None:
     assert told in fault(published(V3), xsds(V3) | {"RS-RI.xsd": text})
 
 
@@ -86,18 +86,18 @@ def test_a_broken_xsd_is_a_fault(text: bytes, told: str) -> None:
         ({"namespaces": {"eror": "urn:x"}}, "--namespace eror=…: no such use case"),
     ],
 )
-def test_an_option_that_contradicts_the_files_is_refused(options: dict[str, Any], told: str) -> None:
+def test_schema_import_rejects_an_option_that_contradicts_the_files(options: dict[str, Any], told: str) -> None:
     assert told in fault(published(V1), xsds(V1), **options)
 
 
 @pytest.mark.parametrize("model", ["RS-EDA", "RC-EDA", "RS-RI", "RS-SR", "GEO-POS", "GEO-RES"])
 @pytest.mark.parametrize("name", ["v1", "v2"])
-def test_each_renamed_field_alone_tells_v1_from_v2(name: str, model: str) -> None:
+def test_schema_import_distinguishes_v1_from_v2_by_any_one_renamed_field(name: str, model: str) -> None:
     folder = PACK_FOLDER.with_name(name)
     assert manifest(only(published(folder), model), xsds(folder))["generation"] == name
 
 
-def test_the_shipped_packs_have_the_renamed_fields_of_their_generation_only() -> None:
+def test_each_shipped_pack_has_only_the_old_or_only_the_new_name_of_a_renamed_field() -> None:
     def has(name: str, field: str) -> bool:
         node: Node | None = Object("", dict(pack(name).classes()[2]))
         for step in field.split("."):
@@ -110,28 +110,28 @@ def test_the_shipped_packs_have_the_renamed_fields_of_their_generation_only() ->
         assert found == [(True, False), (False, True), (False, True)], old
 
 
-def test_a_release_that_does_not_tell_its_generation_is_asked_for_it() -> None:
+def test_schema_import_requires_the_generation_option_when_the_files_are_ambiguous() -> None:
     files = only(published(V1), "RC-REF", "RS-ERROR")
     assert fault(files, xsds(V1)) == "the files do not tell the generation: give --generation v1|v2"
     assert manifest(files, xsds(V1), generation="v2")["generation"] == "v2"
     assert "it is v1 or v2 by the namespace" in fault(files, xsds(V1), generation="v3")
 
 
-def test_a_release_of_several_generations_is_asked_for_one() -> None:
+def test_schema_import_requires_the_generation_option_for_files_of_mixed_versions() -> None:
     mixed = published(V2) | {"RS-SR.schema.json": published(V1)["RS-SR.schema.json"]}
     assert fault(mixed, xsds(V2)).startswith("the files are of several generations")
     assert fault(published(V1), xsds(V3)).startswith("the files are of several generations")
     assert manifest(mixed, xsds(V2), generation="v2")["generation"] == "v2"
 
 
-def test_a_site_with_its_own_base_namespace_is_asked_for_the_generation() -> None:
+def test_schema_import_requires_the_generation_option_for_a_custom_base_namespace() -> None:
     declared = {name: text.replace(NEW.encode(), b"urn:site") for name, text in xsds(V3).items()}
     assert fault(published(V3), declared).endswith("give --generation v2|v3")
     made = manifest(published(V3), declared, generation="v3")
     assert (made["base_namespace"], made["namespace_aliases"], made["generation"]) == ("urn:site", [], "v3")
 
 
-def test_without_xsds_the_base_namespace_and_the_fields_name_the_shipped_pack() -> None:
+def test_schema_import_without_xsds_infers_the_version_from_base_namespace_and_fields() -> None:
     assert manifest(published(V1), {}, base=OLD)["generation"] == "v1"
     assert namespaces(published(V1), {}, base=OLD) == namespaces(published(V1), xsds(V1))
     with pytest.raises(ImportFaults, match="no XSD declares createCase"):

@@ -28,7 +28,9 @@ def is_judged(place: Place) -> bool:
 
 @pytest.mark.parametrize("escaped", (False, True))
 @pytest.mark.parametrize("first", (False, True))
-def test_each_field_of_a_message_twice(escaped: bool, first: bool) -> None:
+def test_a_duplicate_json_key_is_rejected_exactly_in_the_fields_that_routing_depends_on(
+    escaped: bool, first: bool
+) -> None:
     whole, judged = own_message(), 0
     for place in places(whole):
         same = whole
@@ -41,7 +43,7 @@ def test_each_field_of_a_message_twice(escaped: bool, first: bool) -> None:
     assert judged == 16
 
 
-def test_the_accept_path_takes_no_second_message_or_use_case() -> None:
+def test_the_fast_validator_rejects_a_duplicate_message_or_use_case_key() -> None:
     """Even an empty one, which the decoder takes and replaces."""
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
         content = content_bytes(whole).decode()
@@ -59,7 +61,7 @@ def test_the_accept_path_takes_no_second_message_or_use_case() -> None:
                     assert "repeated" in {rule for _, rule in at(faults_of(text))}, name
 
 
-def test_quotes_in_texts_hide_nothing() -> None:
+def test_escaped_quotes_do_not_hide_a_duplicate_json_key() -> None:
     """Two that are written without their sign make up for the name that is there once more."""
     whole = own_message()
     message_of(whole)["messageId"] = "@@"
@@ -67,13 +69,13 @@ def test_quotes_in_texts_hide_nothing() -> None:
     assert {("$.distributionStatus", "repeated")} == at(pack().check_message(body))
 
 
-def test_repeats_are_told_beside_the_other_faults() -> None:
+def test_duplicate_json_keys_are_listed_together_with_other_validation_errors() -> None:
     whole = own_message() | {"senderID": 7}
     body = doubled(whole, ("distributionID",), "x")
     assert at(pack().check_message(body)) == {("$.distributionID", "repeated"), ("$.senderID", "type")}
 
 
-def test_what_readers_see() -> None:
+def test_the_fuzz_helper_detects_a_sender_forged_by_a_duplicate_json_key() -> None:
     """The helper of the fuzz tests tells a forged sender."""
     body = doubled(own_message(), ("senderID",), "fr.health.victim")
     assert judged_by(body, first=True) != judged_by(body, first=False)

@@ -19,14 +19,16 @@ def reference_takes(body: bytes) -> bool:
 
 
 @pytest.mark.parametrize(("entry", "body", "taken", "rule"), ENTRIES)
-def test_entry(entry: int, body: bytes, taken: bool, rule: str) -> None:
+def test_each_documented_json_edge_case_is_accepted_or_rejected_as_documented(
+    entry: int, body: bytes, taken: bool, rule: str
+) -> None:
     assert reference_takes(body) is taken
     faults = pack().check_message(body)
     assert {fault.rule for fault in faults} >= ({rule} if rule else set())
     assert (faults == ()) is (rule == TAKEN)
 
 
-def test_entry_7_is_stricter_than_the_published_form() -> None:
+def test_the_published_envelope_schema_accepts_an_invalid_second_use_case() -> None:
     """Our envelope schema without its first `oneOf` is the published one: it takes the message."""
     schema = json.loads((PACK_FOLDER / "EDXL-DE.schema.json").read_text())
     published = schema["definitions"]["Message"]["allOf"][1]
@@ -36,7 +38,7 @@ def test_entry_7_is_stricter_than_the_published_form() -> None:
     assert resolver.is_valid(message)
 
 
-def test_the_accept_path_is_stricter_where_the_table_says() -> None:
+def test_documented_cases_that_the_fast_validator_defers_pass_full_validation() -> None:
     for body in (noreq('"integerField": 1.0'), noreq('"datetimeField": "2024-02-29T00:00:00+01:00"')):
         content = json.dumps(json.loads(body)["content"]).encode()
         assert accept(content) is None
@@ -46,7 +48,7 @@ def test_the_accept_path_is_stricter_where_the_table_says() -> None:
             raise AssertionError(refused.faults) from None
 
 
-def test_every_entry_that_the_hub_takes_has_a_form_for_the_clients() -> None:
+def test_every_documented_accepted_variant_has_a_sample_for_the_example_clients() -> None:
     text = (PACK_FOLDER.parents[1] / "docs/reference/validation.md").read_text("utf-8")
     taken = set(re.findall(r"^\| (\d+) \|[^|]*\| taken", text, re.MULTILINE))
     assert "30" in taken and taken <= {name.split()[0] for name, _ in accepted()}

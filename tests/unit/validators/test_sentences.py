@@ -11,7 +11,7 @@ from validators.sentences import SENTENCES, Lang
 
 
 @pytest.mark.parametrize("lang", ["fr", "en"])
-def test_every_rule_has_its_sentence(lang: Lang) -> None:
+def test_every_validation_rule_has_an_error_text_in_each_language(lang: Lang) -> None:
     assert set(SENTENCES[lang]) == set(RULES)
     for rule in RULES:
         text = sentence(Fault("$.a", rule, "3", "string"), lang)
@@ -19,7 +19,7 @@ def test_every_rule_has_its_sentence(lang: Lang) -> None:
         assert text.startswith("$.a") or rule == "more"
 
 
-def test_sentences() -> None:
+def test_validation_errors_are_worded_in_french_and_english() -> None:
     fault = Fault("$.a", "type", "integer", "string")
     assert sentence(fault, "fr") == "$.a : attendu : un nombre entier, trouvé : un texte"
     assert sentence(fault, "en") == "$.a: expected: a whole number, found: a text"
@@ -29,7 +29,7 @@ def test_sentences() -> None:
     assert sentence(fault, "en").endswith("field17, …)")
 
 
-def test_a_byte_order_mark_is_told_in_both_languages() -> None:
+def test_the_byte_order_mark_error_is_worded_in_french_and_english() -> None:
     (fault,) = pack().check_message(b"\xef\xbb\xbf{}")
     assert "sans marque d'ordre" in sentence(fault, "fr") and "without" not in sentence(fault, "fr")
     assert "without byte-order mark" in sentence(fault, "en")
@@ -54,13 +54,13 @@ def test_a_byte_order_mark_is_told_in_both_languages() -> None:
         (b'<?xml version="1.0" encoding="iso-8859-1"?><edxlDistribution/>', "declares another encoding"),
     ],
 )
-def test_what_is_wrong_with_the_bytes_is_named(body: bytes, words: str) -> None:
+def test_the_error_for_malformed_bytes_says_what_is_wrong_with_them(body: bytes, words: str) -> None:
     (fault,) = judge(pack(), body).faults
     assert words in sentence(fault, "en"), sentence(fault, "en")
     assert sentence(fault, "fr") != sentence(fault, "en")
 
 
-def test_use_case_sentences_tell_none_from_several() -> None:
+def test_error_texts_distinguish_a_missing_use_case_from_several_use_cases() -> None:
     none = pack().check_message(dumped(envelope_of({})))
     several = pack().check_message(dumped(envelope_of({"technicalNoreq": {}, "customContent": {}})))
     assert "no known use case" in sentence(none[0], "en") and "createCase" in sentence(none[0], "en")
@@ -82,7 +82,7 @@ def test_error_cause_is_capped_and_counts_what_it_left_out() -> None:
     assert error_cause([], "fr") == ""
 
 
-def test_every_missing_field_is_named() -> None:
+def test_the_error_cause_names_every_missing_field() -> None:
     whole = own_message()
     for name in ("senderID", "descriptor", "distributionKind"):
         del whole[name]

@@ -17,7 +17,7 @@ def days(store: Store) -> list[ClientDay]:
     return store.daily.clients((SAMU.id, HUB.id))
 
 
-def test_a_day_survives_a_restart(store: Store, file: Path) -> None:
+def test_daily_client_statistics_survive_a_restart_of_the_watch(store: Store, file: Path) -> None:
     for number in range(1, 101):
         take(store, event(str(number), NOW - 200), answer(str(number), NOW - 200 + number))
     refused = event("r", NOW, "refused", status_code=300)
@@ -46,7 +46,7 @@ def test_a_day_survives_a_restart(store: Store, file: Path) -> None:
     }
 
 
-def test_what_is_older_than_a_day_leaves_no_row(store: Store) -> None:
+def test_daily_statistics_older_than_a_day_are_deleted(store: Store) -> None:
     take(store, event("old", NOW - 3600), answer("old", NOW - 3599), event("new", NOW))
     store.trim(NOW + DAY_SECONDS - 1)
     assert store.daily.clients([SAMU.id]) == [ClientDay(SAMU.id, 0, 0, 0, 1, {}, 0, None, None)]
@@ -56,25 +56,27 @@ def test_what_is_older_than_a_day_leaves_no_row(store: Store) -> None:
         assert store.database.execute(f"SELECT * FROM {table}").fetchall() == []
 
 
-def test_the_day_counts_messages_by_their_time_in_the_hub_the_fastest_first(store: Store) -> None:
+def test_daily_statistics_count_messages_in_ascending_latency_buckets(store: Store) -> None:
     take(store, event("r", NOW, "received"), event("r", NOW, "refused", duration_ns=400_000))
     take(store, *(event(str(ms), NOW, duration_ns=ms * 1_000_000) for ms in (900_000, 3, 5)))
     assert store.daily.latency() == [("0.0005", 1), ("0.005", 2), ("+Inf", 1)]
 
 
-def test_the_day_counts_the_refusals_that_the_index_drops(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_daily_statistics_count_budget_refusals_that_the_event_index_drops(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("watch.index.OVER_BUDGET_MAX", 2)
     take(store, *(event(str(number), NOW, "refused", over_budget=True) for number in range(5)))
     assert (len(store.index.following(0, 10).events), days(store)[1].refused) == (2, {"budget": 5})
 
 
-def test_a_party_is_found_by_the_name_that_the_pages_show() -> None:
+def test_a_client_is_found_by_its_display_name() -> None:
     assert all(is_named(name, SDIS) for name in ("SDIS 50", "SDIS\N{NO-BREAK SPACE}50", "sdis50", "SDIS", SDIS))
     assert is_named("SAMU 50", SAMU.id)
     assert not any(is_named(name, SDIS) for name in ("SDIS 5", "SDIS 500", "SAMU 50", HUB.id, "%", "sdis.50"))
 
 
-def test_the_day_has_recorded_reports_by_who_missed_them_and_refusals_for_the_budget(store: Store) -> None:
+def test_daily_statistics_count_undelivered_reports_and_budget_refusals_per_client(store: Store) -> None:
     full = {"unreported": "inbox_full", "unreported_to": HUB.id}
     store.daily.count_events(
         [

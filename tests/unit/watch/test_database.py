@@ -16,7 +16,7 @@ database.close()
 """
 
 
-def test_a_second_connection_costs_the_first_one_nothing(tmp_path: Path) -> None:
+def test_opening_a_second_sqlite_connection_keeps_the_first_one_seeing_other_writers(tmp_path: Path) -> None:
     """Another process that closes as the last one removes the write-ahead log: it must see that it is not the last."""
     file = tmp_path / "a.sqlite"
     first = connect(file)

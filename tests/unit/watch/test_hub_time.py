@@ -32,19 +32,19 @@ class Stream:
         return self.time
 
 
-def test_hub_time_follows_workers_whose_clocks_differ() -> None:
+def test_the_logical_clock_of_the_watch_advances_with_workers_whose_clocks_differ() -> None:
     time = Stream().beats(0, 101, "a.1", "b.1")
     assert (time.now, time.known_until) == (99, 98)
 
 
-def test_the_slowest_worker_holds_the_judged_time_until_the_others_have_long_gone_on() -> None:
+def test_a_silent_worker_holds_back_the_event_watermark_until_a_timeout() -> None:
     stream = Stream()
     before = stream.beats(0, 10, "a.1", "b.1").known_until
     assert stream.beats(10, 9 + int(SILENT_SECONDS), "a.1").known_until == before
     assert stream.beats(9 + int(SILENT_SECONDS), 40, "a.1").known_until == stream.time.now - 1
 
 
-def test_nothing_waits_for_a_worker_that_has_ended_or_was_replaced() -> None:
+def test_the_event_watermark_does_not_wait_for_a_stopped_or_replaced_worker() -> None:
     stream = Stream()
     stream.beats(0, 10, "a.1", "b.1", "c.1")
     stream.beat("b.1", 10, ENDED)
@@ -52,7 +52,7 @@ def test_nothing_waits_for_a_worker_that_has_ended_or_was_replaced() -> None:
     assert time.known_until >= time.now - 2 and time.now >= 18 - TICK_MAX_SECONDS - 2
 
 
-def test_hub_time_stands_still_while_no_worker_is_ready_and_then_waits_for_all() -> None:
+def test_the_event_watermark_pauses_while_no_worker_is_ready_and_then_waits_for_all() -> None:
     stream = Stream()
     before = stream.beats(0, 10, "a.1", "b.1").known_until
     for second in range(10, 300):
@@ -62,7 +62,7 @@ def test_hub_time_stands_still_while_no_worker_is_ready_and_then_waits_for_all()
     assert time.known_until == before and time.now <= 8 + TICK_MAX_SECONDS + 4
 
 
-def test_a_worker_that_has_events_left_holds_the_judged_time_back() -> None:
+def test_a_worker_with_unsent_events_holds_back_the_event_watermark() -> None:
     stream = Stream()
     for second in range(30):
         stream.beat("a.1", second)
@@ -71,7 +71,7 @@ def test_a_worker_that_has_events_left_holds_the_judged_time_back() -> None:
 
 
 @given(st.lists(st.tuples(st.sampled_from(sorted(BOOTED)), st.floats(0, 6), st.booleans()), max_size=200))
-def test_hub_time_never_gains_on_the_real_time(steps: list[tuple[str, float, bool]]) -> None:
+def test_the_logical_clock_of_the_watch_never_runs_ahead_of_real_time(steps: list[tuple[str, float, bool]]) -> None:
     """A batch may be stored long after it was sent, but a worker sends the next one only then."""
     stream, second, stored_at = Stream(), 0.0, dict.fromkeys(BOOTED, 0.0)
     for name, seconds, was_slow in steps:
@@ -81,19 +81,19 @@ def test_hub_time_never_gains_on_the_real_time(steps: list[tuple[str, float, boo
         assert stream.time.known_until <= stream.time.now <= second + 1e-6
 
 
-def test_the_numbers_of_a_stream_show_repetitions_and_gaps() -> None:
+def test_event_batch_numbers_reveal_duplicates_and_gaps() -> None:
     time = HubTime()
     assert [time.hear(Stamp("a.1", number, 0, 0)) for number in (70, 71, 70, 71, 72, 75)] == [1, 1, 0, 0, 1, 3]
 
 
-def test_a_worker_that_starts_again_and_again_fills_no_memory() -> None:
+def test_the_watch_tracks_a_bounded_number_of_restarted_workers() -> None:
     time = HubTime()
     for number in range(2 * WORKERS_MAX):
         time.hear(Stamp(f"a.{number}", 1, 0, 0))
     assert len(time.workers) == WORKERS_MAX
 
 
-def test_a_stamp_is_read_from_the_key_of_this_release_and_of_the_last() -> None:
+def test_event_batch_routing_keys_of_this_and_the_previous_release_are_parsed() -> None:
     assert Stamp.of("host/0.a:7:1500:2000") == Stamp("host/0.a", 7, 1.5, 2.0)
     assert Stamp.of("host/0.a:7:1500") == Stamp("host/0.a", 7, 1.5, 1.5)
     for key in ("", "a:1", "a:b:c"):
@@ -104,7 +104,9 @@ def test_a_stamp_is_read_from_the_key_of_this_release_and_of_the_last() -> None:
 @given(st.lists(st.tuples(st.integers(0, 5), st.booleans()), max_size=80), st.sets(st.integers(0, 5), min_size=1))
 @settings(deadline=None)
 @example([(worker, False) for worker in (0, 1, 2)] * 3, {1, 2})
-def test_hub_time_goes_on_with_the_workers_that_are_left(past: list[tuple[int, bool]], left: set[int]) -> None:
+def test_the_event_watermark_keeps_advancing_with_the_remaining_workers(
+    past: list[tuple[int, bool]], left: set[int]
+) -> None:
     """Workers send and restart in any order. Then some send a heartbeat each second, strictly in turn."""
     hub_time, starts, numbers = HubTime(), Counter[int](), Counter[int]()
 

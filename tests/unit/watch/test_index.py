@@ -46,7 +46,7 @@ def numbered(heard: Iterable[IndexedEvent]) -> list[int]:
     return [each.number for each in heard]
 
 
-def test_events_come_back_as_they_were_with_numbers_without_holes(index: Index) -> None:
+def test_the_event_index_returns_events_unchanged_with_consecutive_numbers(index: Index) -> None:
     first, second = event(1, "received"), event(1, duration_ns=2_500_000)
     index.add(batch(first, second), T0)
     index.add(batch(event(2)), T0)
@@ -57,7 +57,7 @@ def test_events_come_back_as_they_were_with_numbers_without_holes(index: Index) 
     assert index.following(found.last, 10) == Events(found.oldest, found.last, [])
 
 
-def test_the_index_keeps_the_first_refusals_beyond_a_budget_of_each_client_and_hour(
+def test_the_event_index_caps_budget_refusals_per_client_and_hour(
     index: Index, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(index_module, "OVER_BUDGET_MAX", 2)
@@ -72,7 +72,9 @@ def test_the_index_keeps_the_first_refusals_beyond_a_budget_of_each_client_and_h
     assert numbered(found.events) == [*range(found.oldest, index.last + 1)]
 
 
-def test_any_id_finds_its_message_and_what_refers_to_it(index: Index, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_event_index_finds_a_message_and_its_replies_by_any_id(
+    index: Index, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(index_module, "SLICE_BITS", 2)
     for number in range(50):
         index.add(batch(event(number, case_id=f"case_{number // 2}", message_id=f"m_{number}")), T0)
@@ -84,7 +86,7 @@ def test_any_id_finds_its_message_and_what_refers_to_it(index: Index, monkeypatc
     assert ids(index.find({"nobody"})) == []
 
 
-def test_the_newest_first_by_who_what_and_when(index: Index) -> None:
+def test_event_search_filters_by_sender_recipient_and_time_with_the_newest_first(index: Index) -> None:
     index.add(batch(event(1), event(2, "refused", status_code=300), event(3, sender=B, recipient=A)), T0)
     index.add(batch(event(4, sender="x", client=A, at=datetime.fromtimestamp(T0 + 100, UTC))), T0 + 100)
 
@@ -100,7 +102,9 @@ def test_the_newest_first_by_who_what_and_when(index: Index) -> None:
     assert newest(before=found.events[1].number) == [f"{A}_2", f"{A}_1"]
 
 
-def test_what_is_old_goes_and_what_goes_early_is_counted(index: Index, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_event_index_deletes_old_events_and_counts_those_evicted_early(
+    index: Index, monkeypatch: pytest.MonkeyPatch
+) -> None:
     for seconds in range(10):
         index.add(batch(event(seconds, at=datetime.fromtimestamp(T0 + seconds, UTC))), T0 + 99)
     assert index.trim(T0 + KEPT_SECONDS + 2.5) == 0 and ids(index.following(0, 100))[0] == f"{A}_3"
@@ -113,7 +117,7 @@ def test_what_is_old_goes_and_what_goes_early_is_counted(index: Index, monkeypat
     assert index.following(last, 9).events[0].number == last + 1, "numbers go on when nothing is kept"
 
 
-def test_a_reader_of_an_older_file_sees_the_gap(index: Index, tmp_path: Path) -> None:
+def test_an_event_reader_sees_a_gap_after_the_watch_database_is_recreated(index: Index, tmp_path: Path) -> None:
     index.add(batch(event(1)), T0)
     newer = Store(tmp_path / "new.sqlite", may_create=True).index
     newer.add(batch(event(2)), T0 + 1)
@@ -121,13 +125,13 @@ def test_a_reader_of_an_older_file_sees_the_gap(index: Index, tmp_path: Path) ->
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
 
 
-def test_a_reader_that_changes_to_an_older_watch_gets_its_events(index: Index, tmp_path: Path) -> None:
+def test_an_event_reader_that_switches_to_an_older_watch_gets_its_events(index: Index, tmp_path: Path) -> None:
     index.add(batch(event(1)), T0)
     newer = Store(tmp_path / "new.sqlite", may_create=True).index
     assert ids(index.following(newer.last, 10)) == [f"{A}_1"]
 
 
-def test_who_waits_is_woken_by_the_next_event(file: Path, index: Index) -> None:
+def test_a_long_poll_on_the_watch_returns_when_the_next_event_arrives(file: Path, index: Index) -> None:
     findings = Findings()
     with served(WatchPages(findings, file).routes()) as port, ThreadPoolExecutor() as threads:
         watch = WatchClient(WatchConfig(port=port, token_file=secret_file(file.parent, WATCH_TOKEN)), 60.0)
@@ -139,13 +143,13 @@ def test_who_waits_is_woken_by_the_next_event(file: Path, index: Index) -> None:
         assert watch.find([f"{A}_1", *("/" * 255 + str(number) for number in range(200))]) == [event(1)]
 
 
-def test_a_question_that_is_none_is_refused(file: Path) -> None:
+def test_the_watch_answers_an_invalid_event_query_with_400(file: Path) -> None:
     with served(WatchPages(Findings(), file).routes()) as port:
         for text in ("most=many", "most=0", "after=x", "form=a"):
             assert page(port, f"/events?{text}")[0] == 400, text
 
 
-def test_recorded_reports_are_found_with_any_action_and_no_id_passes_for_one(index: Index) -> None:
+def test_event_search_finds_all_undelivered_reports_and_is_not_fooled_by_ids(index: Index) -> None:
     recorded = [event(1, stage, unreported="inbox_full") for stage in ("refused", "forwarded", "unreported")]
     index.add(batch(*recorded, event(2, "refused"), event(3, case_id='"hubex.unreported":')), T0)
     assert [each.event for each in index.newest(Query(outcome="unreported"), T0).events] == recorded[::-1]

@@ -82,7 +82,7 @@ def test_the_summary_and_the_search_show_the_same_overdue_message(client: WatchC
 
 
 @pytest.mark.parametrize("deafness", ["long ago", "disconnected"])
-def test_a_watch_that_hears_nothing_gives_no_verdict(
+def test_a_watch_that_receives_no_events_publishes_no_client_status(
     port: int, client: WatchClient, findings: Findings, deafness: str
 ) -> None:
     if deafness == "long ago":
@@ -93,7 +93,7 @@ def test_a_watch_that_hears_nothing_gives_no_verdict(
     assert (client.summary().hears, client.summary().verdicts) == (False, [])
 
 
-def test_a_page_that_meets_damage_asks_for_a_new_file_and_the_verdict_is_still_exported(
+def test_a_damaged_watch_database_gives_503_and_a_rebuild_while_metrics_are_still_served(
     port: int, findings: Findings, store: Store
 ) -> None:
     store.database.execute("UPDATE event SET fields = x'c1'")
@@ -102,13 +102,13 @@ def test_a_page_that_meets_damage_asks_for_a_new_file_and_the_verdict_is_still_e
     assert "hubex_client_waiting{" in page(port, "/metrics")[1]
 
 
-def test_other_paths_are_named(port: int) -> None:
+def test_the_watch_answers_an_unknown_path_with_404_and_its_list_of_paths(port: int) -> None:
     assert page(port, "/livez")[0] == 200
     status, body = page(port, "/")
     assert status == 404 and "/summary" in body
 
 
-def test_every_page_but_metrics_and_the_probe_needs_the_token(port: int) -> None:
+def test_every_watch_endpoint_except_metrics_and_probes_requires_the_token(port: int) -> None:
     closed = set(msgspec.json.decode(page(port, "/")[1])["paths"]) - set(OPEN_PATHS)
     assert closed >= {"/summary", "/events", "/metrics/clients"}
     for path in closed:
@@ -117,7 +117,7 @@ def test_every_page_but_metrics_and_the_probe_needs_the_token(port: int) -> None
             assert page(port, path, wrong)[0] == 401, (path, wrong)
 
 
-def test_a_watch_is_ready_from_its_first_verdict_on_also_without_the_broker(tmp_path: Path) -> None:
+def test_the_watch_is_ready_after_its_first_evaluation_even_without_the_broker(tmp_path: Path) -> None:
     findings = Findings()
     with served(WatchPages(findings, tmp_path / "watch.sqlite").routes()) as port:
         assert page(port, "/readyz")[0] == 503
@@ -125,11 +125,11 @@ def test_a_watch_is_ready_from_its_first_verdict_on_also_without_the_broker(tmp_
         assert not findings.hears and page(port, "/readyz")[0] == 200
 
 
-def test_the_probe_tells_nothing_of_the_broker(port: int) -> None:
+def test_the_liveness_probe_of_the_watch_reveals_no_broker_state(port: int) -> None:
     assert page(port, "/livez") == (200, '{"alive":true}\n')
 
 
-def test_a_new_token_needs_no_restart_and_without_one_nobody_enters(port: int, tmp_path: Path) -> None:
+def test_the_watch_rereads_its_token_file_and_refuses_a_wrong_or_missing_token(port: int, tmp_path: Path) -> None:
     (tmp_path / "token").write_text(WATCH_TOKEN.upper())
     with pytest.raises(EventsError, match="it has another watch.token"):
         WatchClient(WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN))).summary()

@@ -25,7 +25,7 @@ def started(file: Path) -> closing[Watch]:
     return closing(Watch(Config(watch=WatchConfig(file=file))))
 
 
-def test_a_stand_by_reports_the_losses_that_the_active_watch_does_not_know(
+def test_a_standby_watch_reports_lost_messages_that_the_active_watch_does_not_know(
     store: Store, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(run, "publish_requests", publish := AsyncMock())
@@ -42,7 +42,7 @@ def test_a_stand_by_reports_the_losses_that_the_active_watch_does_not_know(
     assert (asked_at(10.0), asked_at(90.0)) == ([], ["unknown to the other"])
 
 
-def test_a_client_that_is_served_again_stays_so_when_the_watch_restarts(file: Path) -> None:
+def test_a_recovered_client_is_still_shown_as_healthy_after_a_watch_restart(file: Path) -> None:
     later = int(RECOVERED_SECONDS) + 9
     with started(file) as watch:
         watch.take([entry(0, event("never acknowledged")), *map(entry, range(1, later))])
@@ -53,7 +53,7 @@ def test_a_client_that_is_served_again_stays_so_when_the_watch_restarts(file: Pa
     assert (verdict.reason, verdict.overdue) == (Reason.SERVED, 1)
 
 
-def test_a_watch_says_that_it_stands_by_whenever_it_has_connected(
+def test_a_standby_watch_logs_its_role_once_after_connecting(
     file: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(run, "ROUND_SECONDS", 0.0)
@@ -63,7 +63,9 @@ def test_a_watch_says_that_it_stands_by_whenever_it_has_connected(
     assert capsys.readouterr().err == "hubex watch: stands by\n"
 
 
-def test_a_listener_does_not_pass_on_only_the_entry_that_is_stored_already(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_event_stream_reader_skips_a_batch_holding_only_the_last_stored_entry(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Storing it writes nothing, so a watch with a full disk would say that its file works again."""
     read = AsyncMock(side_effect=[[entry(7)], [entry(8)], EOFError])
     monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
@@ -73,7 +75,7 @@ def test_a_listener_does_not_pass_on_only_the_entry_that_is_stored_already(monke
     assert taken == [entry(8)]
 
 
-def test_a_stand_by_stands_in_for_a_silent_holder_of_the_lock_until_it_hears_an_active_watch(
+def test_a_standby_watch_takes_over_from_a_silent_lock_holder_until_an_active_watch_appears(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The broker does not free the lock while the node of its holder is down."""

@@ -18,7 +18,7 @@ TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 AWAY = "http://127.0.0.1:1"
 
 
-def test_each_outcome_is_a_span_unless_its_sender_does_not_sample(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_message_outcome_becomes_a_span_unless_its_trace_is_not_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("http_proxy", AWAY)
     monkeypatch.setenv("no_proxy", "")
     with Collector() as collector:
@@ -35,7 +35,7 @@ def test_each_outcome_is_a_span_unless_its_sender_does_not_sample(monkeypatch: p
     assert (facts["messaging.message.id"], facts["hubex.status_code"], spans.lost_spans) == ("a_3", "300", 0)
 
 
-def test_the_proxy_of_the_configuration_is_used(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_span_export_uses_the_configured_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", "*")
     with Collector() as proxy:
         spans = Spans(OtlpConfig(url=f"{AWAY}/v1/traces", proxy=proxy.url.removesuffix("/v1/traces")))
@@ -44,7 +44,7 @@ def test_the_proxy_of_the_configuration_is_used(monkeypatch: pytest.MonkeyPatch)
         assert [path for path, _ in proxy.posts] == [f"{AWAY}/v1/traces"]
 
 
-def test_spans_that_no_collector_takes_are_counted(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_spans_are_counted_as_lost_when_the_collector_is_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(spans_module, "TIMEOUT_SECONDS", 0.1)
     monkeypatch.setattr(spans_module, "MOST_SPANS", 512)
     spans = Spans(OtlpConfig(url=f"{AWAY}/v1/traces"))
@@ -53,7 +53,7 @@ def test_spans_that_no_collector_takes_are_counted(monkeypatch: pytest.MonkeyPat
     assert spans.lost_spans == 1000
 
 
-def test_without_the_sdk_the_watch_says_what_to_install(
+def test_the_watch_says_what_to_install_when_the_opentelemetry_sdk_is_missing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "watch.spans", None)

@@ -80,7 +80,9 @@ STORIES = {
 
 @pytest.mark.parametrize("backwards", [False, True])
 @pytest.mark.parametrize("name", STORIES)
-def test_trace_and_the_pages_agree(name: str, backwards: bool, tmp_path: Path) -> None:
+def test_trace_and_the_web_ui_derive_the_same_message_state_from_events(
+    name: str, backwards: bool, tmp_path: Path
+) -> None:
     events, state = STORIES[name]
     events = events[::-1] if backwards else events
     own = [each for each in statuses(events) if (each.subject.distribution_id, each.subject.client) == ("a_1", SDIS)]
@@ -92,7 +94,7 @@ def test_trace_and_the_pages_agree(name: str, backwards: bool, tmp_path: Path) -
         assert row is not None and row.state == state
 
 
-def test_the_wait_of_a_message_that_is_sent_again_starts_again_only_after_a_failure() -> None:
+def test_resending_a_message_restarts_its_wait_only_after_a_failed_delivery() -> None:
     assert statuses(sent(0) + died(1) + sent(2))[0].delivered_at == at(2)
     assert statuses(sent(0) + step("lost", 1) + sent(2))[0].delivered_at == at(2)
     assert statuses(sent(0) + sent(2))[0].delivered_at == at(0)
@@ -130,13 +132,15 @@ def reordered(draw: st.DrawFn) -> tuple[list[MessageEvent], list[MessageEvent]]:
 
 
 @given(reordered())
-def test_any_order_and_any_repetition_give_the_same_state(both: tuple[list[MessageEvent], list[MessageEvent]]) -> None:
+def test_message_state_does_not_depend_on_event_order_or_duplicates(
+    both: tuple[list[MessageEvent], list[MessageEvent]],
+) -> None:
     assert statuses(both[0]) == statuses(both[1])
 
 
 @settings(max_examples=40, deadline=None)
 @given(reordered())
-def test_the_history_ends_in_the_same_state_however_events_arrive(
+def test_the_web_ui_history_reaches_the_same_state_for_any_event_order_and_batching(
     both: tuple[list[MessageEvent], list[MessageEvent]],
 ) -> None:
     def stored(batches: list[list[MessageEvent]]) -> object:

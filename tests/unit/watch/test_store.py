@@ -14,7 +14,7 @@ from watch.run import Watch
 from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
 
 
-def test_the_store_takes_an_entry_once_and_a_repeated_batch_once(store: Store) -> None:
+def test_the_watch_store_ignores_repeated_stream_entries_and_batches(store: Store) -> None:
     first = entry(0, event("1"))
     taken = store.take([first, first, Entry(1, f"{MARK}x", b""), entry(2, event("1"), number=1), Entry(3, "?", b"?")])
     assert (len(taken.events), taken.unreadable, taken.has_gap) == (1, 1, False)
@@ -22,18 +22,18 @@ def test_the_store_takes_an_entry_once_and_a_repeated_batch_once(store: Store) -
 
 
 @pytest.mark.parametrize("after", (entry(1, event("2"), number=3), entry(9, event("2"), number=2)))
-def test_a_gap_puts_in_doubt_what_waited_before_it(store: Store, after: Entry) -> None:
+def test_a_gap_in_the_event_stream_marks_earlier_pending_messages_as_uncertain(store: Store, after: Entry) -> None:
     take(store, event("1"))
     assert store.take([after]).has_gap
     assert [(message.id, message.is_doubtful) for message in store.waiting.all()] == [("2", False), ("1", True)]
 
 
-def test_the_offset_that_the_broker_keeps_for_itself_is_no_gap(store: Store) -> None:
+def test_a_stream_offset_skipped_by_the_broker_is_not_treated_as_lost_events(store: Store) -> None:
     take(store, event("1"))
     assert not store.take([entry(2, event("2"), number=2)]).has_gap
 
 
-def test_entries_that_cannot_be_stored_leave_nothing(store: Store) -> None:
+def test_a_failed_write_to_the_watch_store_is_rolled_back_completely(store: Store) -> None:
     store.database.execute("CREATE TEMP TRIGGER full BEFORE UPDATE ON position BEGIN SELECT raise(FAIL, 'full'); END")
     with pytest.raises(sqlite3.Error) as raised:
         take(store, event("1"))
@@ -41,7 +41,7 @@ def test_entries_that_cannot_be_stored_leave_nothing(store: Store) -> None:
     assert (waiting_ids(store), store.index.following(0, 9).events, store.position().offset) == ([], [], -1)
 
 
-def test_what_waited_on_another_stream_is_lost_unless_it_is_answered_or_sent_again(store: Store) -> None:
+def test_a_recreated_event_stream_marks_pending_messages_lost_unless_answered_or_resent(store: Store) -> None:
     take(store, *map(event, "1234"), event("1", action="noticed"), event("5", action="parked"), answer("4"))
     assert store.leave_stream() == 4 and store.position().offset == -1
     store.take([entry(0, answer("2"), event("3"), number=2)])
@@ -52,7 +52,7 @@ def test_what_waited_on_another_stream_is_lost_unless_it_is_answered_or_sent_aga
 
 
 @pytest.mark.parametrize("damage", ("header", "version", "foreign"))
-def test_the_watch_sets_an_unusable_file_aside_for_an_hour(file: Path, damage: str) -> None:
+def test_the_watch_replaces_an_unusable_database_and_keeps_the_old_file_for_an_hour(file: Path, damage: str) -> None:
     with closing(sqlite3.connect(file) if damage == "foreign" else Store(file, may_create=True).database) as database:
         database.execute("CREATE TABLE other (one)" if damage == "foreign" else "PRAGMA user_version = 7")
     if damage == "header":
@@ -66,7 +66,7 @@ def test_the_watch_sets_an_unusable_file_aside_for_an_hour(file: Path, damage: s
 
 
 @pytest.mark.parametrize("damage", ("pages", "position", "removed"))
-def test_damage_that_shows_later_is_told_from_other_errors(file: Path, damage: str) -> None:
+def test_corruption_of_an_open_watch_database_is_recognised_as_damage(file: Path, damage: str) -> None:
     with closing(Store(file, may_create=True)) as store:
         take(store, event("1"))
         if damage == "position":
@@ -84,7 +84,7 @@ def test_damage_that_shows_later_is_told_from_other_errors(file: Path, damage: s
 
 
 @pytest.mark.parametrize("text", (b"RC-EDA", b"CREATE TABLE waiting"))
-def test_bytes_that_are_no_text_are_damage(file: Path, text: bytes) -> None:
+def test_invalid_utf8_in_the_watch_database_is_recognised_as_damage(file: Path, text: bytes) -> None:
     with closing(Store(file, may_create=True)) as store:
         take(store, event("1"))
     file.write_bytes(file.read_bytes().replace(text, text[:-9] + b"\xff" * len(text[-9:])))
@@ -93,13 +93,13 @@ def test_bytes_that_are_no_text_are_damage(file: Path, text: bytes) -> None:
     assert is_damage(raised.value)
 
 
-def test_a_damaged_state_does_not_end_the_watch(store: Store) -> None:
+def test_a_corrupt_message_state_in_the_database_does_not_crash_the_watch(store: Store) -> None:
     take(store, event("1"), answer("1"))
     store.database.execute("UPDATE ended SET state = '-cknowledged'")
     take(store, event("1", NOW + 9), answer("1", NOW + 10), answer("1", NOW + 11))
     assert waiting_ids(store) == []
 
 
-def test_only_its_owner_can_read_the_store(store: Store, file: Path) -> None:
+def test_the_watch_database_is_readable_only_by_its_owner(store: Store, file: Path) -> None:
     take(store, event("1"))
     assert {path.stat().st_mode & 0o777 for path in file.parent.iterdir()} == {0o600}

@@ -65,7 +65,7 @@ def of_samu(found: Judgement) -> Verdict:
         (NEVER_ACKNOWLEDGES, HUNG, {}, 60, Reason.NOT_READING),
     ),
 )
-def test_a_message_is_late_at_its_time_and_its_notice_has_the_verdict(
+def test_a_message_becomes_overdue_exactly_at_its_deadline_with_the_reason_in_its_notice(
     client: Client, seen: Seen | None, fields: dict[str, Any], late_at: int, reason: Reason
 ) -> None:
     before = judged(seen, message(late_at - 0.1, **fields), client=client)
@@ -84,7 +84,7 @@ def test_a_message_is_late_at_its_time_and_its_notice_has_the_verdict(
         (SAMU, {}, (Deadline("*", 0),)),
     ),
 )
-def test_a_message_that_left_its_inbox_and_expects_no_acknowledgement_is_never_late(
+def test_a_consumed_message_that_needs_no_acknowledgement_is_never_overdue(
     client: Client, fields: dict[str, Any], deadlines: tuple[Deadline, ...]
 ) -> None:
     fresh, old = message(3, **fields), message(360, **fields)
@@ -92,25 +92,25 @@ def test_a_message_that_left_its_inbox_and_expects_no_acknowledgement_is_never_l
     assert (of_samu(found).reason, found.late, found.gone) == (Reason.SERVED, [], [old.rowid])
 
 
-def test_only_the_directory_says_when_a_message_is_late() -> None:
+def test_the_overdue_deadline_comes_from_the_directory() -> None:
     deadlines = (Deadline("RC-*", 900),)
     assert of_samu(judged(READS, message(899), deadlines=deadlines)).reason is Reason.SERVED
     assert of_samu(judged(READS, message(900), deadlines=deadlines)).reason is Reason.NOT_ACKNOWLEDGING
 
 
-def test_an_inbox_holds_the_messages_that_came_last() -> None:
+def test_the_watch_assumes_that_an_inbox_still_holds_its_most_recent_messages() -> None:
     fresh, held, read = message(2), message(20), message(30)
     found = judged(ABSENT, fresh, held, read, client=NEVER_ACKNOWLEDGES)
     assert (found.late, found.gone) == ([held.rowid], [read.rowid])
 
 
-def test_a_client_whose_inbox_stands_still_is_not_served_although_nothing_has_a_deadline() -> None:
+def test_a_stalled_inbox_marks_its_client_as_not_reading_even_without_deadlines() -> None:
     assert of_samu(judged(HUNG)).reason is Reason.SERVED
     found = of_samu(judged(replace(HUNG, still_seconds=60)))
     assert (found.reason, found.since, found.waiting, found.phone) == (Reason.NOT_READING, NOW - 60, 1, SAMU.phone)
 
 
-def test_a_notice_says_since_when_and_whether_the_message_has_left_or_expired() -> None:
+def test_an_overdue_request_says_since_when_and_whether_the_message_left_or_expired() -> None:
     (_, held), (_, left) = (
         judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
         for count, life in ((1, 0), (0, 69))
@@ -122,24 +122,24 @@ def test_a_notice_says_since_when_and_whether_the_message_has_left_or_expired() 
 
 
 @pytest.mark.parametrize(("sender", "is_told"), ((replace(HUB, notices=False), False), (HUB, True)))
-def test_a_message_is_overdue_also_when_its_sender_needs_no_notice(sender: Client, is_told: bool) -> None:
+def test_a_message_counts_as_overdue_even_when_no_notice_is_sent(sender: Client, is_told: bool) -> None:
     found = judged(READS, message(70, is_told=is_told), sender=sender)
     assert (found.requests, of_samu(found).overdue) == ([], 1)
 
 
-def test_a_sender_that_has_moved_is_told_while_the_vhost_of_its_message_exists() -> None:
+def test_a_moved_sender_gets_overdue_notices_while_the_original_vhost_exists() -> None:
     moved = replace(HUB, vhosts=("w",))
     assert len(judged(READS, message(70), sender=moved).requests) == 1
     assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []
 
 
-def test_a_client_is_served_again_when_it_acknowledges_long_after_its_last_overdue_message() -> None:
+def test_a_client_counts_as_recovered_when_it_acknowledges_long_after_its_last_overdue_message() -> None:
     for seconds, reason in ((RECOVERED_SECONDS - 1, Reason.NOT_ACKNOWLEDGING), (RECOVERED_SECONDS, Reason.SERVED)):
         found = of_samu(judged(READS, message(2000), acknowledged_at={("v", SAMU.id): HUB_NOW - 2000 + seconds}))
         assert (found.reason, found.overdue) == (reason, 1)
 
 
-def test_a_message_from_before_a_client_was_served_again_neither_pages_nor_dates_its_next_fault() -> None:
+def test_an_overdue_message_from_before_a_client_recovered_does_not_affect_its_next_alert() -> None:
     old, recovered = message(4000), {"acknowledged_at": {("v", SAMU.id): HUB_NOW - 100}}
     away = of_samu(judged(replace(ABSENT, messages=0), old, **recovered))
     assert (away.reason, away.overdue, away.waiting) == (Reason.NOT_CONNECTED, 1, 0)
@@ -148,7 +148,7 @@ def test_a_message_from_before_a_client_was_served_again_neither_pages_nor_dates
     assert (mute.reason, mute.since, mute.waiting) == (Reason.NOT_ACKNOWLEDGING, NOW - 61, 1)
 
 
-def test_the_verdict_names_the_vhost_where_messages_wait_and_its_own_cause() -> None:
+def test_client_status_names_each_vhost_where_messages_wait_with_its_own_cause() -> None:
     client, idle = replace(SAMU, vhosts=("w", "v")), replace(ABSENT, messages=0)
     found = of_samu(judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): idle}))
     assert (found.reason, found.vhosts, found.cases, found.since) == (Reason.NOT_ACKNOWLEDGING, ("v",), 1, NOW - 70)
@@ -158,7 +158,7 @@ def test_the_verdict_names_the_vhost_where_messages_wait_and_its_own_cause() -> 
     assert (absent.vhosts, absent.messages) == (("w", "v"), 2)
 
 
-def test_a_lost_message_is_reported_also_without_notices_once_its_sender_is_in_the_directory() -> None:
+def test_a_lost_message_is_reported_to_a_known_sender_even_with_notices_disabled() -> None:
     lost = message(5, is_lost=True, reader="", inbox_vhost="")
     found = judged(READS, replace(lost, stamp=HUB_NOW - 4), lost, sender=replace(HUB, notices=False))
     assert [(each, overdue.reason) for each, overdue in found.requests] == [(lost, Reason.LOST)]
@@ -169,11 +169,11 @@ def test_a_lost_message_is_reported_also_without_notices_once_its_sender_is_in_t
     ("change", "seconds"),
     (({}, 32), ({"messages": 2}, 32), ({"messages": 0}, 0), ({"settled": 1}, 0), ({"messages": None}, 0)),
 )
-def test_an_inbox_stands_still_until_something_leaves_it(change: dict[str, Any], seconds: float) -> None:
+def test_the_stall_time_of_an_inbox_grows_until_a_message_leaves_it(change: dict[str, Any], seconds: float) -> None:
     assert replace(HUNG, still_seconds=0, **change).after(HUNG, 2).still_seconds == seconds
 
 
-def test_a_client_is_connected_while_one_of_its_logins_is_and_a_dead_consumer_reads_nothing() -> None:
+def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_are_ignored() -> None:
     clients = tuple(
         Client(name, vhosts=("v", "w"), logins=logins, blocked=name == "blocked")
         for name, logins in {"a": ("x", "p"), "b": ("p",), "blocked": ("p",), "p": ("x",)}.items()
@@ -187,14 +187,14 @@ def test_a_client_is_connected_while_one_of_its_logins_is_and_a_dead_consumer_re
     }
 
 
-def test_each_client_has_its_first_notices_in_the_first_turn() -> None:
+def test_every_client_gets_overdue_notices_in_the_first_batch_despite_a_flood() -> None:
     flood = [message(70 + number) for number in range(3 * TURN_MAX_REQUESTS)]
     own = message(61, client=SAMU.id)
     first, *others = in_turns(judged(READS, own, *flood).requests)
     assert first[-1][0] == own and len(others) == 2
 
 
-def test_a_flood_of_late_messages_is_counted_but_not_held_and_hides_no_other_notice() -> None:
+def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_notice() -> None:
     count = 8 * DUE_MAX
     waiting = (
         message(61 + number, id=f"{number:0250}", client=HUB.id if number else SAMU.id) for number in range(count)
@@ -210,7 +210,7 @@ def test_a_flood_of_late_messages_is_counted_but_not_held_and_hides_no_other_not
     assert peak_bytes < 300 * count, "a message alone takes 500 bytes"
 
 
-def test_an_early_expiry_brings_the_notice_and_blames_no_recipient_before_the_deadline() -> None:
+def test_an_early_expiry_triggers_the_overdue_notice_without_flagging_the_recipient() -> None:
     assert judged(READS, message(19.9, life_seconds=19.5)).requests == []
     for age_seconds, reason in ((20, Reason.SERVED), (60, Reason.NOT_ACKNOWLEDGING)):
         found = judged(READS, message(age_seconds, life_seconds=19.5))
@@ -218,7 +218,7 @@ def test_an_early_expiry_brings_the_notice_and_blames_no_recipient_before_the_de
         assert of_samu(found).reason is reason
 
 
-def test_nobody_owes_an_acknowledgement_to_a_sender_that_was_removed() -> None:
+def test_the_watch_expects_no_acknowledgement_for_a_message_of_a_removed_sender() -> None:
     orphan = message(70, client="fr.health.removed")
     assert of_samu(judged(READS, orphan)).reason is Reason.SERVED
     assert of_samu(judged(ABSENT, orphan)).waiting == 1

@@ -21,7 +21,9 @@ TO_PARTNER = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": 
 
 
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_acknowledgement_from_any_vhost_ends_the_wait_in_any_order(store: Store, order: int) -> None:
+def test_an_acknowledgement_from_any_vhost_clears_a_pending_message_in_any_event_order(
+    store: Store, order: int
+) -> None:
     taken = take(store, *[event("1", inbox_vhost="w"), answer("1", NOW + 3, vhost="x")][::order], event("2"))
     assert taken.waits == [Wait("w", SAMU.id, NOW + 3, 3.0)]
     assert take(store, event("1", NOW + 4), answer("1", NOW + 5)).waits == [], "a repetition"
@@ -38,7 +40,7 @@ def test_an_acknowledgement_from_any_vhost_ends_the_wait_in_any_order(store: Sto
         event("1", NOW + 1, **DEATH),
     ),
 )
-def test_a_refusal_or_a_death_ends_the_wait_until_the_message_is_sent_again(
+def test_a_refusal_or_dead_letter_clears_a_pending_message_until_it_is_resent(
     store: Store, end: MessageEvent, order: int
 ) -> None:
     assert take(store, *[event("1"), end][::order]).waits == [] and waiting_ids(store) == []
@@ -50,7 +52,7 @@ def test_a_refusal_or_a_death_ends_the_wait_until_the_message_is_sent_again(
 @pytest.mark.parametrize(
     ("end", "ids"), ((answer("1", kind="Error"), ["1"]), (event("1", NOW + 1, **DEATH), ["1"]), (answer("1"), []))
 )
-def test_a_message_that_is_sent_again_waits_also_if_it_finds_its_inbox_full(
+def test_a_resent_message_is_pending_again_even_if_its_inbox_is_full(
     store: Store, end: MessageEvent, ids: list[str], action: str
 ) -> None:
     take(store, event("1"), end, event("1", NOW - 1, action))
@@ -59,7 +61,7 @@ def test_a_message_that_is_sent_again_waits_also_if_it_finds_its_inbox_full(
     assert waiting_ids(store) == ids
 
 
-def test_a_message_that_fails_after_it_left_its_inbox_is_found_and_waits_when_sent_again(store: Store) -> None:
+def test_a_message_that_fails_after_being_consumed_is_listed_and_is_pending_when_resent(store: Store) -> None:
     take(store, event("1", use_case="RS-RI"))
     store.waiting.drop([message.rowid for message in store.waiting.all()], 0.0)
     take(store, answer("1", NOW + 30, kind="Error"))
@@ -68,7 +70,7 @@ def test_a_message_that_fails_after_it_left_its_inbox_is_found_and_waits_when_se
     assert waiting_ids(store) == ["1"]
 
 
-def test_the_acknowledgement_of_a_message_that_was_sent_again_may_be_ahead_of_it(store: Store) -> None:
+def test_an_acknowledgement_seen_before_its_resent_message_still_clears_it(store: Store) -> None:
     take(store, event("1"), answer("1", kind="Error"), answer("1", NOW + 10), event("1", NOW + 9))
     assert waiting_ids(store) == []
 
@@ -87,51 +89,55 @@ def test_the_acknowledgement_of_a_message_that_was_sent_again_may_be_ahead_of_it
         event("1", action="lost"),
     ),
 )
-def test_nothing_else_ends_a_wait_in_an_inbox(store: Store, other: MessageEvent) -> None:
+def test_unrelated_events_do_not_clear_a_pending_message(store: Store, other: MessageEvent) -> None:
     take(store, event("1"), other)
     assert [(message.id, message.reader) for message in store.waiting.all()] == [("1", SAMU.id)]
 
 
 @pytest.mark.parametrize("action", ("retried", "parked"))
-def test_an_answer_counts_once_the_hub_has_accepted_it(store: Store, action: str) -> None:
+def test_an_acknowledgement_clears_a_pending_message_once_the_hub_accepts_it(store: Store, action: str) -> None:
     take(store, event("1"), answer("1", action=action))
     assert waiting_ids(store) == []
 
 
-def test_one_id_waits_for_each_of_its_recipients(store: Store) -> None:
+def test_one_message_id_is_pending_separately_for_each_recipient(store: Store) -> None:
     take(store, event("1"), event("1", recipient="fr.health.b", queue="fr.health.b.in.message"), answer("1"))
     assert [message.reader for message in store.waiting.all()] == ["fr.health.b"]
 
 
 @pytest.mark.parametrize("sender", (SDIS, HUB.id))
 @pytest.mark.parametrize("order", (1, -1))
-def test_the_report_of_a_partner_hub_takes_the_place_of_the_notice(store: Store, sender: str, order: int) -> None:
+def test_an_error_report_from_a_partner_hub_replaces_the_overdue_notice(store: Store, sender: str, order: int) -> None:
     report = answer("1", kind="Error", sender=sender, client=HUB.id, recipient=SAMU.id)
     take(store, *[event("1", **TO_PARTNER), report][::order])
     assert all(message.is_told for message in store.waiting.all())
 
 
 @pytest.mark.parametrize("order", (1, -1))
-def test_a_partner_hub_that_acknowledges_in_its_own_name_leaves_the_notice_due(store: Store, order: int) -> None:
+def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_overdue_notice(
+    store: Store, order: int
+) -> None:
     take(store, *[event("1", **TO_PARTNER), answer("1", sender=HUB.id, client=HUB.id, recipient=SAMU.id)][::order])
     assert [message.is_told for message in store.waiting.all()] == [False]
 
 
-def test_a_recorded_error_report_leaves_the_notice_due_and_blames_no_recipient(store: Store) -> None:
+def test_an_undelivered_error_reply_keeps_the_overdue_notice_due_without_flagging_the_recipient(store: Store) -> None:
     recorded = answer("1", kind="Error", action="discarded", reason="reads_no_reports", unreported="inbox_full")
     take(store, event("1"), recorded)
     assert [(message.is_told, message.inbox_vhost) for message in store.waiting.all()] == [(False, "")]
 
 
 @pytest.mark.parametrize("action", ("noticed", "unreported"))
-def test_a_message_still_waits_after_its_notice_and_a_copy_brings_no_second_one(store: Store, action: str) -> None:
+def test_a_message_stays_pending_after_its_overdue_notice_and_a_duplicate_causes_no_second_one(
+    store: Store, action: str
+) -> None:
     take(store, event("1"), event("1", action=action), event("1", NOW + 5))
     assert [message.is_told for message in store.waiting.all()] == [True]
 
 
 @pytest.mark.parametrize("recipient", (SAMU.id, ""))
 @pytest.mark.parametrize(("end", "readers"), (("forwarded", [SAMU.id]), ("refused", []), ("expired", [])))
-def test_a_parked_message_waits_in_no_inbox_until_its_next_outcome(
+def test_a_parked_message_is_pending_without_an_inbox_until_its_next_outcome(
     store: Store, recipient: str, end: str, readers: list[str]
 ) -> None:
     take(store, event("1", action="parked", recipient=recipient, sender=SDIS if recipient else ""))
@@ -143,7 +149,7 @@ def test_a_parked_message_waits_in_no_inbox_until_its_next_outcome(
 @pytest.mark.parametrize(
     ("reason", "status_code", "ids"), (("report_refused", 300, []), ("poison", 0, []), ("poison", 500, ["1"]))
 )
-def test_an_error_report_that_is_parked_undecoded_waits_for_nothing(
+def test_the_watch_does_not_track_an_error_report_parked_without_parsing(
     store: Store, reason: str, status_code: int, ids: list[str]
 ) -> None:
     take(store, event("1", action="parked", kind="", recipient="", sender="", reason=reason, status_code=status_code))
@@ -164,7 +170,7 @@ STEPS = st.sampled_from(
 
 @settings(max_examples=150, deadline=None)
 @given(st.lists(STEPS, max_size=7))
-def test_a_message_waits_exactly_while_trace_says_that_it_has_no_answer(steps: list[Any]) -> None:
+def test_a_message_is_pending_exactly_while_trace_shows_it_as_unacknowledged(steps: list[Any]) -> None:
     events = [event("1"), *(step(NOW + 1 + at) for at, step in enumerate(steps))]
     with TemporaryDirectory() as folder, closing(Store(Path(folder, "w"), may_create=True)) as store:
         take(store, *events)
@@ -172,7 +178,7 @@ def test_a_message_waits_exactly_while_trace_says_that_it_has_no_answer(steps: l
         assert (waiting_ids(store) == ["1"]) == (state is State.DELIVERED)
 
 
-def test_an_event_costs_the_same_whatever_its_id(store: Store) -> None:
+def test_storing_an_event_is_not_slower_when_its_id_was_sent_to_many_recipients(store: Store) -> None:
     """Counts the steps of SQLite's virtual machine, which a busy machine does not change."""
 
     def cost(identifier: str) -> int:
@@ -187,7 +193,7 @@ def test_an_event_costs_the_same_whatever_its_id(store: Store) -> None:
     assert cost("same") <= 1.2 * cost("fresh")
 
 
-def test_an_event_costs_the_same_however_many_senders_behind_a_partner_have_used_its_id(store: Store) -> None:
+def test_storing_an_event_is_not_slower_when_many_senders_used_its_id(store: Store) -> None:
     def cost(identifier: str) -> int:
         steps = []
         store.database.set_progress_handler(lambda: steps.append(1), 1)
@@ -198,12 +204,12 @@ def test_an_event_costs_the_same_however_many_senders_behind_a_partner_have_used
     assert cost("same") <= 1.2 * cost("fresh")
 
 
-def test_an_answer_to_a_partner_hub_ends_the_wait_of_the_sender_behind_it(store: Store) -> None:
+def test_an_acknowledgement_to_a_partner_hub_clears_the_message_of_the_sender_behind_it(store: Store) -> None:
     take(store, event("1"), answer("1", recipient=HUB.id))
     assert waiting_ids(store) == []
 
 
-def test_the_client_with_the_most_messages_makes_room_and_old_ones_go(
+def test_pending_messages_are_evicted_from_the_heaviest_client_first_and_expire_with_age(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(waiting, "ROWS_MAX", 3)
@@ -215,13 +221,13 @@ def test_the_client_with_the_most_messages_makes_room_and_old_ones_go(
     assert store.database.execute("SELECT * FROM ended").fetchall() == []
 
 
-def test_messages_that_failed_at_their_recipient_are_kept(store: Store) -> None:
+def test_the_watch_lists_messages_that_their_recipient_answered_with_a_refusal_or_error(store: Store) -> None:
     take(store, event("1"), answer("1", ack_refused=True), answer("2", kind="Error"), event("2"))
     take(store, event("3"), answer("3"), answer("made up", kind="Error"))
     assert [row[0] for row in store.waiting.failed()] == ["2", "1"]
 
 
-def test_a_new_message_never_gets_the_row_number_of_one_that_was_judged_late(store: Store) -> None:
+def test_a_new_pending_message_never_reuses_the_row_id_of_an_overdue_one(store: Store) -> None:
     take(store, event("late"))
     (late,) = store.waiting.all()
     take(store, answer("late"), event("new"))

@@ -53,7 +53,7 @@ def played(tmp_path: Path) -> Iterator[Played]:
         yield Played(store)
 
 
-def test_a_refusal_after_the_end_fails_the_run_if_it_is_the_editors(played: Played) -> None:
+def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_acceptance_run(played: Played) -> None:
     played.answer("RECU")
     assert played.answer("ERREUR", "fr.health.other") is Claim.NONE
     assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.RIGHT
@@ -61,7 +61,7 @@ def test_a_refusal_after_the_end_fails_the_run_if_it_is_the_editors(played: Play
     assert rules.verdict_of(played.run) is Verdict.WRONG
 
 
-def test_a_bug_ends_its_run_unfinished_and_does_not_reach_the_robot(
+def test_an_internal_error_ends_the_acceptance_run_as_incomplete_without_leaking_payload(
     played: Played, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(rules, "take", lambda *_: {}["Dupont"])
@@ -79,7 +79,7 @@ async def until_a_change(runner: Runner) -> None:
         await cancel_all(playing)
 
 
-def test_a_new_runner_ends_a_step_that_was_left_and_reads_a_run_at_rest_only_once(
+def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs_only_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(running, "TICK_SECONDS", 0.001)
@@ -102,7 +102,7 @@ def test_a_new_runner_ends_a_step_that_was_left_and_reads_a_run_at_rest_only_onc
     )
 
 
-def test_a_clients_oldest_runs_are_closed_when_its_open_ones_are_too_many_or_grow_too_large(tmp_path: Path) -> None:
+def test_the_oldest_acceptance_runs_of_a_client_are_closed_above_the_count_or_size_limit(tmp_path: Path) -> None:
     run = new_run(case_of(("send", "chest-arrived")))
     with closing(Store(tmp_path / "ihm.sqlite")) as store:
         store.save(replace(run, client="other"))

@@ -60,7 +60,7 @@ def refusals(taking: str, refusing: str, root: str, field: str) -> set[str]:
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS[:2])
-def test_each_judgement_is_proven_by_a_message_made_from_it(old: str, new: str) -> None:
+def test_each_breaking_change_in_a_schema_diff_is_proven_by_a_refused_message(old: str, new: str) -> None:
     of_field: dict[tuple[str, str], list[Change]] = {}
     for change in changes(old, new):
         if change.what in RULES:
@@ -74,7 +74,7 @@ def test_each_judgement_is_proven_by_a_message_made_from_it(old: str, new: str) 
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS)
-def test_a_model_that_came_or_went_is_taken_by_one_pack_only(old: str, new: str) -> None:
+def test_a_use_case_listed_as_added_or_removed_exists_in_only_one_schema_pack(old: str, new: str) -> None:
     for change in changes(old, new):
         if change.what in ("model_added", "model_removed"):
             taking, refusing = (old, new) if change.breaks_senders else (new, old)
@@ -82,7 +82,7 @@ def test_a_model_that_came_or_went_is_taken_by_one_pack_only(old: str, new: str)
             assert root in pack(taking).classes()[2] and root not in pack(refusing).classes()[2]
 
 
-def test_another_namespace_breaks_those_who_write_xml() -> None:
+def test_a_changed_xml_namespace_is_a_breaking_schema_change() -> None:
     (change,) = (change for change in changes("v2", "v3") if change.what == "namespace")
     assert change.breaks_senders and change.breaks_recipients
     as_xml = pack("v3").xml.write_message(dumped(own_message()))
@@ -91,7 +91,7 @@ def test_another_namespace_breaks_those_who_write_xml() -> None:
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS)
-def test_what_breaks_senders_one_way_breaks_recipients_the_other(old: str, new: str) -> None:
+def test_reversing_a_schema_diff_swaps_changes_that_break_senders_and_recipients(old: str, new: str) -> None:
     def broken(all_changes: list[Change], side: str) -> set[tuple[str, str]]:
         names = {"RPIS": "RS-RPIS"}  # renamed between v1 and v2
         return {(names.get(each.model, each.model), each.field) for each in all_changes if getattr(each, side)}
@@ -102,7 +102,7 @@ def test_what_breaks_senders_one_way_breaks_recipients_the_other(old: str, new: 
 
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
-def test_a_pack_does_not_differ_from_itself(name: str) -> None:
+def test_a_schema_pack_has_no_diff_with_itself(name: str) -> None:
     assert compare(models(name), Models(PACK_FOLDER.parent / name)) == []
 
 
@@ -145,7 +145,7 @@ def differences(old: str, new: str) -> set[tuple[str, str, str]]:
 
 @pytest.mark.skipif(not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout")
 @pytest.mark.parametrize(("old", "new"), PAIRS)
-def test_the_changes_are_those_of_the_tables(old: str, new: str) -> None:
+def test_the_schema_diff_matches_the_reference_tables(old: str, new: str) -> None:
     found = {
         (str(root_of(new, change.model)), change.field, ASPECTS[change.what])
         for change in changes(old, new)

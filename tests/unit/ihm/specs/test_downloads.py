@@ -57,7 +57,7 @@ def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_sample_is_valid_by_the_schema_exactly_when_its_xml_is_by_the_xsd(config: Config, name: str) -> None:
+def test_the_downloadable_json_schema_and_xsd_accept_the_same_samples(config: Config, name: str) -> None:
     """The files as an editor downloads them."""
     site, refused = Site(config, VHOSTS), 0
     for case in models(name).manifest.use_cases:
@@ -74,7 +74,7 @@ def test_a_sample_is_valid_by_the_schema_exactly_when_its_xml_is_by_the_xsd(conf
     assert refused > 500
 
 
-def test_a_table_opens_in_a_french_spreadsheet(config: Config) -> None:
+def test_downloadable_csv_files_have_a_byte_order_mark_and_semicolons(config: Config) -> None:
     """By its byte-order mark and its semicolons."""
     site = Site(config, VHOSTS)
     assert site.read("data/v3/RC-EDA.csv").decode().startswith("\ufeffchamp;libellé;")
@@ -85,7 +85,7 @@ SAMPLES = sorted((REFERENCE / "samples" / "examples").rglob("*.xml"))
 
 
 @pytest.mark.skipif(not SAMPLES, reason="the published samples are not beside this checkout")
-def test_published_samples_are_valid_by_the_files_for_whole_messages(tmp_path: Path) -> None:
+def test_published_xml_samples_are_valid_against_the_generated_xsds(tmp_path: Path) -> None:
     for name, text in files(pack()).items():
         (tmp_path / name).write_text(text)
     by_xsd = etree.XMLSchema(file=str(tmp_path / "main.xsd"))
@@ -96,7 +96,7 @@ def test_published_samples_are_valid_by_the_files_for_whole_messages(tmp_path: P
 # ---- AsyncAPI ------------------------------------------------------------------------------------
 
 
-def test_the_document_has_the_names_of_the_client_and_what_it_may_send(config: Config) -> None:
+def test_the_asyncapi_document_has_the_routing_keys_and_allowed_messages_of_the_client(config: Config) -> None:
     hub = document(models("v3"), config, VHOSTS, None)
     assert hub["channels"]["message-out"]["address"] == "{client}.out.message"
     assert hub["servers"]["15-v3"]["host"] == "hub.example:5671" and hub["servers"].keys() == {"15-v3"}
@@ -111,7 +111,7 @@ def test_the_document_has_the_names_of_the_client_and_what_it_may_send(config: C
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_each_example_is_valid_by_its_payload(config: Config, name: str) -> None:
+def test_each_asyncapi_example_is_valid_against_its_payload_schema(config: Config, name: str) -> None:
     made = document(models(name), config, VHOSTS, None)
     messages = dict(made["components"]["messages"])
     of_any = jsonschema_rs.Draft7Validator({**messages.pop("any")["payload"], "components": made["components"]})
@@ -123,12 +123,12 @@ def test_each_example_is_valid_by_its_payload(config: Config, name: str) -> None
         assert pack(name).check_message(orjson.dumps(told["payload"])) == ()
 
 
-def test_every_code_of_the_hub_is_explained() -> None:
+def test_every_hub_error_code_is_documented_in_the_specifications() -> None:
     assert {code.value: code.name for code in Code}.items() <= {each.code: each.name for each in ERROR_CODES}.items()
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_no_two_classes_of_the_document_share_a_title(config: Config, name: str) -> None:
+def test_different_asyncapi_schemas_never_share_a_title(config: Config, name: str) -> None:
     """A generator would make one class of them."""
 
     def classes(value: Any) -> Iterator[dict[str, Any]]:

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
-def test_each_example_is_valid_and_has_every_field(name: str) -> None:
+def test_each_generated_example_message_is_valid_and_has_every_field(name: str) -> None:
     models = Models(PACK_FOLDER.parent / name)
     for case in models.manifest.use_cases:
         body = example(models, case.root)

@@ -58,7 +58,7 @@ def tools(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_generated_classes_read_each_example_and_write_it_back(
+def test_java_classes_generated_from_asyncapi_round_trip_each_example(
     config: Config, tools: Path, tmp_path: Path, name: str
 ) -> None:
     def run(*command: str) -> None:

@@ -37,7 +37,7 @@ def rules_in(config: Config, here: Vhost, *clients: Client) -> Rules:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PACKS)
-def test_a_kit_has_a_sample_of_each_model_of_its_vhost_and_the_hub_accepts_all(config: Config, name: str) -> None:
+def test_the_client_kit_has_a_routable_sample_for_each_use_case_of_its_vhost(config: Config, name: str) -> None:
     models = Models(PACK_FOLDER.with_name(name))
     for perimeter, force, form in product(SHIPPED_PERIMETERS, ("health", "fire"), Format):
         client = Client(f"fr.{force}.kit", vhosts=("here",), format=form, test=True)
@@ -51,7 +51,7 @@ def test_a_kit_has_a_sample_of_each_model_of_its_vhost_and_the_hub_accepts_all(c
         assert Path(first).stem in (samples.keys() - IN_ALL_PERIMETERS or {"mon-message"})
 
 
-def test_a_client_that_may_write_to_nobody_gets_no_sample(config: Config) -> None:
+def test_the_kit_of_a_client_without_possible_recipients_has_no_samples(config: Config) -> None:
     real = Client("fr.fire.kit", vhosts=("here",))
     files = kit(config, rules_in(config, Vhost("here", "v3", HEALTH), real, SAMU), real, Models(PACK_FOLDER), b"")
     assert "client.py" in files and not any(file.startswith("exemples/") for file in files)

@@ -35,7 +35,7 @@ const { readFileSync } = require('fs');
 """
 
 
-def test_no_document_has_an_error_for_the_parser_of_asyncapi(config: Config, tmp_path: Path) -> None:
+def test_the_official_asyncapi_parser_accepts_every_generated_document(config: Config, tmp_path: Path) -> None:
     """Those of every pack, of one that is imported with another code and field, and of a client that reads XML."""
     changed = json.dumps(published(PACK_FOLDER)).replace('"RECU"', '"ARRIVE"').replace('"refused"', '"declined"')
     models = written(json.loads(changed) | xsds(PACK_FOLDER), tmp_path / "published")

@@ -48,7 +48,9 @@ def both_walks_agree(pack: Pack, body: bytes) -> None:
 
 
 @pytest.mark.parametrize("version", PACKS)
-def test_the_verdict_is_that_of_the_schema(version: str, scale: Callable[[int, int], int]) -> None:
+def test_xml_validation_agrees_with_the_generated_xsd_on_random_messages(
+    version: str, scale: Callable[[int, int], int]
+) -> None:
     pack = PACKS[version]()
     seen: Counter[str] = Counter()
 

@@ -30,18 +30,18 @@ XML_MESSAGE = "/edxlDistribution/content/contentObject[1]/contentXML/embeddedXML
         (f'{MESSAGE}["\\u00e9t\\u00e9"]', f"{XML_MESSAGE}/\\u00e9t\\u00e9"),
     ],
 )
-def test_a_json_path_as_elements(path: str, told: str) -> None:
+def test_a_json_error_path_is_translated_to_an_xml_element_path(path: str, told: str) -> None:
     assert element_path(path, "edxlDistribution") == told
 
 
-def test_a_bare_use_case_begins_with_its_own_root() -> None:
+def test_xml_error_paths_of_a_use_case_without_envelope_start_at_its_own_root() -> None:
     assert element_path("$.createCase.freetext[0]") == "/createCase/freetext[1]"
     body = pack().xml.write_case(dumped({"technicalNoreq": {"numberField": 1}})).replace(b">1<", b">x<")
     (fault,) = judge(pack(), body).faults
     assert fault.path == "/technicalNoreq/numberField"
 
 
-def test_no_json_path_is_told_to_who_wrote_xml() -> None:
+def test_all_errors_of_an_xml_message_use_xml_paths() -> None:
     body = pack().xml.write_message(dumped(own_message()))
     for before, after in (
         (b"<distributionStatus>", b"<distributionStatus>x"),

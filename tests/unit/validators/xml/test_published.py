@@ -84,7 +84,9 @@ def same(value: Any, written: Any) -> bool:
     return bool(value == written)
 
 
-def test_every_json_message_is_written_as_the_published_schemas_want_it(scale: Callable[[int, int], int]) -> None:
+def test_xml_written_from_random_json_messages_is_valid_against_the_published_xsds(
+    scale: Callable[[int, int], int],
+) -> None:
     seen: Counter[str] = Counter()
 
     @settings(max_examples=scale(600, 20_000), deadline=None, database=None, derandomize=True)
@@ -155,7 +157,9 @@ def _known(fault: Fault) -> bool:
     )
 
 
-def test_every_xml_message_that_the_published_schemas_take_is_taken(scale: Callable[[int, int], int]) -> None:
+def test_xml_valid_against_the_published_xsds_is_accepted_except_for_known_differences(
+    scale: Callable[[int, int], int],
+) -> None:
     seen: Counter[str] = Counter()
 
     @settings(max_examples=scale(600, 20_000), deadline=None, database=None, derandomize=True)
@@ -181,7 +185,7 @@ def test_every_xml_message_that_the_published_schemas_take_is_taken(scale: Calla
     assert seen["taken"] > 0.4 * seen.total() and seen["known"] < 0.1 * seen.total(), seen
 
 
-def test_the_hubs_own_reports_are_valid_by_them() -> None:
+def test_xml_error_reports_are_valid_against_the_published_xsds() -> None:
     from router.core.clients import Client, Format
     from router.core.error_codes import Code
     from router.core.report import Report, report
@@ -191,7 +195,7 @@ def test_the_hubs_own_reports_are_valid_by_them() -> None:
         assert judged(report(told, "fr.health.hub_1", pack(), 1_750_000_000.5)[1]) == ""
 
 
-def test_the_published_samples_come_back_valid() -> None:
+def test_published_xml_samples_stay_valid_after_a_round_trip_through_json() -> None:
     """Bodies of use cases alone, each judged by the schema of its model."""
     cases, seen = {case.root: case.model for case in pack().manifest.use_cases}, 0
     for path in sorted((REFERENCE / "samples" / "examples").rglob("*.xml")):

@@ -27,13 +27,13 @@ def _told(path: Path) -> bytes:
     return orjson.dumps(value)
 
 
-def test_there_are_samples_of_both_shapes() -> None:
+def test_published_xml_samples_include_some_with_and_some_without_an_envelope() -> None:
     assert len(PAIRS) > 50
     assert {is_whole(path.read_bytes()) for path in PAIRS} == {True, False}
 
 
 @pytest.mark.parametrize("path", PAIRS, ids=lambda path: path.stem)
-def test_xml_reads_as_the_json_of_its_stem(path: Path) -> None:
+def test_each_published_xml_sample_converts_to_its_json_counterpart(path: Path) -> None:
     body = path.read_bytes()
     assert xml_faults(body) == ()
     reading = pack().xml.read_message(body) if is_whole(body) else pack().xml.read_case(body)
@@ -46,7 +46,7 @@ def test_xml_reads_as_the_json_of_its_stem(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", PAIRS, ids=lambda path: path.stem)
-def test_json_is_written_as_the_xml_of_its_stem(path: Path) -> None:
+def test_each_published_json_sample_converts_to_its_xml_counterpart(path: Path) -> None:
     body = path.read_bytes()
     told = _told(path)
     if is_whole(body):
@@ -95,7 +95,7 @@ def test_json_is_written_as_the_xml_of_its_stem(path: Path) -> None:
         ),
     ],
 )
-def test_every_fault_of_the_failing_samples_is_named(name: str, faults: set[tuple[str, str]]) -> None:
+def test_every_error_of_the_invalid_published_xml_samples_is_reported(name: str, faults: set[tuple[str, str]]) -> None:
     found = xml_faults((SAMPLES / "failing" / "TECHNICAL_NOREQ" / f"{name}.xml").read_bytes())
     assert {(fault.path.removeprefix("$.technicalNoreq."), fault.rule) for fault in found} == faults
     assert len(found) == len(faults)

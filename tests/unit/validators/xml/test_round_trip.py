@@ -51,7 +51,7 @@ def error_with(source: Any) -> Any:
 
 
 @given(st.text(), st.text(st.sampled_from(" \t\n\r<&>'\"]\u0085\u2028\ufeff")))
-def test_every_text_that_xml_has_comes_back(one: str, other: str) -> None:
+def test_any_text_that_xml_allows_survives_a_round_trip_through_xml(one: str, other: str) -> None:
     value = own_message()
     case_of(value)["freetext"] = [one, other, one + other]
     if FORBIDDEN.search(one):
@@ -60,7 +60,7 @@ def test_every_text_that_xml_has_comes_back(one: str, other: str) -> None:
         assert through(value) == value
 
 
-def test_a_carriage_return_is_written_as_a_reference() -> None:
+def test_a_carriage_return_is_written_as_an_xml_character_reference() -> None:
     value = own_message()
     case_of(value)["freetext"] = ["a\r\nb\rc\n\td "]
     assert b"a&#13;\nb&#13;c\n\td " in pack().xml.write_message(dumped(value))
@@ -68,7 +68,7 @@ def test_a_carriage_return_is_written_as_a_reference() -> None:
 
 
 @given(st.integers(-(2**53), 2**53) | st.floats(allow_nan=False, allow_infinity=False))
-def test_every_number_comes_back(number: float) -> None:
+def test_numbers_survive_a_round_trip_through_xml(number: float) -> None:
     value = wrapped("technicalNoreq", {"numberField": number})
     assert through(value) == orjson.loads(dumped(value))
     written = pack().xml.write_message(dumped(value))
@@ -81,7 +81,7 @@ def test_every_number_comes_back(number: float) -> None:
 
 
 @pytest.mark.parametrize("version", PACKS)
-def test_random_messages_come_back(version: str, scale: Callable[[int, int], int]) -> None:
+def test_random_messages_survive_a_round_trip_through_xml(version: str, scale: Callable[[int, int], int]) -> None:
     judge, seen = PACKS[version](), Counter[str]()
     for seed in range(scale(300, 5_000)):
         value = some_message(judge, Random(seed))
@@ -125,7 +125,7 @@ def _uncarriable(value: Any, fault: Fault) -> bool:
 
 
 @pytest.mark.parametrize("path", sorted((OWN / "xml").glob("*.xml")), ids=lambda path: path.stem)
-def test_own_samples(path: Path) -> None:
+def test_the_xml_test_samples_convert_to_and_from_their_json_counterparts(path: Path) -> None:
     body = path.read_bytes()
     root = etree.QName(etree.fromstring(body)).localname
     if root == "edxlDistribution":
@@ -138,11 +138,11 @@ def test_own_samples(path: Path) -> None:
         assert canonical(pack().xml.write_case(dumped(told))) == canonical(body)
 
 
-def test_there_is_a_sample_of_each_body() -> None:
+def test_each_json_test_sample_has_an_xml_counterpart() -> None:
     assert {path.stem for path in (OWN / "xml").glob("*.xml")} >= {"rc-eda", *own_bodies()} - {"customContent"}
 
 
-def test_a_message_of_several_contents_is_written_and_read() -> None:
+def test_a_message_with_several_contents_survives_a_round_trip_through_xml() -> None:
     value = own_message()
     value["content"] = [value["content"][0], *wrapped("technicalNoreq", {"integerField": 3})["content"]]
     body = pack().xml.write_message(dumped(value))
@@ -150,7 +150,7 @@ def test_a_message_of_several_contents_is_written_and_read() -> None:
     assert through(value) == value
 
 
-def test_namespaces_and_links_are_those_of_the_protocol() -> None:
+def test_written_xml_has_the_namespaces_and_xlink_attributes_of_the_protocol() -> None:
     root = etree.fromstring(pack().xml.write_message(dumped(own_message())))
     told = {etree.QName(e).localname: (etree.QName(e).namespace, dict(e.attrib)) for e in root.iter()}
     edxl, link = "urn:oasis:names:tc:emergency:EDXL:DE:2.0", "{http://www.w3.org/1999/xlink}type"
@@ -173,17 +173,17 @@ def test_namespaces_and_links_are_those_of_the_protocol() -> None:
         ({"customContent": {"a": {"b": [["x"]]}}}, ".customContent.a.b[0]", "xml_list"),
     ],
 )
-def test_what_xml_cannot_carry_is_refused_with_its_path(message: Any, where: str, rule: str) -> None:
+def test_a_value_that_xml_cannot_carry_is_refused_with_its_path(message: Any, where: str, rule: str) -> None:
     fault = refusal(envelope_of(message))
     assert (fault.path, fault.rule) == (WAY + where, rule)
 
 
-def test_a_field_beside_message_is_refused() -> None:
+def test_the_xml_writer_refuses_an_extra_field_next_to_the_message() -> None:
     value = envelope_of({"technicalNoreq": {}}, beside=1)
     assert refusal(value).path == WAY.removesuffix(".message") + ".beside"
 
 
-def test_a_header_beside_a_use_case_without_one_is_refused() -> None:
+def test_the_xml_writer_refuses_header_fields_on_a_use_case_without_header() -> None:
     value = envelope_of({"technicalNoreq": {}, "messageId": "x"})
     assert refusal(value) == Fault(f"{WAY}.messageId", "open", "", "string")
 
@@ -196,19 +196,21 @@ def test_a_header_beside_a_use_case_without_one_is_refused() -> None:
         ({"a": {"b": "\ufffe"}}, ".a.b", "xml_text"),
     ],
 )
-def test_a_source_message_that_xml_has_no_words_for(source: Any, where: str, rule: str) -> None:
+def test_the_xml_writer_refuses_a_quoted_source_message_that_xml_cannot_express(
+    source: Any, where: str, rule: str
+) -> None:
     fault = refusal(error_with(source))
     assert (fault.path, fault.rule) == (f"{WAY}.error.sourceMessage{where}", rule)
 
 
-def test_free_content_is_written_whole_and_comes_back_as_texts() -> None:
+def test_custom_content_values_become_strings_in_a_round_trip_through_xml() -> None:
     free = {"a": 1, "b": [5e-05, True, None], "c": {"d": ["x"], "e": {}}, "é": "&", "f": []}
     told = {"a": "1", "b": ["0.00005", "true", ""], "c": {"d": "x", "e": ""}, "é": "&"}
     assert message_of(through(envelope_of({"customContent": free}))) == {"customContent": told}
     assert message_of(through(error_with(free)))["error"]["sourceMessage"] == told
 
 
-def test_a_source_message_comes_back() -> None:
+def test_the_source_message_of_an_error_report_survives_a_round_trip_through_xml() -> None:
     whole = own_message()
     whole["content"] = [{"jsonContent": {"embeddedJsonContent": {"message": {"unknown": "x", "é": ["a", "b"]}}}}]
     value = error_with(whole)
@@ -216,7 +218,7 @@ def test_a_source_message_comes_back() -> None:
     assert through(error_with({})) == error_with({})
 
 
-def test_a_source_message_too_deep_to_be_read_is_refused() -> None:
+def test_the_xml_writer_refuses_a_source_message_nested_too_deeply_to_read_back() -> None:
     source: Any = "x"
     for _ in range(190):
         source = {"a": source}
@@ -226,7 +228,7 @@ def test_a_source_message_too_deep_to_be_read_is_refused() -> None:
     assert refusal(error_with(source)).rule == "open"
 
 
-def test_no_value_is_in_a_refusal() -> None:
+def test_xml_writer_errors_contain_no_payload_value() -> None:
     value = own_message()
     case_of(value)["freetext"] = ["secret\x00"]
     message_of(value)["messageId"] = "x"

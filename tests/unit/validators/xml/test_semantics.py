@@ -39,28 +39,28 @@ def refused_at_once(body: bytes) -> str:
 
 # 15
 @pytest.mark.parametrize("text", ["1.0", "1e2", "INF", "", "1_0", "\u0661", "\u00a01", "0x1", str(2**31), "9" * 30])
-def test_integers_are_those_of_xml_schema(text: str) -> None:
+def test_integers_invalid_in_xml_schema_are_rejected(text: str) -> None:
     body = bare(f"<integerField>{text}</integerField>")
     assert rules(body) == [("$.technicalNoreq.integerField", "type")]
     assert not is_valid(pack(), body)
 
 
 @pytest.mark.parametrize(("text", "value"), forms.INTEGERS)
-def test_integers_that_are_read(text: str, value: float) -> None:
+def test_integers_valid_in_xml_schema_are_parsed(text: str, value: float) -> None:
     body = bare(f"<integerField>{text}</integerField>")
     assert rules(body) == [] and is_valid(pack(), body)
     assert read(body) == {"integerField": value}
 
 
 @pytest.mark.parametrize(("text", "value"), forms.NUMBERS)
-def test_numbers_that_are_read(text: str, value: float) -> None:
+def test_decimals_valid_in_xml_schema_are_parsed(text: str, value: float) -> None:
     body = bare(f"<numberField>{text}</numberField>")
     assert rules(body) == [] and is_valid(pack(), body)
     assert read(body) == {"numberField": value}
 
 
 @pytest.mark.parametrize("text", ["4.9E1", "5e-05", "INF", "NaN", "", "1,5"])
-def test_a_decimal_has_no_exponent(text: str) -> None:
+def test_an_xml_decimal_with_an_exponent_is_rejected(text: str) -> None:
     body = bare(f"<numberField>{text}</numberField>")
     assert rules(body) == [("$.technicalNoreq.numberField", "type")]
     assert not is_valid(pack(), body)
@@ -68,33 +68,33 @@ def test_a_decimal_has_no_exponent(text: str) -> None:
 
 # 16
 @pytest.mark.parametrize("text", ["9" * 310, "-" + "9" * 310, "9" * 310 + ".5"])
-def test_a_number_beyond_a_double_is_refused(text: str) -> None:
+def test_an_xml_number_beyond_the_range_of_a_double_is_rejected(text: str) -> None:
     body = bare(f"<numberField>{text}</numberField>")
     assert rules(body) == [("$.technicalNoreq.numberField", "type")]
     assert is_valid(pack(), body)
 
 
 @pytest.mark.parametrize(("text", "value"), forms.BOOLEANS)
-def test_booleans_are_those_of_xml_schema(text: str, value: bool) -> None:
+def test_all_xml_schema_boolean_spellings_are_parsed(text: str, value: bool) -> None:
     body = bare(f"<booleanField>{text}</booleanField>")
     assert read(body) == {"booleanField": value} and is_valid(pack(), body)
 
 
 # 17
-def test_a_date_that_does_not_exist_is_refused() -> None:
+def test_an_impossible_date_in_xml_is_rejected() -> None:
     body = own().replace(b"2024-03-12T08:11:02+01:00", b"2024-02-30T08:11:02+01:00")
     assert rules(body) == [(".createCase.creation", "format")]
     assert not is_valid(pack(), body)
 
 
-def test_a_time_without_its_offset_is_refused() -> None:
+def test_an_xml_date_time_without_an_offset_is_rejected() -> None:
     body = own().replace(b"2024-03-12T08:11:02+01:00", b"2024-03-12T08:11:02")
     assert {path for path, _ in rules(body)} == {".createCase.creation"}
 
 
 # 28
 @pytest.mark.parametrize(("text", "told"), forms.DATE_TIMES)
-def test_a_date_time_of_xml_is_told_in_the_models_form(text: str, told: str) -> None:
+def test_an_xml_date_time_is_normalised_to_the_format_of_the_json_schema(text: str, told: str) -> None:
     body = own().replace(b"2024-03-12T08:11:02+01:00", text.encode())
     assert rules(body) == [] and is_valid(pack(), body)
     assert case_of(orjson.loads(pack().xml.read_message(body).json))["creation"] == told
@@ -102,7 +102,7 @@ def test_a_date_time_of_xml_is_told_in_the_models_form(text: str, told: str) -> 
 
 # 18
 @pytest.mark.parametrize("case", [ALIAS, b"urn:emergency:eda:1.9:createCase"])
-def test_an_earlier_namespace_is_read_with_a_warning(case: bytes) -> None:
+def test_an_older_xml_namespace_is_read_with_a_warning_and_never_written(case: bytes) -> None:
     body = own().replace(b'"urn:emergency:eda:1.9:createCase"', b'"%s"' % case)
     body = body.replace(b'"urn:emergency:eda:1.9"', b'"%s"' % ALIAS)
     reading = pack().xml.read_message(body)
@@ -124,14 +124,14 @@ def test_an_earlier_namespace_is_read_with_a_warning(case: bytes) -> None:
         '<messageId>x</messageId><technicalNoreq xmlns="urn:emergency:eda:1.9:technicalNoreq"/>',
     ],
 )
-def test_what_json_leaves_open_in_message_is_closed_in_xml(inside: str) -> None:
+def test_unknown_xml_elements_inside_the_message_element_are_rejected(inside: str) -> None:
     body = in_message(inside)
     assert [rule for _, rule in rules(body)] == ["unknown"]
     assert not is_valid(pack(), body)
 
 
 # 20
-def test_an_open_class_takes_texts_and_elements() -> None:
+def test_xml_custom_content_accepts_arbitrary_elements_and_text() -> None:
     body = in_message("<customContent><a>x</a><b><c/></b><a>1</a></customContent>")
     assert rules(body) == [] and is_valid(pack(), body)
     message = orjson.loads(pack().xml.read_message(body).json)["content"][0]["jsonContent"]["embeddedJsonContent"][
@@ -142,7 +142,7 @@ def test_an_open_class_takes_texts_and_elements() -> None:
 
 # 21
 @pytest.mark.parametrize("inside", forms.FREE_CONTENTS)
-def test_what_json_could_not_say_is_left_out_of_free_content(inside: str) -> None:
+def test_xml_custom_content_without_a_json_equivalent_is_dropped_with_a_warning(inside: str) -> None:
     body = in_message(f"<customContent>{inside}</customContent>")
     assert rules(body) == []
     assert [warning.rule for warning in pack().xml.read_message(body).warnings] == ["left_out"]
@@ -150,7 +150,7 @@ def test_what_json_could_not_say_is_left_out_of_free_content(inside: str) -> Non
 
 # 29
 @pytest.mark.parametrize(("place", "side", "part"), PARTS, ids=[part[:20] for _, _, part in PARTS])
-def test_a_part_of_edxl_that_json_has_no_place_for_is_left_out(place: str, side: str, part: str) -> None:
+def test_edxl_elements_without_a_json_equivalent_are_dropped_with_a_warning(place: str, side: str, part: str) -> None:
     text = own().decode()
     assert text.count(place) == 1
     body = forms.with_part(place, side, part)
@@ -163,14 +163,14 @@ def test_a_part_of_edxl_that_json_has_no_place_for_is_left_out(place: str, side:
 
 
 @pytest.mark.parametrize("name", forms.LINK_TEXTS)
-def test_a_links_texts_are_left_out_too(name: str) -> None:
+def test_descriptive_xlink_attributes_are_dropped_with_a_warning(name: str) -> None:
     body = own().replace(b"<descriptor ", b'<descriptor xlink:%s="x" ' % name.encode())
     reading = pack().xml.read_message(body)
     assert pack().all_faults(reading) == () and [warning.rule for warning in reading.warnings] == ["left_out"]
 
 
 # 30
-def test_blanks_around_a_text_of_the_envelope_are_no_part_of_it() -> None:
+def test_whitespace_around_xml_envelope_values_is_ignored() -> None:
     body = forms.indented(own().decode()).encode()
     reading = pack().xml.read_message(body)
     assert body.count(b"\t</") == 9 and pack().all_faults(reading) == ()
@@ -179,7 +179,7 @@ def test_blanks_around_a_text_of_the_envelope_are_no_part_of_it() -> None:
 
 # 31
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
-def test_an_error_report_of_the_national_libraries_is_read(name: str) -> None:
+def test_an_xml_error_report_with_the_short_namespace_of_the_national_libraries_is_accepted(name: str) -> None:
     body = pack(name).xml.write_message(dumped(wrapped("error", own_bodies()["error"])))
     alias = re.sub(rb'"urn:emergency:[^"]+:error"', b'"urn:emergency:"', body)
     reading = pack(name).xml.read_message(alias)
@@ -188,14 +188,14 @@ def test_an_error_report_of_the_national_libraries_is_read(name: str) -> None:
     assert reading.json == pack(name).xml.read_message(body).json
 
 
-def test_no_other_use_case_is_read_under_that_name() -> None:
+def test_the_short_error_report_namespace_is_rejected_for_other_use_cases() -> None:
     other = own().replace(b"urn:emergency:eda:1.9:createCase", b"urn:emergency:")
     assert rules(other) == [(".createCase", "namespace")]
 
 
 # 22
 @pytest.mark.parametrize("name", ["type", "nil"])
-def test_xsi_says_nothing_of_types(name: str) -> None:
+def test_xsi_type_and_nil_are_rejected_but_a_schema_location_is_accepted(name: str) -> None:
     xsi = 'xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"'
     value = "technicalNoreq" if name == "type" else "false"
     body = bare("").replace(b" xmlns", f' {xsi} xsi:{name}="{value}" xmlns'.encode())
@@ -205,7 +205,7 @@ def test_xsi_says_nothing_of_types(name: str) -> None:
 
 
 # 23
-def test_comments_and_instructions_are_not_read() -> None:
+def test_xml_comments_and_processing_instructions_are_ignored() -> None:
     body = b"<!-- a --><?b?>" + bare("<!-- c --><optionalStringField> d <!-- e --><?f?></optionalStringField><?g?>")
     assert rules(body) == [] and is_valid(pack(), body)
     assert read(body) == {"optionalStringField": " d "}
@@ -215,7 +215,7 @@ def test_comments_and_instructions_are_not_read() -> None:
 
 # 27
 @pytest.mark.parametrize("text", ["a<!-- b -->c", "<!-- b -->c", "a<?b?>c", "<?b?> c", "a<![CDATA[b]]><!---->c"])
-def test_a_text_does_not_go_on_behind_a_comment(text: str) -> None:
+def test_xml_text_split_by_a_comment_is_rejected(text: str) -> None:
     body = bare(f"<arrayField>x</arrayField><arrayField>{text}</arrayField>")
     assert rules(body) == [("$.technicalNoreq.arrayField[1]", "torn")] and is_valid(pack(), body)
     body = in_message(f"<customContent><a><b>{text}</b></a></customContent>")
@@ -223,31 +223,31 @@ def test_a_text_does_not_go_on_behind_a_comment(text: str) -> None:
 
 
 @pytest.mark.parametrize(("text", "told"), forms.SECTIONS)
-def test_a_text_of_a_use_case_may_have_sections_of_characters(text: str, told: str) -> None:
+def test_cdata_sections_are_accepted_in_the_text_of_a_use_case(text: str, told: str) -> None:
     assert read(bare(f"<optionalStringField>{text}</optionalStringField>")) == {"optionalStringField": told}
 
 
 @pytest.mark.parametrize(("sender", "found"), forms.SENDERS)
-def test_every_reader_sees_the_same_sender(sender: str, found: list[str]) -> None:
+def test_an_xml_sender_id_that_parsers_could_read_differently_is_rejected(sender: str, found: list[str]) -> None:
     body = own().replace(b"<senderID>fr.fire.nexsis.sdis-24<", f"<senderID>{sender}<".encode())
     assert rules(body) == [("$.senderID", rule) for rule in found]
     assert orjson.loads(pack().xml.read_message(body).json)["senderID"] == "fr.fire.nexsis.sdis-24"
 
 
-def test_blanks_of_a_text_are_its_own() -> None:
+def test_whitespace_only_xml_text_is_preserved() -> None:
     assert read(bare("<optionalStringField> \n\t</optionalStringField>")) == {"optionalStringField": " \n\t"}
     assert read(bare("<optionalStringField/>")) == {"optionalStringField": ""}
 
 
 # 24
 @pytest.mark.parametrize("encoding", forms.ENCODINGS)
-def test_utf8_is_read(encoding: str) -> None:
+def test_utf8_xml_is_accepted_with_or_without_a_byte_order_mark(encoding: str) -> None:
     declared = f'<?xml version="1.0" encoding="{encoding}"?>'.encode()
     assert rules(declared + bare("")) == []
     assert rules(b"\xef\xbb\xbf" + declared + bare("<optionalStringField>é</optionalStringField>")) == []
 
 
-def test_no_other_encoding_is_read() -> None:
+def test_xml_in_an_encoding_other_than_utf8_is_rejected() -> None:
     assert refused_at_once(b'<?xml version="1.0" encoding="ISO-8859-1"?>' + own().partition(b"?>")[2]) == "utf8"
     assert refused_at_once(own().decode().encode("utf-16")) == "utf8"
     assert refused_at_once(own().decode().encode("latin-1")) == "utf8"
@@ -269,11 +269,11 @@ BOMB = b'<!DOCTYPE x [<!ENTITY a "aaaaaaaaaa">' + b"".join(
         BOMB,
     ],
 )
-def test_a_doctype_is_refused_at_once(prolog: bytes) -> None:
+def test_xml_with_a_doctype_is_rejected(prolog: bytes) -> None:
     assert refused_at_once(prolog + b"<edxlDistribution>&a8;</edxlDistribution>") == "doctype"
 
 
-def test_the_word_doctype_in_a_text_is_no_doctype() -> None:
+def test_the_word_doctype_inside_cdata_is_accepted_as_text() -> None:
     body = bare("<optionalStringField><![CDATA[<!DOCTYPE x>]]></optionalStringField>")
     assert read(body) == {"optionalStringField": "<!DOCTYPE x>"}
 
@@ -291,7 +291,7 @@ def test_the_word_doctype_in_a_text_is_no_doctype() -> None:
         (b'<createCase xmlns="urn:emergency:eda:1.9:createCase"/>', "root"),
     ],
 )
-def test_what_cannot_be_mapped_is_refused_at_once(body: bytes, rule: str) -> None:
+def test_xml_that_cannot_be_mapped_to_json_is_rejected_with_a_single_error(body: bytes, rule: str) -> None:
     assert refused_at_once(body) == rule
 
 
@@ -308,41 +308,41 @@ def test_what_cannot_be_mapped_is_refused_at_once(body: bytes, rule: str) -> Non
         (b'<content xlink:type="resource"', b"<content", []),
     ],
 )
-def test_each_fault_is_named_once(before: bytes, after: bytes, found: list[tuple[str, str]]) -> None:
+def test_each_xml_error_is_reported_exactly_once(before: bytes, after: bytes, found: list[tuple[str, str]]) -> None:
     assert before in own()
     assert rules(own().replace(before, after, 1)) == found
 
 
-def test_order_is_binding() -> None:
+def test_xml_elements_out_of_schema_order_are_rejected() -> None:
     body = bare("<numberField>1</numberField><integerField>1</integerField>")
     (fault,) = xml_faults(body)
     assert fault == Fault("$.technicalNoreq.integerField", "order", "numberField", "element")
 
 
-def test_a_list_is_not_interrupted() -> None:
+def test_xml_list_items_separated_by_another_element_are_rejected() -> None:
     first, other = "<arrayField>a</arrayField>", "<enumArrayField>ENUM_VALUE_10</enumArrayField>"
     assert rules(bare(first + other + first))[0] == ("$.technicalNoreq.arrayField[1]", "order")
 
 
-def test_two_use_cases_are_refused() -> None:
+def test_an_xml_message_with_two_use_cases_is_rejected() -> None:
     case = f'<technicalNoreq xmlns="{NOREQ}"/>'
     body = in_message(case + '<customContent xmlns="urn:emergency:eda:1.9"/>')
     assert "use_case" in [rule for _, rule in rules(body)]
 
 
-def test_no_value_is_in_a_fault() -> None:
+def test_xml_validation_errors_contain_no_payload_value() -> None:
     body = bare('<integerField a="secret">secret</integerField>secret')
     faults = xml_faults(body)
     assert len(faults) == 3 and "secret" not in repr(faults)
 
 
-def test_faults_without_number_are_counted_not_listed() -> None:
+def test_xml_errors_beyond_the_limit_are_counted_and_not_listed() -> None:
     faults = xml_faults(bare("<x/>" * 20_000))
     assert len(faults) < 600 and faults[-1].rule == "more"
 
 
 @given(st.lists(st.sampled_from([" ", "\r\n", "\r", "\n", "\t", "x", "&#13;", "&#32;", "&lt;", " " * 300]), max_size=8))
-def test_no_blank_of_a_text_is_lost(parts: list[str]) -> None:
+def test_the_xml_reader_preserves_all_whitespace_inside_text(parts: list[str]) -> None:
     text = "".join(parts)
     told = text.replace("\r\n", "\n").replace("\r", "\n")
     for reference, character in (("&#13;", "\r"), ("&#32;", " "), ("&lt;", "<")):
@@ -351,7 +351,7 @@ def test_no_blank_of_a_text_is_lost(parts: list[str]) -> None:
     assert read(body) == {"optionalStringField": told}
 
 
-def test_attributes_cost_no_more_than_their_number() -> None:
+def test_xml_validation_time_is_linear_in_the_number_of_attributes() -> None:
     attributes = " ".join(f'a{i}="1"' for i in range(30_000))
     body = bare("").replace(b" xmlns", f" {attributes} xmlns".encode())
     few = bare("").replace(b" xmlns", f" {attributes[: attributes.index(' a1000=')]} xmlns".encode())
@@ -363,7 +363,7 @@ def test_attributes_cost_no_more_than_their_number() -> None:
 
 
 @pytest.mark.parametrize("spell", forms.XML_SPELLINGS.values(), ids=forms.XML_SPELLINGS)
-def test_each_spelling_is_read_as_the_same_message(spell: Callable[[str], str]) -> None:
+def test_equivalent_xml_spellings_are_read_as_the_same_message(spell: Callable[[str], str]) -> None:
     body = spell(own().decode()).encode()
     assert body != own() and rules(body) == []
     assert pack().xml.read_message(body).json == pack().xml.read_message(own()).json
