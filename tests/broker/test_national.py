@@ -151,7 +151,9 @@ def test_samus_of_three_versions_exchange_cases_and_acknowledgements(connect: Co
 
 
 @pytest.mark.parametrize("client_id", HOMES, ids=HOMES.values())
-def test_nexsis_and_a_samu_exchange_cases_and_vehicles_both_ways(connect: Connect, client_id: str) -> None:
+def test_the_fire_service_hub_and_a_samu_exchange_cases_and_vehicles_both_ways(
+    connect: Connect, client_id: str
+) -> None:
     nexsis, samu, is_direct = connect(NEXSIS), connect(client_id), client_id == DIRECT
     case = nexsis.passes(SAMPLES["RC-EDA"], samu, "createCase" if is_direct else "createCaseHealth")
     samu.passes(case, nexsis, "createCase")
@@ -194,7 +196,7 @@ def with_name(value: Body, health: Body, fire: Body | None, roots: tuple[Body, B
 
 
 @pytest.mark.parametrize("address", [SDIS, NEXSIS])
-def test_a_patients_name_does_not_reach_nexsis(connect: Connect, address: str) -> None:
+def test_a_patient_name_does_not_reach_the_fire_service_hub(connect: Connect, address: str) -> None:
     nexsis, samu, direct = connect(NEXSIS), connect(NEW), connect(DIRECT)
     health, fire = (json.loads((shipped_packs() / f"v3/{m}.schema.json").read_bytes()) for m in ("RS-EDA", "RC-EDA"))
     case = with_name(SAMPLES["RS-EDA"]["createCaseHealth"], health, fire, (health, fire))
@@ -214,7 +216,7 @@ def test_a_patients_name_does_not_reach_nexsis(connect: Connect, address: str) -
     assert nexsis.party.amqp.get(f"{NEXSIS}.info") is None
 
 
-def test_no_report_is_queued_for_nexsis(hub: Hub, connect: Connect) -> None:
+def test_a_refusal_for_the_fire_service_hub_is_logged_instead_of_queued(hub: Hub, connect: Connect) -> None:
     nexsis = connect(NEXSIS)
     refused = nexsis.send("fr.health.nobody", SAMPLES["RC-EDA"])
     nexsis.passes(SAMPLES["RC-EDA"], connect(NEW), "createCaseHealth")

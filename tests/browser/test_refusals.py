@@ -73,7 +73,7 @@ def test_the_web_ui_hides_a_refused_message_from_its_recipient(site: Site, page:
     assert page.request.get(f"{site.url}/api/c/{S}/messages/{secret['distributionID']}").status == 404
 
 
-def test_a_guest_is_not_offered_a_real_client_and_cannot_reach_it(site: Site, page: Page) -> None:
+def test_a_web_ui_guest_can_neither_select_nor_send_to_a_real_client(site: Site, page: Page) -> None:
     peers = page.request.get(f"{site.url}/api/c/{A}/peers").json()
     assert S in peers and REAL not in peers
     fire = draft(site, page, A, REAL)

@@ -157,13 +157,13 @@ class TestPilot:
         assert hub.on("mq1", f"{settings}; {start} &>/dev/null; {look}") == "haproxy"
         assert "would stay root" in hub.on("mq1", f"{settings}; ! NOTIFY_SOCKET=/run/none {start} 2>&1")
 
-    def test_watch_and_pages_read_only_their_own_secrets(self, hub: Machines) -> None:
+    def test_the_watch_and_the_web_ui_can_read_only_their_own_secrets(self, hub: Machines) -> None:
         files = "$(find /etc/hubex /etc/rabbitmq/tls /var/lib/rabbitmq/.erlang.cookie -type f ! -name audit.log)"
         own = "ca.pem clients.toml hubex-watch.pem hubex.toml monitor.password watch.token"
         for readable in hub.on_each(f"runuser -u hubex -- grep -ls . {files} || true"):
             assert sorted(Path(each).name for each in readable.split()) == own.split()
 
-    def test_the_pages_serve_the_directory_and_cannot_enter_a_router(self, hub: Machines) -> None:
+    def test_the_web_ui_serves_the_public_directory_and_cannot_inspect_the_router_process(self, hub: Machines) -> None:
         pages, router = (processes(hub, unit)[0] for unit in ("hubex-ihm", "hubex"))
         as_pages = f"nsenter --target {pages} --user --mount --setuid $(id -u hubex) --setgid $(id -g hubex)"
         assert "Permission denied" in hub.on("mq1", f"! {as_pages} cat /proc/{router}/environ 2>&1")

@@ -119,7 +119,7 @@ def test_recv_prints_an_error_report_without_sending_an_acknowledgement_for_it(h
     assert "acknowledged" not in got.stdout
 
 
-def test_recv_shows_the_marks_of_a_duplicate_and_of_an_overdue_notice(hub: Hub) -> None:
+def test_recv_flags_possible_duplicates_and_overdue_notices(hub: Hub) -> None:
     inbox = hub.party(A).inbox("message")
     properties = Properties(delivery_mode=2, headers={"x-hub-possible-duplicate": True, "x-hub-not-final": True})
     hub.admin.publish("hub.inbox", inbox, encoded(message(S, A)), properties)
@@ -127,7 +127,9 @@ def test_recv_shows_the_marks_of_a_duplicate_and_of_an_overdue_notice(hub: Hub) 
     assert "OVERDUE: telephone, it may still arrive  POSSIBLE DUPLICATE" in recv(hub, A, "--count", "1").stdout
 
 
-def test_send_and_recv_wait_for_the_end_of_an_alarm_without_a_copy(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_send_and_recv_wait_out_a_broker_alarm_without_duplicating_messages(
+    hub: Hub, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(sending, "CONFIRM_TIMEOUT_SECONDS", 2.0)
     monkeypatch.setattr("clientlib.inboxes.RPC_TIMEOUT_SECONDS", 2.0)
     config, body, said = load_config(hub.config, {}), encoded(message(A2, S)), list[str]()

@@ -92,14 +92,14 @@ def test_the_wheel_and_its_command_have_the_version_of_pyproject(wheel: Path, in
     assert _hubex(installed, "--version").stdout == f"hubex {version}\n"
 
 
-def test_the_installed_wheel_says_in_one_line_that_it_has_no_tests(installed: Path) -> None:
+def test_hubex_test_from_an_installed_wheel_says_that_the_tests_are_not_included(installed: Path) -> None:
     done = _hubex(installed, "test")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.startswith("hubex: there are no tests here")
     assert done.stderr.count("\n") == 1
 
 
-def test_the_installed_wheel_gives_editors_the_protocol(installed: Path) -> None:
+def test_the_installed_wheel_includes_the_protocol_document(installed: Path) -> None:
     show = "from ihm.specs import asyncapi; print(asyncapi.__file__, asyncapi.read_protocol())"
     shown = subprocess.check_output([sys.executable, "-c", show], cwd=installed, text=True)
     assert shown.startswith(str(installed)) and "## Publishing" in shown

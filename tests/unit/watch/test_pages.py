@@ -65,7 +65,7 @@ def test_every_metric_of_the_watch_is_exported(port: int) -> None:
     assert HUB.id not in text, "a sender, and served"
 
 
-def test_the_summary_and_the_search_show_the_same_overdue_message(client: WatchClient) -> None:
+def test_the_watch_summary_and_event_search_show_the_same_overdue_message(client: WatchClient) -> None:
     verdicts = [(each.client, each.reason, each.overdue) for each in client.summary().verdicts]
     assert verdicts == [(SAMU.id, Reason.NOT_CONNECTED, 1), (HUB.id, Reason.SERVED, 0)]
 

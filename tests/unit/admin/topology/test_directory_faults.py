@@ -72,7 +72,7 @@ def test_a_routing_key_used_now_or_recently_by_another_client_is_refused() -> No
     assert f"lately was the id or key of {A.id}" in str(fault)
 
 
-def test_a_misspelt_declined_use_case_is_refused() -> None:
+def test_the_directory_rejects_an_unknown_use_case_in_the_declines_list_of_a_client() -> None:
     (fault,) = declined_faults([replace(A, declines=("OURS", "RC-SR", "RS-dr"))], {"OURS"})
     assert "declines the unknown 'RS-dr'" in str(fault)
 

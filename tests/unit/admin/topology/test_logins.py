@@ -109,7 +109,7 @@ def test_expiring_the_former_queue_names_of_a_client_closes_no_connection() -> N
 
 
 @pytest.mark.parametrize("blocked", [False, True])
-def test_a_login_is_deleted_with_its_last_client_and_a_user_named_like_the_id_is_not(blocked: bool) -> None:
+def test_removing_the_last_client_of_a_login_deletes_that_login_and_no_other_user(blocked: bool) -> None:
     first, second = replace(A, blocked=blocked), replace(B, blocked=blocked)
     now = version(first, second)
     for left, deleted in (((second,), []), ((), [LOGIN]), ((replace(second, logins=("new",)),), [LOGIN])):

@@ -317,7 +317,7 @@ def test_the_publish_sequence_number_is_read_back_from_the_published_properties(
 
 
 @pytest.mark.parametrize("value", (0, -1, "1", None, True))
-def test_a_return_without_a_publish_number_is_malformed(value: object) -> None:
+def test_a_basic_return_without_a_publish_sequence_header_is_malformed(value: object) -> None:
     with pytest.raises(MalformedProperties):
         publish_number(encoded(Basic.Properties(headers={"x-hub-publish": value})))  # type: ignore[dict-item]
     with pytest.raises(MalformedProperties):

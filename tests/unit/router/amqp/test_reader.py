@@ -206,7 +206,7 @@ def test_a_frame_without_its_end_octet_is_refused() -> None:
             fed(made_frame(1, channel, ACK, end=0))
 
 
-def test_a_frame_larger_than_the_bound_is_refused_from_its_header_alone() -> None:
+def test_the_frame_reader_rejects_an_oversized_frame_from_its_header_alone() -> None:
     for channel in (CONSUMING, COLD, 0):
         with pytest.raises(FrameError):
             fed(pack(">BHI", 1, channel, FRAME_MAX_BYTES + SLACK_BYTES + BODY_MAX_BYTES + 1) + b"x")
@@ -262,7 +262,7 @@ def test_a_content_header_shorter_than_its_fields_is_refused() -> None:
             fed(method + made_frame(2, CONSUMING, payload[:length]) + HEARTBEAT_FRAME * 4)
 
 
-def test_a_body_larger_than_the_bound_is_refused_from_its_header_alone() -> None:
+def test_the_frame_reader_rejects_an_oversized_body_from_its_content_header_alone() -> None:
     method = made_frame(1, CONSUMING, DELIVER)
     at_most = frame.marshal(header.ContentHeader(0, BODY_MAX_BYTES, wire.properties()), CONSUMING)
     too_large = frame.marshal(header.ContentHeader(0, BODY_MAX_BYTES + 1, wire.properties()), CONSUMING)

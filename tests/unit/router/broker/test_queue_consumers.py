@@ -84,7 +84,7 @@ class Api(Management):
         return answer
 
 
-def test_a_consumer_that_stays_without_a_channel_is_forgotten() -> None:
+def test_a_listed_consumer_without_a_channel_is_ignored_after_a_while() -> None:
     now = 100.0
     gone = [consumer(queue, f"hubex.old-0.{queue}", True) for queue in ("dispatch.00", "dispatch.01")]
     lives = consumer("dispatch.00", "hubex.new-0.dispatch.00", True, {"user": ROUTER})

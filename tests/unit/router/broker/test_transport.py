@@ -148,7 +148,7 @@ def test_the_transport_handles_frame_events_before_other_event_loop_callbacks() 
     asyncio.run(run())
 
 
-def test_a_tls_transport_that_was_closed_twice_is_cut_without_an_error() -> None:
+def test_aborting_a_tls_transport_that_was_closed_twice_does_not_raise() -> None:
     loop = asyncio.new_event_loop()
     transport: Any = SSLProtocol(loop, asyncio.Protocol(), ssl.create_default_context(), None)._get_app_transport()
     transport.close()

@@ -77,7 +77,7 @@ SIDES = (Side("v1"), Side("v2"), Side("v3"), FIRE, Side("v1", FIRE_PERIMETER))
 @pytest.mark.parametrize(
     ("source", "target"), list(permutations(SIDES, 2)), ids=lambda side: str(side).replace(" ", "_")
 )
-def test_each_field_that_a_conversion_fills_and_each_code_it_changes_is_documented(
+def test_each_field_or_code_that_a_conversion_fills_or_changes_is_documented(
     source: Side, target: Side, scale: Scale
 ) -> None:
     delivered = 0

@@ -238,7 +238,7 @@ def test_requests_emsi_and_positions_convert_both_ways_between_health_and_fire_w
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_the_refusal_of_a_partial_update_says_what_to_send(samu: Side) -> None:
+def test_a_partial_case_update_for_the_fire_service_is_refused_with_advice_to_send_it_whole(samu: Side) -> None:
     with pytest.raises(NotConvertible) as refused:
         conversion(samu, FIRE).convert(whole({"createCaseHealthUpdate": {"caseId": CASE}}))
     assert "send the whole RS-EDA, with distributionKind Update" in refused.value.cause

@@ -114,14 +114,16 @@ def test_the_duplicate_window_agrees_with_a_naive_reference_implementation(sent:
 
 
 @pytest.mark.parametrize("clock_ahead_seconds", [0, 120, -120, 7200, -7200, -400 * 86_400])
-def test_a_message_arriving_after_a_newer_one_is_marked_whatever_the_clock_skew(clock_ahead_seconds: int) -> None:
+def test_a_message_arriving_after_a_newer_one_is_marked_as_duplicate_despite_clock_skew(
+    clock_ahead_seconds: int,
+) -> None:
     window = DuplicateWindow()
     sent_and_came = [(0, 0), (40, 40), (40, 40), (1, 41), (2, 41), (39, 41), (40, 41), (42, 42)]
     marks = [late(window, sent + clock_ahead_seconds, came) for sent, came in sent_and_came]
     assert marks == [False, False, False, True, True, True, False, False]
 
 
-def test_a_message_out_of_order_by_less_than_a_second_is_not_marked() -> None:
+def test_a_message_out_of_order_by_less_than_a_second_is_not_marked_as_a_duplicate() -> None:
     window = DuplicateWindow()
     assert [late(window, sent, 2) for sent in (1.9, 1.0, 0.5)] == [False, False, True]
 

@@ -35,13 +35,13 @@ def decided(payload: bytes, client: Client = SAMU, kind: int = 0, **changes: Any
     return decide(delivery(payload, client.publish_keys[kind]), rules(clients=CLIENTS, **changes), NOW)
 
 
-def test_a_client_with_a_health_id_may_speak_for_others_only_if_it_is_of_another_force() -> None:
+def test_a_client_with_a_health_id_may_send_for_others_only_if_configured_as_non_health() -> None:
     assert faults_of(CLIENTS) == ()
     assert {fault.rule for fault in faults_of((replace(NEXSIS, force=""),))} == {Rule.SPEAKS_FOR}
 
 
 @pytest.mark.parametrize("recipient", (SDIS, NEXSIS.id))
-def test_a_case_loses_its_custom_map_on_the_way_to_the_fire_force(recipient: str) -> None:
+def test_a_case_loses_its_custom_map_for_a_fire_service_client_that_has_a_health_id(recipient: str) -> None:
     case = SAMPLES["RC-EDA"]["createCase"] | {"additionalInformation": {"customMap": [{"key": "k", "value": "Dupont"}]}}
     decision = decided(whole({"createCase": case}, SAMU.id, recipient, f"{SAMU.id}_1"))
     assert isinstance(decision, Forward) and decision.queue == "fr.health.fire.message"
@@ -49,13 +49,13 @@ def test_a_case_loses_its_custom_map_on_the_way_to_the_fire_force(recipient: str
 
 
 @pytest.mark.parametrize("recipient", (SDIS, NEXSIS.id))
-def test_an_error_report_loses_its_texts_on_the_way_to_the_fire_force(recipient: str) -> None:
+def test_an_error_report_loses_its_texts_for_a_fire_service_client_that_has_a_health_id(recipient: str) -> None:
     decision = decided(body(SAMU, recipient, distributionKind="Error", content=[error(errorCause="Dupont")]), kind=2)
     assert isinstance(decision, Forward) and b"Dupont" not in decision.body
 
 
 @pytest.mark.parametrize(("sender", "recipient"), ((SDIS, NEXSIS.id), (NEXSIS.id, SDIS), (NEXSIS.id, NEXSIS.id)))
-def test_the_fire_force_cannot_write_to_itself_by_its_health_id(sender: str, recipient: str) -> None:
+def test_a_fire_service_client_with_a_health_id_cannot_send_to_other_fire_services(sender: str, recipient: str) -> None:
     decision = decided(body(sender, recipient), NEXSIS)
     assert isinstance(decision, Refuse) and "is of this hub's force" in decision.cause
 
@@ -68,7 +68,9 @@ def test_the_fire_force_cannot_write_to_itself_by_its_health_id(sender: str, rec
         (SharingRule("health", True, recipients=("fr.health.*",)), SharingRule("no", False)),
     ),
 )
-def test_the_sharing_policy_matches_a_client_by_its_force(policy: tuple[SharingRule, ...], recipient: str) -> None:
+def test_the_sharing_policy_matches_a_client_by_its_configured_emergency_service(
+    policy: tuple[SharingRule, ...], recipient: str
+) -> None:
     decision = decided(body(SAMU, recipient), sharing=Sharing(Policy(rule=policy), CLIENTS))
     assert isinstance(decision, Refuse) and decision.rule == "no"
 
@@ -103,7 +105,7 @@ def test_a_former_custom_routing_key_still_maps_to_its_client() -> None:
     assert directory.strict_ids == {"fr.fire.sga", "fr.fire.new", NEXSIS.id}
 
 
-def test_a_case_for_an_unknown_fire_service_is_refused_for_its_recipient_and_not_for_its_model() -> None:
+def test_a_health_case_for_an_unknown_fire_service_is_refused_as_unknown_recipient() -> None:
     payload = whole(SAMPLES["RS-EDA"], SAMU.id, SDIS, f"{SAMU.id}_1")
     decision = decide(delivery(payload), rules(clients=(SAMU,)), NOW)
     assert isinstance(decision, Refuse) and f"{SDIS} is unknown" in decision.cause

@@ -173,7 +173,9 @@ def test_the_conversion_error_code_is_one_that_the_schema_version_defines(versio
 
 
 @pytest.mark.parametrize("written_in, sign", ((Format.JSON, "&"), (Format.XML, "\n")))
-def test_a_conversion_that_grows_beyond_the_limit_is_refused_600(written_in: Format, sign: str) -> None:
+def test_a_message_that_conversion_grows_beyond_the_size_limit_is_refused_with_600(
+    written_in: Format, sign: str
+) -> None:
     """The broker would close the channel for it, and with it everybody's messages."""
     recipient = XML if written_in is Format.JSON else SAMU
     text = body(XML, recipient, content=[reference(distributionID=sign * (MAX_MESSAGE_BYTES * 3 // 4))])

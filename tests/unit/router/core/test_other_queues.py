@@ -458,7 +458,7 @@ moments = st.floats(1.7e9, 1.8e9)
 
 
 @given(st.sampled_from(list(QUEUES)), exchanges, keys, raws, payloads, st.booleans(), moments)
-def test_every_delivery_gets_one_decision_and_its_outputs_whatever_its_bytes(
+def test_any_delivery_bytes_give_one_routing_decision_and_publishable_outputs(
     role: Role, exchange: str, key: str, raw: bytes, payload: bytes, redelivered: bool, now: float
 ) -> None:
     given = delivery(payload, key, role=role, queue=QUEUES[role], exchange=exchange, raw=raw, redelivered=redelivered)

@@ -39,7 +39,7 @@ def test_an_error_report_whose_publish_fails_is_retried_or_held() -> None:
     assert [TABLE[kind, Outcome.FAILED] for kind in REPORTS] == [Step.RETRY, Step.HOLD]
 
 
-def test_a_returned_message_is_refused_501_and_a_nacked_one_is_retried() -> None:
+def test_a_returned_message_is_refused_with_501_and_a_nacked_one_is_retried() -> None:
     for kind in (OutputKind.FORWARD, OutputKind.RELAY):
         assert TABLE[kind, Outcome.RETURNED] is Step.REFUSE
         assert TABLE[kind, Outcome.NACKED] is Step.RETRY
@@ -56,7 +56,7 @@ def test_an_unresponsive_or_missing_retry_queue_makes_the_session_reconnect(kind
     assert TABLE[kind, outcome] is Step.RECONNECT
 
 
-def test_a_full_retry_queue_parks_and_a_full_parking_queue_returns_to_the_sender() -> None:
+def test_a_full_retry_queue_leads_to_parking_and_a_full_parking_queue_to_an_error_report() -> None:
     assert TABLE[OutputKind.RETRY, Outcome.NACKED] is Step.PARK
     assert TABLE[OutputKind.PARK, Outcome.NACKED] is Step.RETURN_TO_SENDER
 
@@ -105,7 +105,7 @@ def test_the_circuit_breaker_allows_one_half_open_probe_at_a_time_across_all_inb
     "outcome, seconds, meaning",
     ((Outcome.NACKED, 0.1, Outcome.NACKED), (Outcome.NACKED, 15, Outcome.FAILED), (Outcome.SILENT, 30, Outcome.FAILED)),
 )
-def test_only_a_prompt_nack_of_a_probe_may_mean_a_full_inbox(
+def test_only_a_fast_nack_of_a_half_open_probe_is_taken_as_a_full_inbox(
     outcome: Outcome, seconds: float, meaning: Outcome
 ) -> None:
     assert CircuitBreaker().probed("a", outcome, seconds) is meaning

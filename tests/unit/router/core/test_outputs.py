@@ -387,7 +387,7 @@ def test_the_history_header_is_limited_in_length_and_keeps_the_newest_entries() 
     assert len(history) == MAX_HISTORY_CHARACTERS and history.endswith(f"{NOW_MS} newest;")
 
 
-def test_the_largest_output_fits_in_a_frame_with_the_largest_client_headers() -> None:
+def test_parked_and_retried_copies_with_maximal_client_headers_fit_in_one_frame() -> None:
     """A content header is one frame: 128 KiB where nothing else is negotiated, 8 KiB at least beside the client's."""
     long = {name: "x" * 250 for name in ("message_id", "app_id", "reply_to", "correlation_id")}
     raw = raw_properties(headers={f"own{number:02d}": "o" * 501 for number in range(32)}, **long)

@@ -99,7 +99,7 @@ def test_a_health_only_use_case_is_delivered_only_to_health_recipients(name: str
 
 @pytest.mark.parametrize("hub_id", ("fr.health.hub", "fr.fire.hub"))
 @pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
-def test_a_health_only_use_case_is_not_routed_through_the_hub_of_another_force(
+def test_a_health_only_use_case_is_not_routed_through_a_non_health_partner_hub(
     name: str, model: str, root: str, hub_id: str
 ) -> None:
     """Whichever hub it is, and whatever the hub behind which the recipient is says that it speaks for."""
@@ -126,7 +126,7 @@ def reduced(decision: Decision) -> None:
     assert b"sourceMessage" not in decision.body and "errorCause" in decision.lost and "errorCause" in decision.filled
 
 
-def test_an_error_report_to_another_force_loses_its_texts_even_within_one_vhost() -> None:
+def test_an_error_report_to_a_non_health_recipient_loses_its_texts_even_within_one_vhost() -> None:
     report = error(errorCause=f"Patient(nom={CANARY})", errorCode={"statusCode": 300, "statusString": CANARY})
     report["jsonContent"]["embeddedJsonContent"]["beside"] = CANARY
     reduced(decided([report], SDIS, kind="Error"))
@@ -146,7 +146,7 @@ CUSTOM = {"customMap": [{"key": "nom", "value": "Verdurel"}]}
 
 @pytest.mark.parametrize("sender", (SAMU, XML), ids=("from JSON", "from XML"))
 @pytest.mark.parametrize("recipient", (SDIS, XML_SDIS), ids=("to JSON", "to XML"))
-def test_a_case_sent_by_a_samu_to_another_force_loses_its_custom_map(sender: Client, recipient: Client) -> None:
+def test_a_case_sent_by_a_samu_to_a_fire_service_loses_its_custom_map(sender: Client, recipient: Client) -> None:
     made = decided(case_with(additionalInformation=CUSTOM), recipient, sender=sender)
     assert isinstance(made, Forward) and (made.lost, made.filled) == (("additionalInformation",), ())
     assert made.converted_to is recipient.wire_format  # or no header would tell the loss
@@ -154,7 +154,7 @@ def test_a_case_sent_by_a_samu_to_another_force_loses_its_custom_map(sender: Cli
     assert orjson.loads(text)["content"] == case_with()
 
 
-def test_a_custom_map_is_removed_for_another_force_however_its_json_is_written() -> None:
+def test_a_custom_map_is_removed_for_a_fire_service_however_its_json_is_written() -> None:
     custom = case_with(additionalInformation=CUSTOM)
     plain = body(SAMU, SDIS, content=custom)
     for text in (
@@ -166,7 +166,7 @@ def test_a_custom_map_is_removed_for_another_force_however_its_json_is_written()
         assert isinstance(made, Forward) and b"Verdurel" not in made.body
 
 
-def test_a_duplicate_json_key_cannot_smuggle_patient_data_to_another_force() -> None:
+def test_a_duplicate_json_key_cannot_smuggle_patient_data_to_a_fire_service() -> None:
     report = body(SAMU, SDIS, content=[error(errorCause=NO_CAUSE)], distributionKind="Error")
     twice = report.replace(b'"errorCause"', b'"errorCause":"Verdurel","errorCause"')
     for text in (report, twice):
@@ -220,7 +220,7 @@ def quotes() -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("way", quotes())
-def test_patient_data_quoted_in_an_error_report_does_not_reach_another_force(way: str) -> None:
+def test_patient_data_quoted_in_an_error_report_does_not_reach_a_fire_service(way: str) -> None:
     quoted = [error(sourceMessage=quotes()[way])]
     for recipient in (SDIS, XML_SDIS, FIRE):
         reduced(decided(quoted, recipient, kind="Error"))
@@ -232,7 +232,7 @@ def test_patient_data_quoted_in_an_error_report_does_not_reach_another_force(way
     reduced(decided([error(errorCause=f"refusé : {json.dumps(quotes()[way])}")], SDIS, kind="Error"))
 
 
-def test_an_acknowledgement_with_added_patient_data_is_refused_for_another_force() -> None:
+def test_an_acknowledgement_to_a_fire_service_with_added_patient_data_is_refused() -> None:
     ack = reference()["jsonContent"]["embeddedJsonContent"]
     patient = {"patient": [{"x": CANARY}]}
     for parts in (content({**ack["message"], "quoted": patient}), content(ack["message"], quoted=patient)):
@@ -243,7 +243,7 @@ def test_an_acknowledgement_with_added_patient_data_is_refused_for_another_force
     refused(decide(delivery(escaped), rules(), NOW))
 
 
-def test_messages_without_patient_fields_are_forwarded_to_another_force() -> None:
+def test_messages_without_patient_fields_are_forwarded_to_a_fire_service() -> None:
     own = {"createCase": {"caseId": "1", "freetext": ['le "patient" est <age inconnu>']}}
     assert isinstance(decided([error(sourceMessage=own)], SDIS, kind="Error"), Forward)
     assert isinstance(decided([error(errorCause="un patient: identité inconnue")], XML_SDIS, kind="Error"), Forward)
@@ -251,7 +251,7 @@ def test_messages_without_patient_fields_are_forwarded_to_another_force() -> Non
     assert isinstance(decided([reference()], SDIS, kind="Ack"), Forward)
 
 
-def test_another_force_may_send_a_health_only_use_case_to_a_health_recipient() -> None:
+def test_a_fire_service_may_send_a_health_only_use_case_to_a_health_recipient() -> None:
     (name, _, root) = HEALTH_ONLY[0]
     case = full(pack(name)._use_cases[root].node, Random(1))
     assert isinstance(decided(content({**header(), root: case}), SAMU, name, sender=SDIS), Forward)

@@ -117,7 +117,9 @@ def test_a_missing_or_unsupported_content_type_is_refused_with_101(content_type:
 
 
 @pytest.mark.parametrize("content_type", (None, "text/xml", "text/plain", "application/octet-stream"))
-def test_a_body_from_another_force_is_read_as_xml_unless_its_content_type_is_json(content_type: str | None) -> None:
+def test_a_body_from_a_non_health_client_is_read_as_xml_unless_its_content_type_is_json(
+    content_type: str | None,
+) -> None:
     sent = body(SDIS, SAMU)
     decision = forwarded(pack().xml.write_message(sent), SDIS.publish_keys[0], content_type=content_type)
     assert (decision.body, decision.converted_to) == (sent, Format.JSON)
@@ -342,7 +344,7 @@ def test_a_body_above_the_size_limit_of_the_hub_is_refused_with_300() -> None:
     assert decision.reference.startswith(REFERENCE) and len(decision.reference) <= 256
 
 
-def test_properties_that_cannot_be_read_are_refused_300() -> None:
+def test_a_message_with_unreadable_properties_is_refused_with_300() -> None:
     decision = refused(body(), raw=b"\xff\xff")
     assert (decision.code, decision.cause, decision.reference) == (300, cause("properties"), REFERENCE)
 

@@ -187,7 +187,7 @@ def test_only_the_partner_hub_that_routes_to_a_party_may_send_on_its_behalf() ->
     assert [routes.speaks_for(wide, party) for party in ("fr.fire.x", "fr.fire.idf.75", F)] == [True, False, False]
 
 
-def test_a_message_for_a_vhost_whose_pack_is_missing_is_retried() -> None:
+def test_a_message_for_a_vhost_whose_schema_pack_is_missing_is_retried() -> None:
     decision = sent(rules_in("v3", version(on(A, "v2"), on(B, "v3")), without="v2"), B, A)
     assert isinstance(decision, Retry) and decision.reason == "pack_missing"
 

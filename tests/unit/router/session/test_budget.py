@@ -222,7 +222,7 @@ def test_slow_dead_letters_and_overdue_notices_are_not_charged_to_the_client_bud
     assert stage.kinds.count("report") == 5 and decided(stage, 1) == ["forward"]
 
 
-def test_the_attempts_of_a_held_message_neither_refill_nor_drain_the_budget() -> None:
+def test_repeated_attempts_of_a_held_message_neither_refill_nor_drain_the_client_budget() -> None:
     """It is decided by the time of its arrival, which is before that of the client's later messages."""
     budgets, client = Budgets(), replace(SAMU, budget_bytes=2 * LEAST_BYTES)
     directory = rules(EasyPack(), (client, SDIS)).directory

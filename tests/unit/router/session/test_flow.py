@@ -26,7 +26,7 @@ INFO = SAMU.inbox("info")
 # ---- one message ---------------------------------------------------------------------------------
 
 
-def test_a_message_is_published_and_acknowledged_once_it_is_confirmed(stage: Stage) -> None:
+def test_a_delivery_is_acked_only_after_its_forwarded_copy_is_confirmed(stage: Stage) -> None:
     payload = message("a")
     stage.deliver(stage.pipelines[0], payload)
     (publish,) = stage.published

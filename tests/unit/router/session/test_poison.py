@@ -176,7 +176,7 @@ def test_a_high_priority_message_is_marked_as_a_possible_duplicate(
     "series, failed, acquired, first",
     (((4, 3), 99, 1, "forward"), ((4, 3), 8, 9, "park"), ((4, 3), 1, 9, "forward"), ((4, 2), 8, 1, "park")),
 )
-def test_a_delivery_count_that_a_client_wrote_decides_nothing(
+def test_a_delivery_count_header_forged_by_a_client_does_not_affect_poison_detection(
     series: tuple[int, int], failed: int, acquired: int, first: str
 ) -> None:
     stage = Stage()
@@ -187,7 +187,7 @@ def test_a_delivery_count_that_a_client_wrote_decides_nothing(
 
 
 @pytest.mark.parametrize("series, failed, acquired", (((4, 3), 21, 1), ((4, 2), 1, 99)))
-def test_the_first_report_about_a_dead_letter_has_no_duplicate_mark_on_either_series(
+def test_the_first_dead_letter_report_is_not_marked_as_a_duplicate_on_any_rabbitmq_version(
     series: tuple[int, int], failed: int, acquired: int
 ) -> None:
     stage = Stage()

@@ -135,7 +135,7 @@ def test_a_failing_notice_is_logged_and_given_up_before_the_consumer_timeout() -
     assert stage.unreported == [(SAMU.id, Untold.INBOX_SILENT)] and stage.acked_tags() == [1]
 
 
-def test_held_notices_leave_half_of_the_prefetch_to_other_clients() -> None:
+def test_undeliverable_parking_notices_hold_at_most_half_the_prefetch() -> None:
     stage = Stage()
     pipeline = stage.pipeline(prefetch=8)
     stage.breaker.open.add(INFO)

@@ -126,7 +126,7 @@ def test_an_exception_in_a_background_task_ends_the_broker_session() -> None:
 
 
 @pytest.mark.parametrize("alarm_seconds", [0.1, 0.3])
-def test_after_an_alarm_the_broker_has_a_whole_timeout_to_answer(alarm_seconds: float) -> None:
+def test_the_broker_reply_timeout_restarts_after_a_resource_alarm(alarm_seconds: float) -> None:
     timeout_seconds = 0.2
 
     async def play(scope: ConnectionScope) -> None:
