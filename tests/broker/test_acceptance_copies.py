@@ -143,7 +143,7 @@ def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate_scenari
     hub.quiet(a, b)
 
 
-def test_an_expired_message_stays_queued_behind_an_older_unread_one_scenario_29b(hub: Hub) -> None:
+def test_an_expired_message_is_reported_only_after_the_unread_one_before_it_scenario_29b(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     older = a.send(a.message(b))
     late = a.message(b, expires_in_seconds=5.0)

@@ -492,7 +492,7 @@ def test_parked_list_reports_connection_and_vhost_errors_in_one_line(hub: Hub) -
 # ---- with the hub at work ------------------------------------------------------------------------
 
 
-def test_a_running_hub_parks_a_message_reports_it_and_routes_it_again_after_a_replay(
+def test_a_running_hub_parks_messages_and_routes_replayed_ones_again(
     cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     with Hub(cluster, tmp_path_factory.mktemp("working"), CLIENTS, vhost="parked-working") as hub:

@@ -112,7 +112,7 @@ def test_the_fast_validator_defers_open_objects_to_the_full_validator(required: 
         assert decodes(holder, b'{"b": true}') and not decodes(holder, b'{"any": {}}')
 
 
-def test_the_fast_validator_handles_a_recursive_schema() -> None:
+def test_the_fast_validator_does_not_accept_an_invalid_child_in_a_recursive_schema() -> None:
     node = Object("tree", {"name": Text()})
     node.fields["child"] = node
     assert decodes(node, b'{"name": ""}')

@@ -80,7 +80,7 @@ def test_a_send_link_uses_the_remote_key_and_has_no_info_shovel_when_reports_are
     assert ends(made) == [("fr.fire.hub.in.message", "health"), ("fr.fire.hub.in.ack", "health")]
 
 
-def test_shovels_are_planned_in_the_last_phase_and_only_when_missing(config: Config) -> None:
+def test_the_topology_plan_creates_link_shovels_only_when_they_are_missing(config: Config) -> None:
     now = linked(A, FIRE)
     without = applied(config, linked(A, FIRE, links=()))
     todo = plan(config, now, now, without)

@@ -24,7 +24,7 @@ def test_every_chaos_target_that_can_be_killed_can_also_be_frozen() -> None:
     assert killed == frozen == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK}
 
 
-def test_node_freezes_and_partitions_last_longer_than_the_allowed_outage_in_a_cluster() -> None:
+def test_chaos_node_freezes_and_partitions_last_longer_than_the_allowed_delivery_gap() -> None:
     assert {kind.name: kind.gap_limit_seconds for kind in kinds_of(victims_among(3)) if kind.outlasts_limit} == {
         "SIGSTOP broker leader": 30,
         "SIGSTOP broker follower": 30,

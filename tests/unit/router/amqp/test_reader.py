@@ -214,7 +214,7 @@ def test_the_frame_reader_rejects_an_oversized_frame_from_its_header_alone() -> 
             fed(pack(">BHI", 3, channel, 2**32 - 1) + b"x")
 
 
-def test_the_frame_reader_accepts_a_body_frame_above_frame_max_within_the_body_limit() -> None:
+def test_the_frame_size_limit_follows_the_negotiated_frame_max() -> None:
     """A broker with a larger frame_max sends larger frames; the frame reader would end every connection to it."""
     method = made_frame(1, CONSUMING, DELIVER)
     size = FRAME_MAX_BYTES + SLACK_BYTES + 1

@@ -114,7 +114,7 @@ def test_the_duplicate_window_agrees_with_a_naive_reference_implementation(sent:
 
 
 @pytest.mark.parametrize("clock_ahead_seconds", [0, 120, -120, 7200, -7200, -400 * 86_400])
-def test_a_message_arriving_after_a_newer_one_is_marked_as_duplicate_despite_clock_skew(
+def test_a_message_arriving_after_a_newer_one_is_a_possible_duplicate_despite_clock_skew(
     clock_ahead_seconds: int,
 ) -> None:
     window = DuplicateWindow()

@@ -187,7 +187,7 @@ def test_a_custom_map_is_also_removed_between_two_vhosts_of_the_fire_perimeter()
     assert isinstance(made, Relay) and b"Verdurel" not in made.bodies[0] and made.lost == ("additionalInformation",)
 
 
-def test_a_case_with_no_custom_map_to_remove_is_forwarded_byte_for_byte() -> None:
+def test_a_case_is_forwarded_byte_for_byte_unless_its_custom_map_must_be_removed() -> None:
     custom = case_with(additionalInformation=CUSTOM)
     for sender, recipient, parts in (
         (SAMU, SAMU2, custom),

@@ -99,14 +99,14 @@ def test_an_invalid_setting_is_rejected_with_its_path_and_the_allowed_values(
         "host = 'mq.example.org'\nplain_amqp = true",
     ],
 )
-def test_a_broker_host_is_accepted_with_tls_on_loopback_or_with_plaintext_explicitly_allowed(
+def test_a_broker_host_is_accepted_if_it_is_loopback_uses_tls_or_is_allowed_plaintext(
     tmp_path: Path, broker: str
 ) -> None:
     assert load(tmp_path, f"[broker]\n{broker}").broker.host in broker
 
 
 @pytest.mark.parametrize("address", ["", "hub.example.org:5671", "192.0.2.1:5671", "[2001:db8::1]:5671"])
-def test_the_public_broker_address_accepts_any_host(tmp_path: Path, address: str) -> None:
+def test_the_public_broker_address_may_be_a_host_name_or_an_ipv4_or_ipv6_address(tmp_path: Path, address: str) -> None:
     assert load(tmp_path, f"[broker]\npublic_address = '{address}'").broker.public_address == address
 
 

@@ -291,7 +291,7 @@ def test_the_word_doctype_inside_cdata_is_accepted_as_text() -> None:
         (b'<createCase xmlns="urn:emergency:eda:1.9:createCase"/>', "root"),
     ],
 )
-def test_xml_that_cannot_be_mapped_to_json_is_rejected_with_a_single_error(body: bytes, rule: str) -> None:
+def test_malformed_xml_or_an_unknown_root_element_is_rejected(body: bytes, rule: str) -> None:
     assert refused_at_once(body) == rule
 
 
