@@ -65,7 +65,9 @@ def deliver(amqp: Amqp, inbox: str) -> None:
     assert amqp.confirm()
 
 
-def test_apply_take_merges_local_and_remote_directory_edits_and_refuses_a_conflict(site: Site, other: Site) -> None:
+def test_topology_apply_with_the_take_option_merges_concurrent_edits_and_refuses_conflicts(
+    site: Site, other: Site
+) -> None:
     append(other, RULE.format("theirs", "false"))
     other.done("topology", "apply")
     other.done("clients", "add", A, "--editor", "Y", "--vhost", ONE)

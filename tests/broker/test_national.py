@@ -224,7 +224,7 @@ def test_a_refusal_for_the_fire_service_hub_is_logged_instead_of_queued(hub: Hub
     assert nexsis.party.amqp.get(f"{NEXSIS}.info") is None
 
 
-def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last(connect: Connect) -> None:
+def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last_listed(connect: Connect) -> None:
     on_v1, on_v3, new = connect(SEVERAL, V1), connect(SEVERAL, V3), connect(NEW)
     assert new.passes(SAMPLES["RS-EDA"], on_v3, "createCaseHealth") == SAMPLES["RS-EDA"]
     on_v3.passes(SAMPLES["RS-EDA"], new, "createCaseHealth")

@@ -175,7 +175,7 @@ def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
     assert taken(old)[1]["resourcesStatus"]["availability"] is False
 
 
-def test_the_fire_service_gets_no_vehicle_status_from_another_or_cancelled_engagement(hub: Hub) -> None:
+def test_the_fire_service_gets_no_vehicle_status_from_a_past_or_cancelled_mission(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     one, two = (f"{SAMU_NEW.id}.resource.{name}" for name in ("S1", "S2"))
 

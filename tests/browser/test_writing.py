@@ -96,7 +96,7 @@ def test_changing_the_town_in_the_form_removes_the_old_insee_code(page: Page) ->
     assert "inseeCode" not in written(page, "createCase")["location"]["city"]
 
 
-def test_the_code_picker_selects_a_negated_label_only_after_an_arrow_key(page: Page) -> None:
+def test_pressing_enter_does_not_pick_a_code_whose_label_negates_the_search_unless_selected(page: Page) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     reason = usual(page, "Motif de recours")
     for words, keys, code in (

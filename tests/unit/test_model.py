@@ -72,14 +72,14 @@ def test_the_test_oracle_rejects_forbidden_deliveries_and_unjustified_refusals()
         ledger.reported(send(ledger, A, SDIS), INFO_OF_A, 501, "")
 
 
-def test_the_test_oracle_does_not_treat_a_partner_with_a_health_id_as_a_health_client() -> None:
+def test_the_test_oracle_fails_when_patient_data_reaches_a_fire_partner_with_a_health_id() -> None:
     ledger = Ledger(FIRST)
     with pytest.raises(Violation, match="patient"):
         ledger.read(send(ledger, A, NEXSIS), Inbox(NEXSIS, "fire", "message"), 0, "RC-EDA", CANARY, is_marked=False)
     assert send(Ledger(FIRST.moved(NEXSIS, "v2")), A, NEXSIS).inboxes == {}
 
 
-def test_the_test_oracle_routes_to_the_same_vhost_if_possible_and_else_to_the_last() -> None:
+def test_the_test_oracle_expects_delivery_on_the_senders_vhost_if_the_recipient_reads_there() -> None:
     for receives in (("v2", "v3"), ("v3", "v2")):
         member = FIRST.moved(E, *receives).members[E]
         assert [member.route(vhost) for vhost in ("v2", "v3", "fire", "gps")] == ["v2", "v3", receives[-1], None]
@@ -109,7 +109,7 @@ def test_the_test_oracle_requires_the_log_line_of_a_report_even_after_a_worker_k
     assert len(ledger.due([LOG])) == 1
 
 
-def test_the_test_oracle_accepts_a_log_only_report_only_if_the_senders_inbox_was_full() -> None:
+def test_the_test_oracle_fails_when_a_hub_report_is_only_logged_although_the_inbox_had_room() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(Inbox(B, "v3", "info"))
     refused, case = send(ledger, A, "fr.health.nobody"), send(ledger)
@@ -126,7 +126,7 @@ def test_the_test_oracle_accepts_a_log_only_report_only_if_the_senders_inbox_was
     assert (ledger.open(), ledger.unnoticed()) == ([case], [])
 
 
-def test_the_test_oracle_accepts_a_log_only_client_report_only_if_its_target_inbox_was_full() -> None:
+def test_the_test_oracle_fails_when_a_client_report_is_only_logged_although_the_inbox_had_room() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(INFO_OF_A)
     for client, to in ((A, B), (C, A)):
@@ -138,7 +138,7 @@ def test_the_test_oracle_accepts_a_log_only_client_report_only_if_its_target_inb
     assert ledger.open() == [to_b]
 
 
-def test_the_test_oracle_believes_an_info_inbox_full_only_after_enough_refused_messages() -> None:
+def test_the_test_oracle_fails_when_the_hub_calls_a_nearly_empty_inbox_full() -> None:
     ledger, mistyped = Ledger(FIRST), Message(HOSTILE, "v3", "fr.health.nobody", "RS-DR")
     ledger.confirmed(mistyped, "first", ())
     with pytest.raises(Violation, match="listens"):
@@ -148,7 +148,7 @@ def test_the_test_oracle_believes_an_info_inbox_full_only_after_enough_refused_m
     ledger.recorded(ledger.sent["199"], INBOX_FULL, 501, "")
 
 
-def test_the_test_oracle_accepts_a_budget_refusal_only_after_enough_bytes_from_that_client() -> None:
+def test_the_test_oracle_fails_when_a_client_within_its_budget_is_refused_for_it() -> None:
     ledger = Ledger(FIRST)
     for number, client in enumerate((HOSTILE, HOSTILE, C)):
         ledger.confirmed(Message(client, "v3", "fr.health.nobody", "RS-DR"), str(number), (), 64 * KIB)
@@ -189,7 +189,7 @@ def test_the_test_oracle_rejects_a_delivery_that_lacks_the_sent_vehicle_status()
         ledger.read(send(ledger, A, SDIS, "RS-RI", "08:42"), INBOX_OF_SDIS, 0, "RC-RI", "08:41", is_marked=False)
 
 
-def test_the_test_oracle_lets_a_full_inbox_delay_only_its_own_and_strict_order_messages() -> None:
+def test_the_test_oracle_fails_when_a_full_inbox_delays_an_unrelated_message() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(INBOX_OF_B)
     sent = [send(ledger, client, to) for client in (A, C) for to in (B, SDIS)]
@@ -200,7 +200,7 @@ def test_the_test_oracle_lets_a_full_inbox_delay_only_its_own_and_strict_order_m
         ledger.reported(sent[1], INFO_OF_A, 500, "it is parked")
 
 
-def test_the_test_oracle_expects_one_overdue_notice_per_case_and_still_awaits_delivery() -> None:
+def test_the_test_oracle_expects_exactly_one_overdue_notice_for_an_unacknowledged_case() -> None:
     ledger = Ledger(FIRST)
     case, untimed, declined = send(ledger), send(ledger, use_case="RS-RI"), send(ledger, SDIS, B, "RC-EDA")
     assert ledger.unnoticed() == [case]

@@ -74,7 +74,9 @@ def ten_steps(text: str) -> None:
     assert re.search(rf"^RC-REF {SAMU}_\S+$", text, re.MULTILINE), text
 
 
-def test_demo_once_runs_beside_another_hub_and_leaves_no_process_behind(cluster: LocalCluster, root: Path) -> None:
+def test_a_single_demo_run_works_beside_another_hub_and_leaves_no_process_behind(
+    cluster: LocalCluster, root: Path
+) -> None:
     before = cluster.status()
     assert before.serving
     # It finds data of another RabbitMQ, on which this one would crash.

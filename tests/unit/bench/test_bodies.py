@@ -94,7 +94,7 @@ def test_a_bench_message_padded_to_a_given_size_stays_valid() -> None:
     assert same.templates == small.templates, "no free text, nothing to grow"
 
 
-def test_bench_xml_messages_match_their_json_form_and_invalid_ones_stay_json() -> None:
+def test_the_load_generator_writes_valid_messages_as_equivalent_xml_and_invalid_ones_as_json() -> None:
     pack = load_pack(PACK)
     bodies = Bodies(5, STARTED, MIXES["all"], invalid_share=0.2, count=60, xml=True)
     types = Counter()

@@ -27,18 +27,18 @@ def late(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest
     return run
 
 
-def test_trace_late_lists_only_clients_with_waiting_or_overdue_messages(late: Late) -> None:
+def test_the_late_option_of_trace_lists_only_clients_with_waiting_or_overdue_messages(late: Late) -> None:
     code, out, _ = late([HUNG, AWAY, BUSY, BACK], "--json")
     assert (code, [json.loads(line)["client"] for line in out]) == (0, [HUNG.client, BACK.client])
     assert late([HUNG])[1][0] == "fr.health.hung: is connected and does not read"
     assert late([AWAY, BUSY]) == (1, [], "hubex: nothing is late\n")
 
 
-def test_trace_late_fails_when_the_watch_is_not_up_to_date(late: Late) -> None:
+def test_the_late_option_of_trace_fails_when_the_watch_is_not_up_to_date(late: Late) -> None:
     code, out, error = late([], hears=False)
     assert (code, out) == (2, []) and "is not up to date" in error
 
 
-def test_trace_late_says_so_when_the_broker_cannot_be_queried(late: Late) -> None:
+def test_the_late_option_of_trace_says_when_the_broker_cannot_be_queried(late: Late) -> None:
     code, _, error = late([Verdict("fr.health.a", Reason.UNKNOWN, ("v",), 90.0, messages=None)])
     assert code == 1 and "the broker cannot be asked" in error and "nothing is late" not in error

@@ -19,7 +19,7 @@ async def failing() -> None:
     raise ValueError
 
 
-def test_cancel_all_stops_tasks_that_swallow_a_first_cancellation() -> None:
+def test_cancelling_tasks_also_stops_those_that_swallow_the_first_cancellation() -> None:
     async def work() -> list[bool]:
         tasks = [asyncio.create_task(each) for each in (deaf(2), deaf(0), failing(), asyncio.sleep(0))]
         await asyncio.sleep(0.01)
@@ -29,7 +29,7 @@ def test_cancel_all_stops_tasks_that_swallow_a_first_cancellation() -> None:
     assert asyncio.run(work()) == [True, True, False, False]
 
 
-def test_run_within_returns_at_its_timeout_or_as_soon_as_the_task_ends() -> None:
+def test_a_time_limited_task_returns_at_its_timeout_or_as_soon_as_it_ends() -> None:
     async def work() -> float:
         started = time.monotonic()
         await run_within(deaf(1), 0.05)

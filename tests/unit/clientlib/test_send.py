@@ -37,7 +37,7 @@ def test_send_takes_the_message_kind_from_the_body_unless_it_is_given() -> None:
         kind_of(Summary("", distribution_kind="?"))
 
 
-def test_send_fresh_gives_each_message_a_new_distribution_id() -> None:
+def test_the_fresh_option_of_send_gives_each_message_a_new_distribution_id() -> None:
     one, other = (summary(fresh_body(sample_case(), "fr.health.a")) for _ in range(2))
     assert one.distribution_id != other.distribution_id
     assert one.distribution_id.startswith("fr.health.a_") and one.sender == "fr.health.a"

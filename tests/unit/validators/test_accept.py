@@ -84,7 +84,7 @@ def test_the_fast_validator_checks_string_patterns_in_nested_objects_and_lists()
     assert decodes(outer, b'{"one":{"free":"xy"}}')
 
 
-def test_the_one_of_check_returns_a_choice_only_when_exactly_one_is_present() -> None:
+def test_the_oneof_check_returns_a_choice_only_when_exactly_one_is_present() -> None:
     made = msgspec.defstruct("Made", [("a", int | None, None), ("b", int | None, None), ("c", int | None, None)])
     choose = only_one({"a": "A", "c": "C"})
     assert (choose(made(a=0)), choose(made(c=1)), choose(made(b=1, c=1))) == ("A", "C", "C")

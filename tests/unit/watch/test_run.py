@@ -63,7 +63,7 @@ def test_a_standby_watch_logs_its_role_once_after_connecting(
     assert capsys.readouterr().err == "hubex watch: stands by\n"
 
 
-def test_the_event_stream_reader_skips_a_batch_holding_only_the_last_stored_entry(
+def test_the_watch_does_not_process_the_last_stored_stream_entry_again_when_it_resubscribes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Storing it writes nothing, so a watch with a full disk would say that its file works again."""

@@ -110,7 +110,7 @@ def test_a_stalled_inbox_marks_its_client_as_not_reading_even_without_deadlines(
     assert (found.reason, found.since, found.waiting, found.phone) == (Reason.NOT_READING, NOW - 60, 1, SAMU.phone)
 
 
-def test_an_overdue_request_says_since_when_and_whether_the_message_left_or_expired() -> None:
+def test_an_overdue_notice_has_the_outage_start_and_whether_the_message_was_consumed_or_expired() -> None:
     (_, held), (_, left) = (
         judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
         for count, life in ((1, 0), (0, 69))
@@ -210,7 +210,7 @@ def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_noti
     assert peak_bytes < 300 * count, "a message alone takes 500 bytes"
 
 
-def test_an_early_expiry_triggers_the_overdue_notice_without_flagging_the_recipient() -> None:
+def test_a_message_that_expires_before_its_deadline_gets_its_overdue_notice_at_expiry() -> None:
     assert judged(READS, message(19.9, life_seconds=19.5)).requests == []
     for age_seconds, reason in ((20, Reason.SERVED), (60, Reason.NOT_ACKNOWLEDGING)):
         found = judged(READS, message(age_seconds, life_seconds=19.5))

@@ -21,9 +21,7 @@ TO_PARTNER = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": 
 
 
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_acknowledgement_from_any_vhost_clears_a_pending_message_in_any_event_order(
-    store: Store, order: int
-) -> None:
+def test_an_acknowledgement_from_any_vhost_stops_overdue_tracking_in_any_event_order(store: Store, order: int) -> None:
     taken = take(store, *[event("1", inbox_vhost="w"), answer("1", NOW + 3, vhost="x")][::order], event("2"))
     assert taken.waits == [Wait("w", SAMU.id, NOW + 3, 3.0)]
     assert take(store, event("1", NOW + 4), answer("1", NOW + 5)).waits == [], "a repetition"
@@ -40,7 +38,7 @@ def test_an_acknowledgement_from_any_vhost_clears_a_pending_message_in_any_event
         event("1", NOW + 1, **DEATH),
     ),
 )
-def test_a_refusal_or_dead_letter_clears_a_pending_message_until_it_is_resent(
+def test_a_refusal_or_dead_letter_stops_overdue_tracking_until_the_message_is_resent(
     store: Store, end: MessageEvent, order: int
 ) -> None:
     assert take(store, *[event("1"), end][::order]).waits == [] and waiting_ids(store) == []
@@ -52,7 +50,7 @@ def test_a_refusal_or_dead_letter_clears_a_pending_message_until_it_is_resent(
 @pytest.mark.parametrize(
     ("end", "ids"), ((answer("1", kind="Error"), ["1"]), (event("1", NOW + 1, **DEATH), ["1"]), (answer("1"), []))
 )
-def test_a_resent_message_is_pending_again_even_if_its_inbox_is_full(
+def test_overdue_tracking_resumes_for_a_resent_message_even_if_its_inbox_is_full(
     store: Store, end: MessageEvent, ids: list[str], action: str
 ) -> None:
     take(store, event("1"), end, event("1", NOW - 1, action))
@@ -61,7 +59,7 @@ def test_a_resent_message_is_pending_again_even_if_its_inbox_is_full(
     assert waiting_ids(store) == ids
 
 
-def test_a_message_that_fails_after_being_consumed_is_listed_and_is_pending_when_resent(store: Store) -> None:
+def test_a_consumed_message_answered_with_an_error_is_listed_as_failed_and_tracked_if_resent(store: Store) -> None:
     take(store, event("1", use_case="RS-RI"))
     store.waiting.drop([message.rowid for message in store.waiting.all()], 0.0)
     take(store, answer("1", NOW + 30, kind="Error"))
@@ -70,7 +68,7 @@ def test_a_message_that_fails_after_being_consumed_is_listed_and_is_pending_when
     assert waiting_ids(store) == ["1"]
 
 
-def test_an_acknowledgement_seen_before_its_resent_message_still_clears_it(store: Store) -> None:
+def test_overdue_tracking_handles_an_acknowledgement_seen_before_the_resent_message(store: Store) -> None:
     take(store, event("1"), answer("1", kind="Error"), answer("1", NOW + 10), event("1", NOW + 9))
     assert waiting_ids(store) == []
 
@@ -89,18 +87,18 @@ def test_an_acknowledgement_seen_before_its_resent_message_still_clears_it(store
         event("1", action="lost"),
     ),
 )
-def test_unrelated_events_do_not_clear_a_pending_message(store: Store, other: MessageEvent) -> None:
+def test_unrelated_events_do_not_stop_the_overdue_tracking_of_a_message(store: Store, other: MessageEvent) -> None:
     take(store, event("1"), other)
     assert [(message.id, message.reader) for message in store.waiting.all()] == [("1", SAMU.id)]
 
 
 @pytest.mark.parametrize("action", ("retried", "parked"))
-def test_an_acknowledgement_clears_a_pending_message_once_the_hub_accepts_it(store: Store, action: str) -> None:
+def test_an_acknowledgement_stops_overdue_tracking_as_soon_as_the_hub_accepts_it(store: Store, action: str) -> None:
     take(store, event("1"), answer("1", action=action))
     assert waiting_ids(store) == []
 
 
-def test_one_message_id_is_pending_separately_for_each_recipient(store: Store) -> None:
+def test_overdue_tracking_follows_one_message_id_separately_for_each_recipient(store: Store) -> None:
     take(store, event("1"), event("1", recipient="fr.health.b", queue="fr.health.b.in.message"), answer("1"))
     assert [message.reader for message in store.waiting.all()] == ["fr.health.b"]
 
@@ -121,23 +119,21 @@ def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_ove
     assert [message.is_told for message in store.waiting.all()] == [False]
 
 
-def test_an_undelivered_error_reply_keeps_the_overdue_notice_due_without_flagging_the_recipient(store: Store) -> None:
+def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_overdue_notice(store: Store) -> None:
     recorded = answer("1", kind="Error", action="discarded", reason="reads_no_reports", unreported="inbox_full")
     take(store, event("1"), recorded)
     assert [(message.is_told, message.inbox_vhost) for message in store.waiting.all()] == [(False, "")]
 
 
 @pytest.mark.parametrize("action", ("noticed", "unreported"))
-def test_a_message_stays_pending_after_its_overdue_notice_and_a_duplicate_causes_no_second_one(
-    store: Store, action: str
-) -> None:
+def test_a_duplicate_of_an_overdue_message_causes_no_second_notice(store: Store, action: str) -> None:
     take(store, event("1"), event("1", action=action), event("1", NOW + 5))
     assert [message.is_told for message in store.waiting.all()] == [True]
 
 
 @pytest.mark.parametrize("recipient", (SAMU.id, ""))
 @pytest.mark.parametrize(("end", "readers"), (("forwarded", [SAMU.id]), ("refused", []), ("expired", [])))
-def test_a_parked_message_is_pending_without_an_inbox_until_its_next_outcome(
+def test_the_watch_tracks_a_parked_message_without_assigning_it_to_an_inbox(
     store: Store, recipient: str, end: str, readers: list[str]
 ) -> None:
     take(store, event("1", action="parked", recipient=recipient, sender=SDIS if recipient else ""))
@@ -170,7 +166,7 @@ STEPS = st.sampled_from(
 
 @settings(max_examples=150, deadline=None)
 @given(st.lists(STEPS, max_size=7))
-def test_a_message_is_pending_exactly_while_trace_shows_it_as_unacknowledged(steps: list[Any]) -> None:
+def test_overdue_tracking_and_trace_agree_on_whether_a_message_is_unacknowledged(steps: list[Any]) -> None:
     events = [event("1"), *(step(NOW + 1 + at) for at, step in enumerate(steps))]
     with TemporaryDirectory() as folder, closing(Store(Path(folder, "w"), may_create=True)) as store:
         take(store, *events)
@@ -204,7 +200,7 @@ def test_storing_an_event_is_not_slower_when_many_senders_used_its_id(store: Sto
     assert cost("same") <= 1.2 * cost("fresh")
 
 
-def test_an_acknowledgement_to_a_partner_hub_clears_the_message_of_the_sender_behind_it(store: Store) -> None:
+def test_an_acknowledgement_sent_to_a_partner_hub_stops_overdue_tracking_for_the_original_sender(store: Store) -> None:
     take(store, event("1"), answer("1", recipient=HUB.id))
     assert waiting_ids(store) == []
 

@@ -110,7 +110,7 @@ def test_the_remote_queues_and_key_of_a_link_must_match_its_direction_and_client
     assert [fault in each for each in found] == [True] * bool(fault)
 
 
-def test_inbox_names_of_a_removed_client_stay_reserved_but_its_speaks_for_prefixes_do_not() -> None:
+def test_inbox_names_of_a_removed_partner_hub_stay_reserved_but_its_id_prefixes_can_be_reused() -> None:
     former = (Former(replace(FIRE, vhosts=("v",)), AT),)
     (fault,) = faults(Client(f"{FIRE.id}.in", vhosts=("v",)), former=former)[:1]
     assert "is also that of client" in fault

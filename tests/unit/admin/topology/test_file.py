@@ -92,7 +92,7 @@ def test_a_directory_file_with_a_duplicate_client_is_refused_before_merging(conf
         read_file(config, Others.TAKE)
 
 
-def test_take_merges_newer_changes_into_an_outdated_directory_file_and_replace_discards_them(config: Config) -> None:
+def test_an_outdated_directory_file_can_be_merged_with_newer_changes_or_overwrite_them(config: Config) -> None:
     old = file_of(1, A, replace(B, editor="X"), NEW)
     assert applied(config, old, SECOND, Others.TAKE) == (SECOND.content.clients[0], replace(B, editor="X"), NEW, C)
     assert applied(config, old, SECOND, Others.REPLACE) == old.content.clients
@@ -139,7 +139,7 @@ def test_only_reshard_changes_the_number_of_shards(config: Config) -> None:
     assert edit_of(config, file_of(1, A, B), Others.TAKE)(resharded).shards == 5
 
 
-def test_apply_take_recreates_a_missing_directory_file_from_the_hub(config: Config) -> None:
+def test_the_take_option_recreates_a_missing_directory_file_from_the_broker(config: Config) -> None:
     with pytest.raises(DirectoryFileError, match=r"clients\.toml: does not exist; allowed: --take"):
         read_file(config, Others.REFUSE)
     assert applied(config, read_file(config, Others.TAKE), SECOND, Others.TAKE) == SECOND.content.clients

@@ -102,7 +102,7 @@ def test_message_comparison_matches_identical_reordered_patients_by_their_notes(
 
 
 @pytest.mark.parametrize("own", ["AB", "AA"])
-def test_message_comparison_lets_notes_that_share_an_expected_id_have_one_id_or_two(own: str) -> None:
+def test_message_comparison_accepts_distinct_ids_for_notes_that_share_one_in_the_expected_file(own: str) -> None:
     assert differences([{"medicalNoteId": "n"}] * 2, [{"medicalNoteId": each} for each in own]) == []
 
 

@@ -166,7 +166,7 @@ def test_a_duplicate_or_unrelated_message_does_not_complete_an_acceptance_step()
     assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
 
 
-def test_client_software_may_run_ahead_of_the_tester_but_not_of_the_test_robot() -> None:
+def test_an_acceptance_run_takes_an_early_client_message_only_if_no_robot_step_comes_first() -> None:
     case = case_of(
         ("receive", "chest-request"), ("send", "chest-answer"), ("receive", "chest-ecg"), ("send", "chest-team")
     )

@@ -131,7 +131,7 @@ def test_a_failed_acknowledgement_is_converted_to_a_refusal_when_the_target_has_
     assert (answer.get("refused"), set(made.lost), made.filled) == (refused, said.keys(), ())
 
 
-def test_vehicle_status_orientat_is_converted_to_bilan_for_older_schemas() -> None:
+def test_the_vehicle_status_destination_known_becomes_assessment_in_older_schemas() -> None:
     state = {"datetime": CREATED, "status": "ORIENTAT"}
     status, made = convert(V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}})
     assert (status["state"]["status"], made.lost) == ("BILAN", ("state.status",))

@@ -125,7 +125,7 @@ def test_a_late_vehicle_list_does_not_replace_a_newer_one() -> None:
     assert statuses(to_fire(TWO, old, changed("a", "PEC", 3))) == {"a": "PEC", "b": "DEPART"}
 
 
-def test_a_vehicle_listed_again_without_a_status_keeps_the_status_of_its_engagement() -> None:
+def test_a_vehicle_listed_again_without_a_status_keeps_its_last_known_status() -> None:
     made = to_fire(TWO, changed("a", "ARRIVEE", 2), listed(vehicle("a", datetime="2026-01-12T09:42:10+01:00")))
     assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
 
@@ -141,14 +141,14 @@ def test_a_vehicle_listed_again_without_a_status_keeps_the_status_of_its_engagem
     ),
     ids=("cancelled", "released", "time", "request", "mission"),
 )
-def test_a_reengaged_vehicle_does_not_inherit_the_status_of_its_previous_engagement(then: tuple[bytes, ...]) -> None:
+def test_a_vehicle_on_a_new_mission_does_not_inherit_the_status_of_its_previous_one(then: tuple[bytes, ...]) -> None:
     final = changed("a", "FINPEC", 2)
     for made in (to_fire(TWO, final, *then), to_fire(TWO, final, *then, final)):
         assert made.messages == () and "not delivered: RC-RI cannot describe a (state)" in made.left_out
 
 
 @pytest.mark.parametrize("field", ("requestId", "missionId"))
-def test_only_a_changed_id_starts_a_new_vehicle_engagement_and_not_an_added_or_omitted_one(field: str) -> None:
+def test_a_vehicle_keeps_its_status_when_a_request_or_mission_id_is_added_but_not_when_changed(field: str) -> None:
     first, second = (listed(vehicle("a") | {field: value}) for value in "12")
     history = TWO, first, changed("a", "ARRIVEE", 2), listed(vehicle("a"))
     for made, status in ((to_fire(*history[:2]), "DEPART"), (to_fire(*history), "ARRIVEE")):
@@ -156,7 +156,7 @@ def test_only_a_changed_id_starts_a_new_vehicle_engagement_and_not_an_added_or_o
     assert "describe a (state)" in to_fire(*history, second).left_out
 
 
-def test_after_a_cancel_a_vehicle_list_can_set_a_status_that_a_status_message_cannot() -> None:
+def test_a_cancelled_vehicle_gets_a_status_again_only_from_a_new_vehicle_list() -> None:
     history = TWO, cancelled(TWO), listed(vehicle("a")), changed("a", "ARRIVEE", 2)
     assert "send the current status in an RS-RI" in to_fire(*history).left_out
     made = to_fire(*history, listed(vehicle("a", state("ARRIVEE", 2))))
@@ -164,14 +164,14 @@ def test_after_a_cancel_a_vehicle_list_can_set_a_status_that_a_status_message_ca
 
 
 @pytest.mark.parametrize("step", (1, -1))
-def test_a_vehicle_listed_twice_for_one_engagement_keeps_its_status(step: int) -> None:
+def test_a_vehicle_that_appears_twice_in_one_list_keeps_its_status(step: int) -> None:
     twice = listed(*(vehicle("a", LEFT), vehicle("a"))[::step], vehicle("b", LEFT))
     made = to_fire(twice, changed("b", "PEC", 3))
     assert (statuses(made), made.left_out, to_fire(twice).left_out) == ({"a": "DEPART", "b": "PEC"}, "", "")
 
 
 @pytest.mark.parametrize("field", ("datetime", "requestId"))
-def test_cancelling_an_old_vehicle_engagement_keeps_the_current_one_unless_they_share_a_status(field: str) -> None:
+def test_cancelling_a_past_mission_of_a_vehicle_keeps_the_newer_status_of_its_current_one(field: str) -> None:
     former = listed(vehicle("a", LEFT) | {field: LEFT["datetime"]})
     current = listed(vehicle("a", state("ARRIVEE", 2)) | {field: SENT}, vehicle("b", LEFT))
     assert statuses(to_fire(former, current, cancelled(former))) == {"a": "DEPART"}
@@ -196,7 +196,7 @@ def test_a_status_of_a_vehicle_that_is_no_longer_engaged_is_refused(end: bytes) 
     assert "not delivered: a has no current engagement" in refused.value.cause
 
 
-def test_a_status_of_a_vehicle_with_two_engagements_applies_to_the_later_engagement() -> None:
+def test_the_status_of_a_vehicle_listed_for_two_missions_applies_to_the_later_one() -> None:
     second = vehicle("a", state("DEPART", 20), datetime=state("", 20)["datetime"])
     both = listed(second, vehicle("a", state("FINPEC", 9), datetime=LEFT["datetime"]))
     told = use_case_in(to_fire(both, both).messages[0])["resourcesInfoCisu"]["resource"]
@@ -212,7 +212,7 @@ def test_a_vehicle_whose_status_was_cancelled_is_reported_with_each_list_that_la
     assert statuses(made) == {"b": "ARRIVEE"} and "was delivered, but without a (state)" in made.left_out
 
 
-def test_a_cancel_overtaken_by_a_newer_list_clears_the_status_but_keeps_the_vehicle_engaged() -> None:
+def test_a_late_cancel_clears_the_status_of_a_vehicle_that_a_newer_list_still_includes() -> None:
     history = TWO, sent_at("08:51", listed(vehicle("a"))), sent_at("08:50", cancelled(TWO))
     assert "describe a (state)" in to_fire(*history, history[1]).left_out
     assert statuses(to_fire(*history, sent_at("08:52", changed("a", "PEC", 3)))) == {"a": "PEC"}

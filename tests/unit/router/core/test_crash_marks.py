@@ -27,7 +27,7 @@ def survive(memory: memoryview, body: bytes) -> int:
 
 
 @pytest.mark.parametrize("body", (b"", b"poison"))
-def test_the_crash_count_of_a_message_stops_at_two_and_survives_parking(memory: memoryview, body: bytes) -> None:
+def test_a_message_is_remembered_as_poison_after_two_worker_crashes(memory: memoryview, body: bytes) -> None:
     assert [crash(memory, body) for _ in range(4)] == [0, 1, 2, 2]
     assert [survive(memory, body) for _ in range(2)] == [2, 2]
 

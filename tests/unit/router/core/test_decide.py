@@ -118,7 +118,7 @@ def test_a_partner_hub_may_use_any_distribution_id() -> None:
     assert forwarded(body(SDIS, SAMU, distributionID="anything"), SDIS.publish_keys[0])
 
 
-def test_a_client_without_speaks_for_cannot_send_as_another_sender() -> None:
+def test_a_client_that_is_not_a_partner_hub_cannot_send_as_another_sender() -> None:
     for sender in ("fr.fire.nexsis.sdis-51", "fr.fire.x", FIRE.id, f"{SDIS.id}.x", "fr.police.x", "fr.fire", "fr", ""):
         decision = refused(body(sender, SAMU), SDIS.publish_keys[0])
         assert (decision.code, decision.client) == (Code.SENDER_INCONSISTENCY, SDIS)
@@ -147,14 +147,14 @@ def test_a_partner_hub_cannot_send_on_behalf_of_a_health_sender() -> None:
         ("partage-affaire", ("fr",), "fr.health.hub.samu050", False),
     ],
 )
-def test_speaks_for_decides_which_sender_ids_a_partner_hub_may_use(
+def test_a_partner_hub_may_use_only_sender_ids_under_its_configured_prefixes(
     client_id: str, speaks_for: tuple[str, ...], sender: str, may: bool
 ) -> None:
     client = Client(client_id, speaks_for=speaks_for)
     assert Directory((client,), "test").routes.speaks_for(client, sender) == may
 
 
-def test_a_partner_hub_cannot_send_as_another_registered_client_despite_speaks_for() -> None:
+def test_a_partner_hub_cannot_send_as_another_registered_client_even_within_its_prefixes() -> None:
     hub = Client("partage-affaire", speaks_for=("fr.fire", "sga-nexsis"), format=Format.JSON)
     known = rules(EasyPack(), (SAMU, SDIS, hub))
     for sender, is_taken in (("sga-nexsis", False), ("fr.fire.other", False), (SDIS.id, True)):

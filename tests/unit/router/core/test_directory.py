@@ -170,7 +170,7 @@ def test_directory_validation_lists_all_errors_and_not_only_the_first() -> None:
         ("fr.health.hub.samu050", ("fr.fire",), "for partner hubs"),
     ],
 )
-def test_the_directory_rejects_invalid_speaks_for_prefixes(
+def test_the_directory_rejects_invalid_id_prefixes_for_a_partner_hub(
     client_id: str, speaks_for: tuple[str, ...], said: str | None
 ) -> None:
     faults = faults_of([Client(client_id, speaks_for=speaks_for)])
@@ -179,7 +179,7 @@ def test_the_directory_rejects_invalid_speaks_for_prefixes(
     )
 
 
-def test_the_directory_rejects_two_clients_with_the_same_speaks_for_prefix() -> None:
+def test_the_directory_rejects_two_partner_hubs_with_the_same_id_prefix() -> None:
     """A message has one way to its recipient."""
     (fault,) = faults_of([Client("a", speaks_for=("fr.fire", "x")), Client("b", speaks_for=("fr.fire.sdis-50", "x"))])
     assert (fault.client_id, fault.rule) == ("b", Rule.SPEAKS_FOR) and "'x'" in str(fault) and "'a'" in str(fault)

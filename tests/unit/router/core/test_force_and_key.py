@@ -75,7 +75,7 @@ def test_the_sharing_policy_matches_a_client_by_its_configured_emergency_service
     assert isinstance(decision, Refuse) and decision.rule == "no"
 
 
-def test_forwarded_retried_and_parked_copies_name_a_custom_key_client_by_its_id() -> None:
+def test_copies_of_a_message_sent_with_a_custom_routing_key_carry_the_client_id() -> None:
     given, in_use = delivery(body(SDIS, SAMU), "fr.fire.sga"), rules(clients=CLIENTS)
     given.decision = decision = decide(given, in_use, NOW)
     assert isinstance(decision, Forward)
@@ -88,7 +88,7 @@ def test_forwarded_retried_and_parked_copies_name_a_custom_key_client_by_its_id(
         assert isinstance(decide(back, in_use, NOW), Forward)
 
 
-def test_a_dead_letter_is_reported_to_the_original_sender_behind_a_custom_key_client() -> None:
+def test_a_dead_letter_is_reported_to_its_original_sender_when_the_routing_key_is_custom() -> None:
     headers = {names.HEADER_CLIENT: NEXSIS.id, "x-death": [{"reason": "expired", "queue": SAMU.inboxes[0]}]}
     dead = delivery(body(SDIS, SAMU), "q", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, headers=headers)
     refused = decide(dead, in_use := rules(clients=CLIENTS), NOW)

@@ -25,7 +25,7 @@ def test_the_outcome_table_covers_every_kind_of_publish_and_every_outcome() -> N
 
 
 @pytest.mark.parametrize("kind", OutputKind)
-def test_only_a_confirm_completes_a_publish_except_for_undeliverable_reports(kind: OutputKind) -> None:
+def test_a_publish_is_complete_only_when_confirmed_unless_it_is_an_undeliverable_report(kind: OutputKind) -> None:
     more_follows = kind in (OutputKind.PARK, OutputKind.RELAY, OutputKind.RECORD)
     assert TABLE[kind, Outcome.CONFIRMED] is (Step.PUBLISH_NEXT if more_follows else Step.DONE)
     for outcome in set(Outcome) - {Outcome.CONFIRMED}:

@@ -58,7 +58,7 @@ def notice(reason: Reason, version: str, form: Format, now: float = NOW, sender:
 @pytest.mark.parametrize("reason", VERDICTS)
 @pytest.mark.parametrize("form", Format)
 @pytest.mark.parametrize("version", ("v1", "v2", "v3"))
-def test_an_overdue_notice_is_a_valid_500_report_with_the_not_final_header(
+def test_an_overdue_notice_is_a_valid_500_report_flagged_as_provisional(
     version: str, form: Format, reason: Reason
 ) -> None:
     made = notice(reason, version, form)
@@ -179,7 +179,7 @@ def test_a_case_gets_its_acknowledgement_deadline_even_when_it_is_not_the_first_
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.police",)))
-def test_the_not_final_header_survives_a_retry_only_for_a_partner_hub(speaks_for: tuple[str, ...]) -> None:
+def test_a_retry_keeps_the_overdue_notice_header_only_if_a_partner_hub_set_it(speaks_for: tuple[str, ...]) -> None:
     in_force = rules(clients=(msgspec.structs.replace(SAMU, speaks_for=speaks_for), SAMU2))
     retried = outputs.retry(delivery(body(SAMU, SAMU2), headers={names.HEADER_NOT_FINAL: True}), "nacked", NOW)
     assert retried is not None

@@ -56,7 +56,7 @@ def test_test_client_isolation_also_applies_across_vhosts() -> None:
     assert isinstance(decided(replace(GUEST, real_peers=(SAMU2.id,))), Convert)
 
 
-def test_removing_a_client_removes_it_from_the_real_peers_of_test_clients() -> None:
+def test_removing_a_client_also_removes_the_permissions_of_test_clients_to_reach_it() -> None:
     assert without_clients((replace(GUEST, real_peers=(SAMU2.id,)), SAMU2), {SAMU2.id}, ()) == (GUEST,)
 
 
@@ -69,5 +69,5 @@ def test_a_refusal_between_a_test_and_a_real_client_names_both_in_the_log_and_in
 
 
 @pytest.mark.parametrize("client", (replace(SAMU, real_peers=(SAMU2.id,)), replace(GUEST, real_peers=("fr.health.x",))))
-def test_the_directory_rejects_an_invalid_real_peers_entry(client: Client) -> None:
+def test_the_directory_rejects_an_invalid_exception_to_test_client_isolation(client: Client) -> None:
     assert [fault.rule for fault in faults_of((client, SAMU2))] == [Rule.REAL_PEERS]

@@ -102,7 +102,7 @@ def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(t
     assert line["labels"] == known | {"client": ["a"], "changes": []}
 
 
-def test_a_failed_audit_copy_and_an_unknown_operator_only_print_warnings(
+def test_auditing_only_warns_when_log_shipping_fails_or_the_operator_is_unknown(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     Audit(tmp_path / "audit.log", UNKNOWN, str(tmp_path / "missing" / "copy")).note("drop")

@@ -125,7 +125,7 @@ def test_per_client_counters_are_exported_as_zero_from_the_start() -> None:
             assert f"hubex_sender_messages_total{{{labels}}} 0.0" in text
 
 
-def test_the_muted_metric_lists_test_and_blocked_clients_but_no_login_shared_with_a_real_one() -> None:
+def test_alerts_are_muted_for_test_and_blocked_clients_but_not_for_logins_of_real_clients() -> None:
     counted = Counted()
     trial = Client("fr.health.trial", test=True, logins=("own", "shared"))
     blocked, real = Client("fr.health.blocked", blocked=True), Client("fr.health.real", logins=("shared",))

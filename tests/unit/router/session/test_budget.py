@@ -184,7 +184,7 @@ def test_a_recipient_that_rejects_messages_does_not_spend_their_senders_budget()
     assert {publish.code for publish in stage.published[1:]} == {500} and passes(stage) == 9
 
 
-def test_messages_queued_behind_a_failed_strict_order_message_are_parked_only_within_budget() -> None:
+def test_parking_the_backlog_of_a_strict_order_client_is_limited_by_its_budget() -> None:
     """Or each head that the budget lets pass would take half a prefetch of messages into parking."""
     strict = replace(SAMU, ordering=Ordering.STRICT, budget_bytes=10 * LEAST_BYTES)
     stage = Stage(rules(EasyPack(), (strict, SDIS)))

@@ -93,7 +93,7 @@ def test_deliveries_of_each_queue_are_acknowledged_on_their_own_channel(stage: S
     assert [what for what, _ in stage.writes].count("ack") == 1
 
 
-def test_a_delivery_with_nothing_to_publish_is_acked_once_all_earlier_ones_are_confirmed(stage: Stage) -> None:
+def test_a_delivery_that_needs_no_publish_is_acked_once_all_earlier_ones_are_confirmed(stage: Stage) -> None:
     stage.replace_rules(rules(EasyPack(), (replace(SAMU, reports=False), SDIS)))
     pipeline, late = stage.pipelines[0], message("r", dateTimeExpires=when(-1))
     stage.deliver(pipeline, late)

@@ -120,7 +120,7 @@ def dead_letter(stage: Stage, pipeline: Pipeline, count: int, name: str = "a") -
 
 
 @pytest.mark.parametrize("inherited", (1, 3, 8, 21))
-def test_a_delivery_count_inherited_from_the_inbox_makes_no_dead_letter_poison_or_duplicate(inherited: int) -> None:
+def test_redeliveries_by_an_inbox_do_not_count_against_its_dead_letter_in_the_hub(inherited: int) -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, inherited)

@@ -453,7 +453,7 @@ def test_a_refused_vehicle_status_whose_report_is_nacked_is_retried_instead_of_h
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.fire",)))
-def test_the_not_final_header_is_relayed_across_vhosts_only_for_a_partner_hub(speaks_for: tuple[str, ...]) -> None:
+def test_the_overdue_notice_header_crosses_vhosts_only_if_a_partner_hub_set_it(speaks_for: tuple[str, ...]) -> None:
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))
     stage.deliver(stage.pipeline(), a_case(), headers={names.HEADER_NOT_FINAL: True})
     assert parse(stage.relayed[0].properties(1)).value(names.HEADER_NOT_FINAL) is (True if speaks_for else None)

@@ -197,7 +197,7 @@ def test_a_strict_order_message_nacked_during_a_drain_is_left_unacked_for_redeli
     assert stage.kinds == ["forward"] and stage.acked == [] and len(stage.pipelines[0].inputs) == 0
 
 
-def test_a_strict_order_message_delayed_by_an_alarm_is_not_published_after_a_handover(stage: Stage) -> None:
+def test_a_message_delayed_by_a_broker_alarm_is_not_published_after_its_queue_is_handed_over(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     stage.flow.blocked_since = stage.now
     stage.confirm(1)
@@ -365,7 +365,7 @@ def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_memory_
     assert stage.kinds == ["forward", "park"]
 
 
-def test_each_strict_order_message_gets_its_own_full_hold_time(stage: Stage) -> None:
+def test_the_hold_timeout_restarts_for_each_message_of_a_strict_order_client(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     nack(stage)
     wait(stage, HELD_MAX_SECONDS)

@@ -84,7 +84,7 @@ def test_messages_keep_their_order_when_their_client_is_added_while_routing_is_p
     assert identifiers(stage.published) == ["a", "b", "c"]
 
 
-def test_held_messages_are_published_only_once_when_their_client_is_added_between_time_slices() -> None:
+def test_messages_held_for_an_unknown_client_are_published_only_once_after_it_is_added() -> None:
     """Its second copy would be published without its body, which is let go with the first."""
     stage = Stage(known(), decision_seconds=2 * TURN_SECONDS)
     pipeline = stage.pipeline(0)

@@ -161,7 +161,7 @@ class Carrying(Connections):
         self.asked.append(pipeline)
 
 
-def test_the_session_performs_each_action_that_the_routing_core_requests() -> None:
+def test_the_broker_session_executes_resubscribe_pause_alarm_and_reconnect_requests() -> None:
     async def play(scope: ConnectionScope) -> None:
         stage = Stage()
         pipeline = stage.pipeline()

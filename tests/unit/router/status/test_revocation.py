@@ -29,7 +29,7 @@ def test_the_reported_crl_expiry_is_the_earliest_among_the_valid_crls() -> None:
     assert list_ends({"a": WELL, "b": Revocations(lists, "")}) == {"CA (1.r0)": 900}
 
 
-def test_a_missing_crl_is_down_for_the_ca_of_the_routers_and_degraded_for_other_cas() -> None:
+def test_a_missing_crl_turns_health_down_for_the_router_ca_and_degraded_for_other_cas() -> None:
     found = said(a=Revocations((), "", turned_away=("own", "other")))
     assert [health for _, health, _ in found] == [Health.DOWN, Health.DEGRADED]
 
