@@ -5,6 +5,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
 
 ROOT = Path(__file__).parents[3]
 LOCKS = ("requirements/hub.lock", "requirements/build.lock", "requirements/otel.lock", "requirements/dev.lock")
@@ -22,13 +23,9 @@ def _entries(lock: str) -> dict[str, tuple[str, frozenset[str]]]:
     return entries
 
 
-def _names(requirements: list[str]) -> set[str]:
-    return {re.split(r"[=<>~! \[]", requirement)[0] for requirement in requirements}
-
-
-@pytest.mark.parametrize("lock", [*LOCKS, "requirements/ansible.lock"])
+@pytest.mark.parametrize("lock", sorted(f"requirements/{each.name}" for each in ROOT.glob("requirements/*.lock")))
 def test_lock_files_have_hashes_for_every_package_and_no_urls(lock: str) -> None:
-    assert len(_entries(lock)) > 5
+    assert _entries(lock)
     assert "://" not in (ROOT / lock).read_text()
 
 
@@ -38,12 +35,11 @@ def test_all_lock_files_pin_the_same_package_versions() -> None:
     assert all(part.items() <= everything.items() for part in parts)
 
 
-def test_every_dependency_in_pyproject_is_in_its_lock_file() -> None:
-    assert _names(PROJECT["dependencies"]) <= set(_entries("requirements/hub.lock"))
-    assert _names(PROJECT["optional-dependencies"]["dev"]) <= set(_entries("requirements/dev.lock"))
-    assert _names(PROJECT["optional-dependencies"]["otel"]) <= set(_entries("requirements/otel.lock"))
-    assert _names(PROJECT["optional-dependencies"]["fuzz"]) == set(_entries("requirements/fuzz.lock"))
-    assert _names(PROJECT["optional-dependencies"]["broker"]) == set(_entries("requirements/broker.lock"))
+def test_every_dependency_in_pyproject_is_locked_within_its_bounds() -> None:
+    for lock, wanted in {"hub": PROJECT["dependencies"], **PROJECT["optional-dependencies"]}.items():
+        locked = _entries(f"requirements/{lock}.lock")
+        for each in map(Requirement, wanted):
+            assert locked[each.name][0] in each.specifier, f"{each}: run `bash requirements/update`"
 
 
 def _papers() -> dict[str, str]:
