@@ -1,0 +1,35 @@
+# Linted by actionlint and zizmor. It has not run on a forge yet.
+name: Each change
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  check:
+    name: Python ${{ matrix.python }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.15"] # the oldest and the newest
+    container:
+      # The tests install Debian's tools, and make network and mount namespaces as root.
+      image: python:${{ matrix.python }}-bookworm
+      options: --privileged --init --shm-size 1g
+    steps:
+      - uses: actions/checkout@v7
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/tools
+      - run: bash .ci/run
