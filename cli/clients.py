@@ -184,7 +184,7 @@ def list_(config: ConfigFile = None) -> None:
 
 
 def import_(files: NationalFiles, vhost: ImportVhosts = None, config: ConfigFile = None) -> None:
-    """Write the national hub's vhosts, clients and routes into the directory's file (docs/national.md).
+    """Write the national hub's vhosts, clients and routes into the directory's file (docs/reference/national.md).
 
     Each key is applied or named. If one cannot be applied and would change who gets what, nothing is written.
 

@@ -1,5 +1,5 @@
 # `. commands.sh systemd`, `compose` or `kubernetes`, in bash or zsh: from then on the commands of docs/alerts.md and
-# docs/operation.md work in this shell. docs/alerts.md#commands says what each does.
+# docs/how-to/ work in this shell. docs/how-to/respond-to-an-alert.md#commands lists them.
 #
 # A PART is router, watch, ihm, broker, prometheus, alertmanager or lists. Kubernetes: the namespace is that of kubectl's
 # context, and the broker is broker-0, or the pod that BROKER names.

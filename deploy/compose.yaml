@@ -1,5 +1,5 @@
 # An evaluation on one host: one node of RabbitMQ, a private authority, everything on loopback. In production a node
-# that dies would take all messages with it: deploy/README.md. One node is its own majority, and there is no other
+# that dies would take all messages with it. One node is its own majority, and there is no other
 # to send its clients to, so it has no balancer.
 #
 #   export COMPOSE_FILE=deploy/compose.yaml

@@ -1,4 +1,4 @@
-"""Moves the vhost on which a client receives (docs/operation.md#a-client-changes-its-version)."""
+"""Moves the vhost on which a client receives (docs/how-to/move-a-client.md)."""
 
 from msgspec.structs import replace
 

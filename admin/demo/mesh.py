@@ -1,4 +1,4 @@
-"""Two hubs on this machine, linked: a fire hub with SDIS 50 and a health hub with SAMU 50 (docs/mesh.md)."""
+"""Two linked local hubs: a fire hub with SDIS 50 and a health hub with SAMU 50 (docs/how-to/link-hubs.md)."""
 
 import asyncio
 import time

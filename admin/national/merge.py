@@ -1,4 +1,4 @@
-"""Merges what national files say into the directory (docs/national.md#what-the-import-does). Pure.
+"""Merges what national files say into the directory (docs/reference/national.md#what-the-import-does). Pure.
 
 The files decide what they speak of. All else stays as the operator wrote it, and no client is removed.
 """

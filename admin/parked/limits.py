@@ -1,6 +1,6 @@
 """Finds the delivery limit under which a reading of the parked messages could lose one.
 
-Law (docs/operation.md#parked-messages): a quorum queue counts each reading as a delivery, and tells a message's
+Law (docs/how-to/replay-parked-messages.md): a quorum queue counts each reading as a delivery, and tells a message's
 count only when it is too late. So nobody reads unless the limit is one that is never reached.
 """
 

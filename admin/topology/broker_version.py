@@ -8,7 +8,7 @@ from router.settings.strict import SettingsFault
 
 OLDEST: Final = (4, 0)
 WHY: Final = "does not check CC and BCC headers against a client's rights, so one client can fill the queues of all"
-INSTEAD: Final = "RabbitMQ 4.3 (docs/operation.md#move-to-a-new-broker)"
+INSTEAD: Final = "RabbitMQ 4.3 (docs/how-to/move-to-a-new-broker.md)"
 
 
 def version_faults(version: str, cluster_name: str) -> list[SettingsFault]:

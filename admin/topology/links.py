@@ -1,4 +1,4 @@
-"""The shovels that link this hub with a partner hub (docs/mesh.md): RabbitMQ's own, as the hubs' client software. Pure.
+"""RabbitMQ's shovels that link this hub with a partner hub (docs/how-to/link-hubs.md). Pure.
 
 What lies in the partner's inboxes here goes to its entrance, and what lies in our queues there comes to this one. Each
 side sees a client with a client's rights. Here that needs no secret: the broker lets its own shovels log in as any

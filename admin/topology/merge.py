@@ -1,7 +1,7 @@
 """Merges a file with what others changed in the directory since the file's version. Pure.
 
 No edit of either side is dropped, and nothing is guessed: what cannot be merged for certain is a conflict
-(docs/operation.md#several-operators).
+(docs/how-to/edit-the-directory.md#several-operators).
 """
 
 import contextlib

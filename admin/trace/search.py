@@ -76,7 +76,7 @@ def find_events(
     else:
         has_log = target != STDOUT_TARGET and Path(target).exists()
         if has_log and any(status.state is State.SENT for status in statuses(events)):
-            # A killed worker may have written a record to its log, but not to the watch (docs/operation.md#events).
+            # A killed worker may have logged a record, but not sent it to the watch (docs/reference/logs.md#events).
             return events + find_related_events(LocalLogs(Path(target), tell).find, identifier)
         if events:
             return events

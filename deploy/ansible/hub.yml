@@ -1,4 +1,4 @@
-# Installs, upgrades and repairs a hub on three machines: README.md.
+# Installs, upgrades and repairs a hub on three machines: docs/how-to/install-on-machines.md.
 #
 # Law: a hub that serves is changed on one machine at a time, from UP to UP. A node stops only when the others can spare
 # it, and no data are deleted. What needs a restart is read from the machine, so a run that was cut can be run again.

@@ -36,6 +36,6 @@ output.elasticsearch:
   hosts: ["${ELASTICSEARCH_URL:http://127.0.0.1:9200}"]
   index: "hubex-logs-%{+yyyy.MM.dd}"
 
-# The template and the lifecycle are those of this folder (README.md).
+# The template and the lifecycle are those of this folder (docs/how-to/ship-logs.md).
 setup.template.enabled: false
 setup.ilm.enabled: false

@@ -1,5 +1,5 @@
 #!/bin/sh
-# cluster.sh >cluster.pem: prints the secret by which the broker's nodes know each other (deploy/rabbitmq/README.md): a
+# cluster.sh >cluster.pem: prints the secret by which the broker's nodes know each other (docs/how-to/renew-a-certificate.md): a
 # key, its certificate, and an authority whose own key is thrown away. They last ten years. Needs OpenSSL 3.
 set -eu
 folder=$(mktemp -d)

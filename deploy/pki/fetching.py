@@ -1,4 +1,4 @@
-"""Rebuilds the broker's folder of revocation lists from their sources (docs/operation.md#revocation-lists).
+"""Rebuilds the broker's folder of revocation lists from their sources (docs/how-to/fetch-revocation-lists.md).
 
 Each source fails alone: it keeps its last list, and the others are still fetched. The folder then has
 

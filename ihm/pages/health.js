@@ -84,7 +84,7 @@ const REASONS = [
   [/^it has no guard, [^;]*$/, "il n'a pas de garde, un client peut donc arrêter le hub : installez les fichiers de deploy/rabbitmq et redémarrez-le"],
   [/^it accepts AMQP 1\.0: [^;]*$/, "il accepte AMQP 1.0 : installez deploy/rabbitmq/advanced.config et redémarrez-le"],
   [/^it has disconnected (\S+), which held too much of its memory or disk$/, "il a déconnecté $1, qui occupait trop de sa mémoire ou de son disque"],
-  [/^it sends messages to the other nodes in clear: [^;]*$/, "il transmet les messages en clair aux autres nœuds : voyez deploy/rabbitmq/README.md"],
+  [/^it sends messages to the other nodes in clear: [^;]*$/, "il transmet les messages en clair aux autres nœuds : voyez docs/how-to/renew-a-certificate.md"],
   [/^(\S+\.erl) does not work: [^;]*$/, "$1 ne fonctionne pas : voyez `hubex health`"],
   [/^it is not the hub's, and can read every message$/, "il n'est pas celui du hub, et peut lire tous les messages"],
   [/^on (\S+) it keeps (\d+) MiB of the broker's disk behind a message that is not acknowledged$/, "sur $1, elle garde $2 Mio du disque du broker derrière un message non acquitté"],

@@ -1,1 +1,1 @@
-"""What the national hub tells anybody, in its form: the annuaire and /health (docs/national.md#annuaire-and-health)."""
+"""The public annuaire and /health, in the national form (docs/reference/national.md#annuaire-and-health)."""

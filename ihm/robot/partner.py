@@ -152,7 +152,7 @@ class Robots:
         return 2 if self.behaviours.get(client_id) is Behaviour.TWICE else 1
 
     def _keep_copy(self, robot: Party, guest: str, publisher: str, body: bytes) -> None:
-        """Keep a body for the pages of `guest`, unless that may be a real client (docs/data-protection.md)."""
+        """Keep a body for the pages of `guest`, unless that may be a real client (docs/concepts/data-protection.md)."""
         # Without real peers the router lets only test clients through, also one that these pages do not know yet.
         if not robot.client.real_peers or any(each.test and each.id == guest for each in self._parties.content.clients):
             message = message_of(body, self._parties.packs[robot.vhost], robot.vhost, publisher)

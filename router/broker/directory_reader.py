@@ -25,7 +25,7 @@ PREFETCH: Final = 16
 MISSING: Final = "the broker has no directory: run `hubex topology apply`"
 UNREADABLE: Final = (
     "its last version cannot be read: use the newer release of hubex that wrote it; if there is none, see"
-    " docs/operation.md#backup-and-restore"
+    " docs/how-to/back-up.md"
 )
 ANSWER_SECONDS: Final = 30.0
 """A stream without a majority of its replicas answers nothing; an election takes less than a second."""

@@ -1,4 +1,4 @@
-"""The public list of who can be written to: the national hub's "annuaire" (docs/national.md)."""
+"""The public list of who can be written to: the national hub's "annuaire" (docs/reference/national.md)."""
 
 from typing import Annotated, Literal
 

@@ -54,8 +54,10 @@ class Vhost(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True)
 
 
 class PartnerLink(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """This hub connects to the broker of the partner hub `client` (docs/mesh.md). The broker's nodes connect, so the
-    files are theirs."""
+    """This hub connects to the broker of the partner hub `client` (docs/how-to/link-hubs.md).
+
+    The broker's nodes connect, so the files are theirs.
+    """
 
     client: Annotated[str, Meta(min_length=1)]
     host: Annotated[str, Meta(pattern=r"^([^\s:/@?#\[\]]+|[0-9A-Fa-f:.]+)$")]

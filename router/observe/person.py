@@ -1,4 +1,4 @@
-"""Who acts, and how the hub knows it. docs/operation.md#audit-log says what each source is worth."""
+"""Who acts, and how the hub knows it. docs/reference/logs.md#audit-log says what each source is worth."""
 
 import os
 import pwd

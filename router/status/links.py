@@ -1,4 +1,4 @@
-"""The links to partner hubs: whether their shovels move messages (docs/mesh.md)."""
+"""The links to partner hubs: whether their shovels move messages (docs/how-to/link-hubs.md)."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final

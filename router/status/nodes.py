@@ -17,7 +17,7 @@ NO_GUARD: Final = (
     "install the files of deploy/rabbitmq and restart it"
 )
 ACCEPTS_AMQP10: Final = "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
-IN_CLEAR: Final = "it sends messages to the other nodes in clear: see deploy/rabbitmq/README.md#tls-between-the-nodes"
+IN_CLEAR: Final = "it sends messages to the other nodes in clear: see docs/how-to/renew-a-certificate.md"
 APPROVED_TAG: Final = "hubex-approved"
 """The user tag by which an operator vouches for an administrator that is not the hub's."""
 DEFAULT_ADMINISTRATOR: Final = "guest"

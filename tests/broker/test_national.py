@@ -1,4 +1,4 @@
-"""A hub made from national files, not edited after the import, serves the national hub's clients (docs/national.md).
+"""A hub made from national files, not edited after the import, serves the national hub's clients.
 
 The parties here know only what their software knew before: their login, vhost, routing key and queues.
 """

@@ -1,4 +1,4 @@
-"""A link that only fetches, from a broker that is no hub (docs/mesh.md#one-way-and-other-names).
+"""A link that only fetches, from a broker that is no hub (docs/how-to/link-hubs.md#one-way-and-other-names).
 
 Another vhost of the same broker, reached over TLS, is the partner's side.
 """

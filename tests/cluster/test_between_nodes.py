@@ -1,4 +1,4 @@
-"""What the nodes do among themselves: TLS, and the consumers of one that is lost (deploy/rabbitmq/README.md)."""
+"""What the nodes do among themselves: TLS, and the consumers of one that is lost (docs/concepts/broker.md)."""
 
 import signal
 import socket

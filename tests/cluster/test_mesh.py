@@ -1,4 +1,4 @@
-"""Messages over two linked hubs, and what ends or breaks the link (docs/mesh.md)."""
+"""Messages over two linked hubs, and what ends or breaks the link (docs/how-to/link-hubs.md)."""
 
 import json
 import time

@@ -1,4 +1,4 @@
-"""The real programs for `./hubex test --deployed`. deploy/README.md says what they show and what they cannot."""
+"""The real programs for `./hubex test --deployed`. docs/reference/what-has-run.md says what they show."""
 
 import re
 import shutil

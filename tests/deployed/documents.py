@@ -14,9 +14,10 @@ VHOST: Final = "15-nexsis_v1.9"
 SENDER, RECIPIENT = "fr.health.hub.samu050", "fr.fire.nexsis.sdis-50"
 
 
-def commands(words: str, document: str = "deploy/README.md") -> str:
-    """Return the document's one block of commands that has these words."""
-    blocks = re.findall(r"(?ms)^ *```sh\n(.*?)^ *```$", (ROOT / document).read_text())
+def commands(words: str) -> str:
+    """Return the one block of commands in docs/how-to/ that has these words."""
+    guides = "".join(page.read_text() for page in (ROOT / "docs" / "how-to").glob("*.md"))
+    blocks = re.findall(r"(?ms)^ *```sh\n(.*?)^ *```$", guides)
     (found,) = (block for block in blocks if words in block)
     return str(found)
 

@@ -21,7 +21,6 @@ from tests.deployed.documents import commands
 
 CACHE: Final = cache() / "machines"
 NAMES: Final = ("mq1", "mq2", "mq3")
-README: Final = "deploy/ansible/README.md"
 PATIENCE_SECONDS: Final = 1800
 
 
@@ -78,7 +77,7 @@ class Machines:
 
     def playbook(self, options: str = "") -> str:
         """Return the documented command, as talkative as an operator may make it."""
-        return f"{commands('hub.yml', README).strip()} -vvv --diff {options}"
+        return f"{commands('hub.yml').strip()} -vvv --diff {options}"
 
     def play(self, options: str = "", *, fails: bool = False) -> Run:
         began = time.monotonic()

@@ -1,4 +1,4 @@
-"""A site on the box's Kubernetes, as deploy/README.md makes one."""
+"""A site on the box's Kubernetes, as docs/how-to/install-on-kubernetes.md makes one."""
 
 import json
 import re
@@ -41,7 +41,7 @@ class Site:
         return self.box.run(f'cd "{self.folder}"; . ../../commands.sh kubernetes\n{script}')
 
     def install(self) -> None:
-        """Follow "Monday" as a pilot, on a platform that collects logs itself."""
+        """Install as a pilot, on a platform that collects logs itself."""
         self.box.run(commands("cp -r"))
         self.edit("kustomization.yaml", "components/logs", "components/pilot")
         self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")

@@ -1,4 +1,4 @@
-"""Day two on Kubernetes, by the commands of deploy/README.md and under the ledger. The tests share one cluster."""
+"""Day two on Kubernetes, by the commands of docs/how-to/ and under the ledger. The tests share one cluster."""
 
 import json
 import re
@@ -15,7 +15,6 @@ from tests.deployed.site import Site, eventually
 
 REGISTRY = "registry.example.org/hubex"
 GONE = "fr.health.gone"
-SITE_LOSS = "docs/site-loss.md"
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +26,7 @@ def site(image: Path, newer_image: Path) -> Iterator[Site]:
         made = Site(box)
         made.install()
         made.wait_whole()
-        talk = made.run(commands("hubex recv"))
+        talk = made.run(commands("<sample.json"))
         assert re.findall(rf"sent ({SENDER}_\S+)", talk)[0] in talk.partition("confirmed in")[2], talk
         yield made
 
@@ -170,7 +169,7 @@ def test_routers_are_stopped_started_and_restarted_as_the_runbooks_say(site: Sit
 
 
 def test_the_site_loss_runbook_restores_service_after_the_namespace_is_deleted(site: Site) -> None:
-    site.run(commands("cat clients.toml", SITE_LOSS))
+    site.run(commands("mv current.toml"))
     site.run(commands("delete namespace"))
     began = time.monotonic()
     site.run(commands("create secret"))

@@ -21,7 +21,7 @@ import pytest
 
 from tests.deployed.box import ROOT
 from tests.deployed.documents import NEWER, RECIPIENT, SENDER, VERSION, VHOST, commands
-from tests.deployed.machines import NAMES, PATIENCE_SECONDS, README, Machines, fresh_machines
+from tests.deployed.machines import NAMES, PATIENCE_SECONDS, Machines, fresh_machines
 from tests.deployed.traffic import Outcome
 from tests.support.messages import encoded, message
 from tests.support.waiting import wait_until
@@ -236,7 +236,7 @@ class TestFilesOfASite:
         assert overheard(hub) == set()
 
     def test_migrating_a_plaintext_cluster_to_inter_node_tls_keeps_its_messages(self, hub: Machines) -> None:
-        stop_all = commands("state=stopped", README)
+        stop_all = commands("state=stopped")
         hub.run(stop_all)
         hub.on_each("rm /etc/rabbitmq/tls/cluster.pem; systemctl start --no-block rabbitmq-server")
         wait_until("health says it", lambda: " ".join(health(hub).split()).count("in clear") == 3, 300)

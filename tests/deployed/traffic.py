@@ -87,7 +87,7 @@ class Traffic:
             prefix, _, number = json.loads(arrived.body)["distributionID"].rpartition("_")
             with self._lock:
                 if prefix != self._prefix:
-                    pass  # of the README's own commands, or of an earlier run
+                    pass  # of the guide's own commands, or of an earlier run
                 elif arrived.redelivered and int(number) in self.arrived:
                     self._ledger.reread()
                 else:

@@ -1,5 +1,4 @@
-# `hubex run`. Replicas are there for failures: one carries more than a hundred times a nation's peak
-# (deploy/README.md).
+# `hubex run`. Replicas are there for failures: one carries more than a hundred times a nation's peak.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -52,7 +51,7 @@ spec:
             timeoutSeconds: 5 # as above
             periodSeconds: 5 # half the usual: a rolling update waits no longer than it must
           resources:
-            # 0.14 ms of CPU a message (deploy/README.md): room for 1800 messages/s. No limit, because a quota would stop
+            # 0.14 ms of CPU a message: room for 1800 messages/s. No limit, because a quota would stop
             # the process in the middle of a burst.
             requests: {cpu: 250m, memory: 768Mi}
             # 180 MiB, and 128 MiB of messages in hand for each vhost: four of them. With more, `hubex health` says what
@@ -92,7 +91,8 @@ spec:
     # A worker uses one core at most.
     - type: Resource
       resource: {name: cpu, target: {type: AverageValue, averageValue: 700m}}
-  # Health cannot tell a router that was removed from one that died, and would page. Scale down by hand (README.md).
+  # Health cannot tell a router that was removed from one that died, and would page. Scale down by hand
+  # (docs/how-to/scale.md#routers).
   behavior: {scaleDown: {selectPolicy: Disabled}}
 ---
 apiVersion: policy/v1

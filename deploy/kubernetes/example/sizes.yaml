@@ -1,4 +1,4 @@
-# Each node of the broker (deploy/README.md#sizes): a nation with one vhost, whose clients may be away for a day.
+# Each node of the broker (docs/how-to/scale.md#sizes): a nation with one vhost, whose clients may be away for a day.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -1,4 +1,4 @@
-# Certificates that end (docs/operation.md#certificates). A month, a week, a day before; each alert takes over from the
+# Certificates that end (docs/how-to/renew-a-certificate.md). A month, a week, a day before; each alert takes over from the
 # one before it.
 groups:
   - name: hub-certificates

@@ -7,7 +7,7 @@
 %%                      This node also hands it the queues that it leads: the only change that the check makes.
 %%   down #no majority  The node can store nothing.
 %%
-%% Law: the answer comes from memory. It waits for no peer, queue or alarm (../README.md#which-nodes-have-clients).
+%% Law: the answer comes from memory. It waits for no peer, queue or alarm (docs/concepts/broker.md#which-nodes-have-clients).
 -module(hubex_check).
 -export([run/0]).
 -import(hubex_node, [now_ms/0]).

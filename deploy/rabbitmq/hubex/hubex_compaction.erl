@@ -1,5 +1,5 @@
 %% Has RabbitMQ 4.3 compact the log of a queue that keeps far more than the queue holds. By itself it does so at each 32nd
-%% snapshot, whatever the size. See ../README.md, "Pinned logs".
+%% snapshot, whatever the size. See docs/concepts/broker.md#pinned-logs.
 -module(hubex_compaction).
 -export([run/0]).
 

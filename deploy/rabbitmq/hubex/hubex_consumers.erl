@@ -1,4 +1,5 @@
-%% Refuses a subscription to an inbox that has too many, and one with large arguments. See ../README.md, "Consumers".
+%% Refuses a subscription to an inbox that has too many, and one with large arguments.
+%% See docs/concepts/broker.md#consumers.
 %%
 %% RabbitMQ limits the consumers of one channel only, and their arguments only to a frame. It copies all of them for
 %% each reading of a vhost's consumers, which every worker asks for each second.

@@ -1,5 +1,5 @@
 %% Takes the consumers of a lost node off the hub's queues, so that others get their messages. RabbitMQ 4.3 waits a minute
-%% for that, and may then keep a dead consumer for good. See ../README.md, "Consumers of a lost node".
+%% for that, and may then keep a dead consumer for good. See docs/concepts/broker.md#consumers-of-a-lost-node.
 %%
 %% Law: it removes consumers only; what they held goes back to its place in the queue. A channel that has outlived its
 %% consumer is closed as soon as any node reaches it, so that no client believes that it is still subscribed.

@@ -1,5 +1,5 @@
-%% Closes the connections of a client before they raise the memory alarm, which stops all publishers. See ../README.md,
-%% "The guard".
+%% Closes the connections of a client before they raise the memory alarm, which stops all publishers.
+%% See docs/concepts/broker.md#the-guard.
 %%
 %% RabbitMQ keeps two things in memory without a limit of bytes: what a transaction has published until the commit, and
 %% deliveries that a client has not read from its socket yet.

@@ -1,5 +1,5 @@
-%% Finds the hub's quorum queues and streams that lack their member on this node, and makes it. See ../README.md,
-%% "Members of queues and streams".
+%% Finds the hub's quorum queues and streams that lack their member on this node, and makes it.
+%% See docs/concepts/broker.md#members-of-queues-and-streams.
 %%
 %% The management API cannot do this: it calls a member online when its node runs, and it cannot add one to a stream.
 %%

@@ -1,5 +1,5 @@
 %% Runs the modules of this folder inside a node, and shows `hubex health` what they know. rabbitmq-env.conf starts it
-%% when the node has booted. See ../README.md, "The hub's modules".
+%% when the node has booted. See docs/concepts/broker.md#the-hubs-modules.
 %%
 %% Law: the modules call RabbitMQ's internal functions, so none may fail in silence. One that is missing, names a function
 %% that this RabbitMQ lacks, or crashes, is reported as broken. The node serves all the same, if it has hubex_tls.

@@ -1,4 +1,4 @@
-%% Holds a client that floods to the pace at which the hub reads its dispatch queue. See ../README.md, "Pace".
+%% Holds a client that floods to the pace at which the hub reads its dispatch queue. See docs/concepts/broker.md#pace.
 %%
 %% A queue stores a message faster than a worker can refuse and report it. So a loop that waits for no confirm would fill
 %% the queue that it shares with others, whatever its budget.

@@ -1,5 +1,5 @@
 %% Reports the queues whose oldest message keeps a large log on disk, and closes the readers that cause it before the
-%% disk alarm stops all publishers. See ../README.md, "Pinned logs".
+%% disk alarm stops all publishers. See docs/concepts/broker.md#pinned-logs.
 -module(hubex_pinned).
 -export([run/0]).
 

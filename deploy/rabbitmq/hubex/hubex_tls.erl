@@ -1,5 +1,5 @@
 %% Decides which revocation lists of the node's folder are in force, hands them to each handshake (`crl_cache` in
-%% advanced.config), and tells `hubex health` of them and of the node's certificates. docs/operation.md#revocation-lists
+%% advanced.config), and tells `hubex health` of them and of the node's certificates. docs/how-to/fetch-revocation-lists.md
 %%
 %% Law: this node's own TLS is the judge. A list is in force only when a handshake with it has passed; until then the one
 %% before it stays. A certificate that no list covers is refused.

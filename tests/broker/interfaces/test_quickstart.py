@@ -1,4 +1,4 @@
-"""`docs/operation.md`, "Try it on one machine", does what it says, line by line as it stands there."""
+"""The commands of the guides "Run a local hub" and "Add a client" work as they stand there."""
 
 import re
 import subprocess
@@ -14,15 +14,17 @@ from router.settings.directory_file import listed_content
 from tests.support.hub import CHECKOUT, HUBEX
 
 NEW = "fr.health.hub.samu440"
-PAGE = (CHECKOUT / "docs" / "operation.md").read_text(encoding="utf-8")
+PAGES = [CHECKOUT / "docs" / "how-to" / name for name in ("run-a-local-hub.md", "add-a-client.md")]
 
 
 @pytest.fixture
 def lines(tls_cluster: LocalCluster) -> Iterator[str]:
-    """Those of the page, on the session's broker, which is as `local up` makes one and stays up."""
-    block = next(block for block in re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL) if "hubex local up" in block)
+    """Yield the pages' commands for the session's broker, which is as `local up` makes one and stays up."""
+    text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
+    block = "".join(re.findall(r"```sh\n(.*?)```", text, re.DOTALL)).replace("clients add", "clients add --test")
+    block = re.sub(r"(?m)^ *hubex ", "./hubex ", block)
     block = re.sub(r"hubex local up\b", rf"\g<0> --name {tls_cluster.name}", block)
-    yield block.replace(".hubex/default", str(tls_cluster.folder)).replace("./hubex local down", "kill %1; wait %1")
+    yield block.replace(".hubex/default", str(tls_cluster.folder)) + "kill %1; wait %1"
     config = load_config(tls_cluster.folder / "hubex.toml", {})
     vhosts = [("vhosts", config.hub.vhost), *(("vhosts", vhost.name) for vhost in listed_content(config).vhosts)]
     for path in (*vhosts, ("users", SDIS), ("users", SAMU), ("users", NEW)):

@@ -27,7 +27,7 @@ from validators import Pack
 
 CANARY = re.compile(rb"canary[0-9]{4}|74093[0-9]{3}")
 TOLD_BY_LAW = ("distributionID", "messageId", "caseId", "senderID", "explicitAddressValue")
-"""The ids and parties, by which operators find a message (deploy/SECURITY.md): they may be logged."""
+"""The ids and parties, by which operators find a message (docs/concepts/threat-model.md): they may be logged."""
 HEADERS_FLAG = 1 << 13
 """Of AMQP's basic properties: headers alone."""
 INTERNAL_ERROR = 541

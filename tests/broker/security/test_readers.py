@@ -1,5 +1,5 @@
 """What a client can do to the broker by the way it reads: too many consumers, and a message that it never acknowledges
-(deploy/rabbitmq/README.md, "Consumers" and "Pinned logs")."""
+(docs/concepts/broker.md, "Consumers" and "Pinned logs")."""
 
 import json
 from collections.abc import Iterator

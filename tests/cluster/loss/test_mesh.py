@@ -1,4 +1,4 @@
-"""Two linked hubs under load while the link, the far broker or the far router fails (docs/mesh.md#promise)."""
+"""Two linked hubs under load while the link, the far broker or the far router fails (docs/concepts/linked-hubs.md)."""
 
 import time
 from collections.abc import Iterator

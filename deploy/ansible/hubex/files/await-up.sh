@@ -16,7 +16,7 @@ while :; do
     before=$now
     sleep 3
 done
-echo "The hub is not UP, so no further machine is changed (deploy/ansible/README.md#when-a-run-stops)."
+echo "The hub is not UP, so no further machine is changed (docs/how-to/upgrade.md#when-a-run-stops)."
 echo "$health" | grep -v '^UP '
 echo "$now"
 exit 1

@@ -9,7 +9,7 @@
     fail_msg: >-
       This node runs without TLS between the nodes, or with another cluster.pem or cookie than /etc/hubex on
       {{ keeper }}. It could not talk to a restarted one. Stop all nodes, then run the playbook again
-      (deploy/ansible/README.md#a-hub-that-was-installed-by-hand).
+      (docs/how-to/upgrade.md#a-hub-that-was-installed-by-hand).
     quiet: true
   vars:
     wanted: "{{ (secrets['erlang.cookie'] ~ secrets['cluster.pem']).split() | join | hash('sha256') }}"
@@ -19,7 +19,7 @@
     that: found.by_hand == []
     fail_msg: >-
       The playbook did not write {{ found.by_hand | join(' and ') }}. Keep what is yours, and move the files away
-      (deploy/ansible/README.md#a-hub-that-was-installed-by-hand).
+      (docs/how-to/upgrade.md#a-hub-that-was-installed-by-hand).
     quiet: true
 
 # Only a node that runs can enable the feature flags that the next series requires.

@@ -102,7 +102,7 @@ spec:
             periodSeconds: 5
             failureThreshold: 2
           resources:
-            # A nation's 300 clients take 0.4 cores at their peak (deploy/README.md).
+            # A nation's 300 clients take 0.4 cores at their peak (docs/how-to/scale.md#sizes).
             requests: {cpu: "1", memory: 4Gi}
             # Four times its write-ahead log of 512 MB, which is in memory too, is below the 60 % at which publishers
             # are stopped. The queues' messages are on disk.
@@ -128,7 +128,7 @@ spec:
         - {name: nodes, configMap: {name: rabbitmq-nodes}}
         - {name: tls, emptyDir: {}}
         - {name: certificates, secret: {secretName: broker, defaultMode: 0440}}
-        # For links to other hubs (docs/mesh.md): their authorities, and this hub's certificates there.
+        # For links to other hubs (docs/how-to/link-hubs.md): their authorities, and this hub's certificates there.
         - {name: links, secret: {secretName: links, defaultMode: 0440, optional: true}}
         # Files as `openssl rehash` names them. A client whose authority has none is refused.
         - {name: revocation-lists, configMap: {name: revocation-lists}}

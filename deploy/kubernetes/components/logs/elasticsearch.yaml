@@ -59,7 +59,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            # Some weeks of a nation's lines (deploy/README.md#sizes). lifecycle.json deletes after a year: give it what
+            # Some weeks of a nation's lines (docs/how-to/scale.md#sizes). lifecycle.json deletes after a year: give it what
             # that takes, or keep less.
             storage: 100Gi
 ---

@@ -72,7 +72,7 @@ spec:
                   items: [{key: monitor, path: monitor.password}, {key: watch-token, path: watch.token}]
 ---
 # Invitations, history, acceptance runs, and who downloaded which key. A new pod waits until a dead machine has let go of
-# it (deploy/README.md#later).
+# it (docs/how-to/replace-a-node.md#on-kubernetes).
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -10,7 +10,7 @@ from router.status.health import PartKind
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, DEPLOY, PROMETHEUS, alerts, load, needs_monitoring, tool
 
 RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
-ENTRIES = dict(re.findall(r"^## (?!Commands)(\w+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
+ENTRIES = dict(re.findall(r"^## (\w+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
 KINDS = dict(re.findall(r"^### ([\w ]+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
 PARTS = ("Means", "Look", "Fix", "Tell")
 ALERTS = {alert["alert"]: alert for alert in alerts()}
