@@ -187,7 +187,7 @@ class _UseCase:
         yield from (row for row in by_rule if row.path in self._step.list_fields(self._root))
         if self._is_gathered:
             path = "resource.state." if self._root == "resourcesInfo" else "state."
-            read = "the newest one of this engagement ([Vehicles](#vehicles))"
+            read = "the newest one of this engagement ([Vehicles](../concepts/conversions.md#vehicles))"
             yield Row(self._root, path, "several statuses, or one that is not the newest", read, "lost")
 
     def _find_labels(self, path: str) -> tuple[Labels, Labels]:
