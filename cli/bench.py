@@ -1,4 +1,4 @@
-"""`hubex bench`: measure the hub on a private broker, and break it on purpose. See bench/README.md."""
+"""`hubex bench`: measure the hub on a private broker, and break it on purpose."""
 
 import subprocess
 import sys
