@@ -16,4 +16,5 @@ html_static_path = ["site.css"]
 html_css_files = ["site.css"]
 html_copy_source = False
 html_show_copyright = False
+html_show_search_summary = False  # summaries need a web server; the search does not
 html_use_index = False
