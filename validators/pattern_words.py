@@ -88,8 +88,7 @@ def rule_of(pattern: str, lang: str) -> str:
 
 def example_of(pattern: str) -> str:
     """Return a text that the pattern takes, if possible as a whole."""
-    found = ((text, matcher(pattern)(text)) for text in EXAMPLES)
-    return next((text for text, match in found if match and match[0] == text), "") or shortest_match(pattern)
+    return next(filter(matcher(pattern, whole=True), EXAMPLES), "") or shortest_match(pattern)
 
 
 @lru_cache(maxsize=1024)

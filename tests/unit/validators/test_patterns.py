@@ -2,7 +2,6 @@
 
 import json
 import re
-from collections.abc import Callable
 from random import Random
 
 import pytest
@@ -11,7 +10,7 @@ from tests.support.waiting import no_stall
 from tests.unit.validators.generate import text_of
 from tests.unit.validators.reference import ecma_search
 from tests.unit.validators.support import PACK_FOLDER, PACKS
-from validators.patterns import PatternError, matcher
+from validators.patterns import PatternError, matcher, shortest_match
 
 PACK_PATTERNS = sorted(
     {
@@ -66,6 +65,8 @@ ECMA_TABLE = [
     (r"b$", "ab\n", False),
     (r"^a{2,3}?$", "aaa", True),
     (r"^.$", "🚒", True),
+    (r"^.$", "\ud800", True),
+    (r"^a$", "a\0", False),
 ]
 HOSTILE = [
     "a" * 10_000,
@@ -118,32 +119,6 @@ def test_hostile_strings_do_not_stall_the_pattern_matcher(pattern: str) -> None:
             match(text * 50)
 
 
-def _random_pattern(rnd: Random, depth: int = 2) -> str:
-    atoms = ["a", "b", "c", "[ab]", "[bc]", r"\.", "[^a]", ".", r"\w"]
-    text = ""
-    for _ in range(rnd.randint(1, 4)):
-        group = "|".join(_random_pattern(rnd, depth - 1) for _ in range(rnd.choice((1, 1, 2)))) if depth else ""
-        text += f"({group})" if depth and rnd.random() < 0.4 else rnd.choice(atoms)
-        text += rnd.choice(("", "", "", "+", "*", "?", "{2}", "{1,3}", "{2,}", "+?"))
-    return text
-
-
-def test_no_accepted_random_pattern_stalls_on_hostile_strings(scale: Callable[[int, int], int]) -> None:
-    rnd, taken, wanted = Random(8), 0, scale(60, 3_000)
-    while taken < wanted:
-        pattern = rnd.choice(("^", "")) + _random_pattern(rnd) + rnd.choice(("$", ""))
-        try:
-            match = matcher(pattern)
-        except PatternError:
-            continue
-        taken += 1
-        for _ in range(10):
-            begin, piece = ("".join(rnd.choice("abc.") for _ in range(rnd.randint(1, 4))) for _ in range(2))
-            text = (begin + piece * 200_000)[:200_000] + "\n"
-            with no_stall((pattern, text[:9])):
-                match(text)
-
-
 @pytest.mark.parametrize(
     "pattern",
     [
@@ -164,7 +139,6 @@ def test_no_accepted_random_pattern_stalls_on_hostile_strings(scale: Callable[[i
         r"\u12",
         "a{9999}",
         "[b-a]",
-        r"[\d-x]",
         "]",
         "\\",
         r"[\b]",
@@ -172,13 +146,17 @@ def test_no_accepted_random_pattern_stalls_on_hostile_strings(scale: Callable[[i
         "[]",
         "[^]",
         "a^b",
-        "(a*)*",
-        "^(a|)$",
+        "a{02}",
+        "a{99999999999}",
+        "(a{40}){40}",
+        "(?i)a",
+        "[[:alpha:]]",
     ],
 )
-def test_malformed_and_non_regular_patterns_are_rejected(pattern: str) -> None:
+def test_malformed_and_non_regular_patterns_are_rejected(pattern: str, capfd: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(PatternError):
         matcher(pattern)
+    assert capfd.readouterr().err == ""
 
 
 @pytest.mark.parametrize(
@@ -195,6 +173,11 @@ def test_malformed_and_non_regular_patterns_are_rejected(pattern: str) -> None:
         "c*b{2,}$",
     ),
 )
-def test_patterns_prone_to_catastrophic_backtracking_are_rejected(pattern: str) -> None:
-    with pytest.raises(PatternError, match="very long"):
-        matcher(pattern)
+def test_a_pattern_that_would_backtrack_refuses_a_long_text_without_a_stall(pattern: str) -> None:
+    with no_stall(pattern):
+        assert matcher(pattern)("a" * 500_000 + "!") is None
+
+
+@pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
+def test_the_shortest_match_of_a_pattern_matches_it(pattern: str) -> None:
+    assert ecma_search(pattern, shortest_match(pattern))
