@@ -23,7 +23,7 @@ jobs:
       - run: ./hubex test --version
       - name: Wheel, list of components and lock files
         run: |
-          .venv/bin/python -m hatchling build -t wheel
+          .venv/bin/python -P -m hatchling build -t wheel
           ls "dist/hubex-${GITHUB_REF_NAME#v}-py3-none-any.whl" # fails unless the tag names the version
           .venv/bin/python .ci/sbom.py
           cp requirements/{hub,otel}.lock dist
