@@ -22,8 +22,8 @@ STRICT_WITHOUT_FRACTION: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9]{_OFFSET}\Z"
 STRICT: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9](?:\.[0-9]+)?(?:Z|{_OFFSET})\Z"
 """Matches valid date-times, except those of 29 February or in lower case."""
 
-_SHAPE: Final = re.compile(
-    rf"[0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[Tt][0-9]{{2}}:[0-9]{{2}}:[0-9]{{2}}(?:\.[0-9]+)?(?:[Zz]|{_OFFSET})"
+_SHAPE: Final = re.compile(  # it bounds the hour, because `fromisoformat` takes 24:00 since Python 3.14
+    rf"[0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[Tt]{_CLOCK}:[0-9]{{2}}(?:\.[0-9]+)?(?:[Zz]|{_OFFSET})"
 ).fullmatch
 _DATE_SHAPE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}").fullmatch
 _FRACTION_CHARACTERS: Final = 7  # the point and the microseconds

@@ -2,7 +2,6 @@
 
 import unicodedata
 from difflib import SequenceMatcher
-from os.path import commonprefix
 from typing import Final
 
 Pieces = list[tuple[str, bool]]
@@ -30,10 +29,15 @@ def as_seen(text: str, is_strict: bool = False) -> str:
     return "\n".join(" ".join(line.split()) for line in text.translate(_LOOKALIKES).strip().splitlines())
 
 
+def _common_start(left: str, right: str) -> str:
+    differing = (at for at, (one, other) in enumerate(zip(left, right, strict=False)) if one != other)
+    return left[: next(differing, len(right))]
+
+
 def difference(due: str, received: str) -> tuple[Pieces, Pieces]:
     """Return both texts in pieces. Where they have little in common, all between their equal ends is one piece."""
-    head = commonprefix((due, received))
-    tail = commonprefix((due[len(head) :][::-1], received[len(head) :][::-1]))[::-1]
+    head = _common_start(due, received)
+    tail = _common_start(due[len(head) :][::-1], received[len(head) :][::-1])[::-1]
     left, right = (text[len(head) : len(text) - len(tail)] for text in (due, received))
     middle = [(left, right)]
     if max(len(left), len(right)) <= _MATCHED_CHARACTERS:

@@ -1,5 +1,6 @@
 """Each client's last day: from events to the watch's pages, across a restart."""
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -25,9 +26,11 @@ def test_daily_client_statistics_survive_a_restart_of_the_watch(store: Store, fi
     for is_connected in (True, False):
         store.daily.count_presence({SAMU.id: is_connected, HUB.id: False}, NOW, 5)
 
+    with closing(Store(file)) as reopened:
+        families = list(Registry(OF_A_DAY, lambda: day_samples(days(reopened))).collect())
     found = {
         (each.name.removeprefix("hubex_watch_day_"), *each.labels.values()): each.value
-        for family in Registry(OF_A_DAY, lambda: day_samples(days(Store(file)))).collect()
+        for family in families
         for each in family.samples
     }
     assert found == {

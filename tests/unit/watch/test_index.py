@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -119,16 +120,16 @@ def test_the_event_index_deletes_old_events_and_counts_those_evicted_early(
 
 def test_an_event_reader_sees_a_gap_after_the_watch_database_is_recreated(index: Index, tmp_path: Path) -> None:
     index.add(batch(event(1)), T0)
-    newer = Store(tmp_path / "new.sqlite", may_create=True).index
-    newer.add(batch(event(2)), T0 + 1)
-    found = newer.following(index.last, 10)
+    with closing(Store(tmp_path / "new.sqlite", may_create=True)) as newer:
+        newer.index.add(batch(event(2)), T0 + 1)
+        found = newer.index.following(index.last, 10)
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
 
 
 def test_an_event_reader_that_switches_to_an_older_watch_gets_its_events(index: Index, tmp_path: Path) -> None:
     index.add(batch(event(1)), T0)
-    newer = Store(tmp_path / "new.sqlite", may_create=True).index
-    assert ids(index.following(newer.last, 10)) == [f"{A}_1"]
+    with closing(Store(tmp_path / "new.sqlite", may_create=True)) as newer:
+        assert ids(index.following(newer.index.last, 10)) == [f"{A}_1"]
 
 
 def test_a_long_poll_on_the_watch_returns_when_the_next_event_arrives(file: Path, index: Index) -> None:

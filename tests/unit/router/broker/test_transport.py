@@ -150,7 +150,8 @@ def test_the_transport_handles_frame_events_before_other_event_loop_callbacks() 
 
 def test_aborting_a_tls_transport_that_was_closed_twice_does_not_raise() -> None:
     loop = asyncio.new_event_loop()
-    transport: Any = SSLProtocol(loop, asyncio.Protocol(), ssl.create_default_context(), None)._get_app_transport()
+    protocol = SSLProtocol(loop, asyncio.Protocol(), ssl.create_default_context(), None, server_hostname="broker")
+    transport: Any = protocol._get_app_transport()
     transport.close()
     transport.close()
     cut(transport)
