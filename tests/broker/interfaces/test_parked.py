@@ -441,7 +441,7 @@ def test_parked_replay_keeps_the_message_parked_when_its_dispatch_queue_is_missi
 def test_parked_replay_keeps_the_remaining_messages_parked_when_the_dispatch_queue_is_full(
     cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    tight = {"topology": budget_for(1024), "delivery": {"max_message_bytes": 1024}}
+    tight = {"topology": budget_for(2048), "delivery": {"max_message_bytes": 2048}}
     with Hub(cluster, tmp_path_factory.mktemp("full"), CLIENTS, vhost="parked-full", **tight) as hub:
         hub.apply()
         count = 10
