@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from pamqp.commands import Queue
 
 from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import Body, encoded, in_seconds, inner, message
@@ -174,9 +173,9 @@ def unbound(hub: Hub) -> Iterator[Party]:
     """A client whose inbox has lost its binding, so that the broker returns what the router publishes to it."""
     party = hub.party("fr.health.samu008")
     binding = {"queue": party.inbox("message"), "exchange": "hub.inbox", "routing_key": party.inbox("message")}
-    hub.admin.call(Queue.Unbind(**binding))
+    hub.admin.call("queue_unbind", **binding)
     yield party
-    hub.admin.call(Queue.Bind(**binding))
+    hub.admin.call("queue_bind", **binding)
 
 
 def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused_scenario_27(hub: Hub, unbound: Party) -> None:

@@ -6,7 +6,6 @@ from contextlib import ExitStack
 from typing import Any
 
 import pytest
-from pamqp import commands
 
 from deploy.local import LocalCluster
 from router.broker.management import Management
@@ -38,7 +37,7 @@ def connect(cluster: LocalCluster, api: Management) -> Iterator[Connect]:
 def declare(amqp: Amqp, queue: str, **arguments: Any) -> None:
     """Declare a quorum queue, unless `queue_type` says otherwise. `delivery_limit` stands for `x-delivery-limit`."""
     table = {f"x-{name.replace('_', '-')}": value for name, value in {"queue_type": "quorum", **arguments}.items()}
-    amqp.call(commands.Queue.Declare(queue=queue, durable=True, arguments=table))
+    amqp.call("queue_declare", queue=queue, durable=True, arguments=table)
 
 
 def store(amqp: Amqp, queue: str, *bodies: bytes, **properties: Any) -> None:
@@ -60,7 +59,7 @@ def test_rabbitmq_returns_and_then_confirms_an_unroutable_mandatory_message(conn
     amqp = connect()
     amqp.publish("", "nowhere", b"a", Properties(), mandatory=True)
     assert amqp.confirm()
-    assert bodies(amqp.returned) == b"a"
+    assert amqp.returned == [b"a"]
 
 
 def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it_late(connect: Connect) -> None:
@@ -132,7 +131,7 @@ def test_a_single_active_consumer_handover_keeps_order_only_without_basic_cancel
     assert bodies(delivered(active, 2)) == b"ab"
     if cancel:
         active.cancel(consumer)
-    active.call(commands.Channel.Close(200, "", 0, 0))
+    active.close_channel()
     assert bodies(delivered(stand_by, 4)) == order
 
 

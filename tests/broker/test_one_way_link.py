@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import pytest
-from pamqp import commands
 
 from deploy.local import LocalCluster
 from ihm.public.health import Reading, national_health
@@ -75,7 +74,7 @@ class Site(NamedTuple):
         self.hub.management.put("permissions", FAR_VHOST, FAR_USER, body=rights)
 
     def make_queue(self) -> None:
-        self.far.call(commands.Queue.Declare(queue=FAR_QUEUE, durable=True, arguments={"x-queue-type": "quorum"}))
+        self.far.call("queue_declare", queue=FAR_QUEUE, durable=True, arguments={"x-queue-type": "quorum"})
 
     def write(self, kind: str, user_id: str | None = None) -> bytes:
         payload = encoded(message(SDIS, SAMU.id, kind))
@@ -151,7 +150,7 @@ def test_the_shovel_of_a_one_way_link_is_not_mistaken_for_the_partner_reading_it
 def test_a_one_way_link_does_not_declare_a_missing_remote_queue_and_degrades_health(site: Site) -> None:
     api = site.hub.management
     site.allow(configure=".*")
-    site.far.call(commands.Queue.Delete(queue=FAR_QUEUE))
+    site.far.call("queue_delete", queue=FAR_QUEUE)
     site.wait_for_link(is_up=False)
     with site.log_in_as_nexsis() as nexsis:
         nexsis.consume(INBOX)

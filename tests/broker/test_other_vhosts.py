@@ -8,7 +8,6 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from pamqp.commands import Basic, Queue
 
 from deploy.local import LocalCluster
 from router import names
@@ -18,6 +17,7 @@ from router.conversions.context import own_id
 from router.conversions.vehicles import Fleet
 from router.core.clients import Client, Format
 from router.core.fleets import Fleets
+from tests.support.amqp import Properties
 from tests.support.conversions import HEADER, SAMPLES, copy_with_maps, holding
 from tests.support.growing import rc_ri
 from tests.support.hub import MIB, Hub
@@ -289,10 +289,10 @@ def test_a_recreated_vehicle_stream_is_read_from_the_start_without_restoring_old
     url = amqp_url(*login, tls=False, heartbeat_seconds=30, name="cases")
 
     def restore(copies: int) -> None:
-        hub.admin.call(Queue.Delete(queue=names.CASES))
+        hub.admin.call("queue_delete", queue=names.CASES)
         hub.apply()
         for _ in range(copies):
-            hub.admin.publish(names.CASES, "", record, Basic.Properties(delivery_mode=2))
+            hub.admin.publish(names.CASES, "", record, Properties(delivery_mode=2))
             assert hub.admin.confirm()
 
     async def read_two_streams() -> None:

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from pamqp import commands
 
 from deploy.local import LocalCluster, state_root, temporary_cluster
 from router.core.clients import Client
@@ -172,7 +171,7 @@ def test_a_case_purged_from_its_inbox_is_never_reported_as_received(site: Site) 
     assert reads.amqp.depth(reads.inbox("message")) == 0  # it is connected, and does not read
     site.watch.kill()
     hub.wait_event("forwarded", distribution_id=(purged := site.send(READS)))
-    assert hub.admin.call(commands.Queue.Purge(queue=reads.inbox("message"))).message_count == 1
+    assert hub.admin.call("queue_purge", queue=reads.inbox("message")).message_count == 1
     site.watch.start()
     cause = hub.party(SENDER).reported(500, purged, "no record of an acknowledgement")["errorCause"]
     reads.close()

@@ -12,13 +12,13 @@ from urllib.parse import urlencode, urlsplit
 
 import msgspec
 import pytest
-from pamqp.commands import Basic
 from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
 from router import names
 from router.core.clients import Client, Format
 from router.core.overdue import Deadline, Overdue, Reason
+from tests.support.amqp import Properties
 from tests.support.browser import SIZES, look, window
 from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
 from tests.support.ihm import Site, go_to
@@ -217,7 +217,7 @@ def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_qu
     sender.send(case := sender.message(B))
     hub.party(B).take("message")
     request = msgspec.json.encode(Overdue(case["distributionID"], S, B, Reason.LOST))
-    properties = Basic.Properties(delivery_mode=2, headers={names.HEADER_CLIENT: S})
+    properties = Properties(delivery_mode=2, headers={names.HEADER_CLIENT: S})
     hub.admin.publish(names.RETRY_QUEUES[0].name, names.OVERDUE, request, properties)
     wait_until("the message is lost", lambda: json.loads(operator.ask("/api/operations?state=lost"))["messages"])
     with window(browser, bypass_csp=True) as context:

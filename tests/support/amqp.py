@@ -1,26 +1,26 @@
-"""A blocking AMQP client that shares no code with the hub's own: frames by pamqp, one channel at a time.
+"""What tests do on the broker, by pika, which shares no code with the hub. One object serves one thread.
 
-It shows everything a test wants to see of the broker (confirms, returns, refusals with their codes) and hides
-nothing. Not for threads: one object, one thread.
+pika's BlockingConnection waits for each confirm before the next publish, without a deadline. Tests publish in bursts
+and stop brokers, so this turns the loop of a SelectConnection. Nothing is read between calls, so heartbeats are off.
 """
 
-import itertools
-import socket
 import ssl
 import struct
 import time
 from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
-from pamqp import base, body, commands, frame, header, heartbeat
+import pika
+from pika.adapters.utils.connection_workflow import AMQPConnectorStackTimeout, AMQPConnectorTransportSetupError
+from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker, ConnectionOpenAborted
+from pika.spec import Basic
 
 from tests.support.waiting import PATIENCE_SECONDS
 
-FRAME_BYTES = 131_072
-_HEADER = struct.Struct(">BHI")
-
-Properties = commands.Basic.Properties
-ACCESS_REFUSED, NOT_FOUND, RESOURCE_LOCKED = 403, 404, 405
+Properties = pika.BasicProperties
+ACCESS_REFUSED = 403
 EVERY_TYPE = {
     "t": b"\x01",
     "b": b"\xff",
@@ -80,34 +80,78 @@ class Arrived:
         self.body = payload
 
 
+class RawProperties(Properties):
+    """A property list of any bytes, flags first, which pika would not write."""
+
+    def __init__(self, data: bytes) -> None:
+        super().__init__()
+        self._data = data
+
+    def encode(self) -> list[bytes]:
+        return [self._data]
+
+
+class _Password(pika.PlainCredentials):
+    def response_for(self, start: object) -> tuple[str, bytes]:
+        """Send it also when the broker does not ask for one: the refusal must be the broker's, not pika's."""
+        return self.TYPE, f"\0{self.username}\0{self.password}".encode()
+
+
+class _Connection(pika.SelectConnection):
+    """All that needs pika's private names."""
+
+    def cut(self) -> None:
+        self._terminate_stream(Lost("cut by the test"))
+
+    def write(self, data: bytes) -> None:
+        self._adapter_emit_data(data)
+
+    def is_flushed(self) -> bool:
+        return self.is_closed or not self._get_write_buffer_size()
+
+    def _deliver_frame_to_channel(self, value: Any) -> None:
+        # pika would reject a delivery whose properties it cannot read, and no test would see it.
+        if error := getattr(value, "decode_error", None):
+            raise error
+        super()._deliver_frame_to_channel(value)
+
+
 class Amqp:
-    """A connection in confirm mode, with a fresh channel after each one that the broker closed."""
+    """A connection in confirm mode, with a fresh channel after each one that the broker closed.
+
+    A call that waits raises Closed, Lost or TimeoutError. Connecting raises OSError when nobody listens.
+    """
 
     def __init__(
-        self, host: str, port: int, vhost: str, user: str, secret: str | ssl.SSLContext, *, mechanism: str = ""
+        self, host: str, port: int, vhost: str, user: str, secret: str | ssl.SSLContext, *, password: str | None = None
     ) -> None:
-        """`secret`: a password, or a context with the user's certificate. `mechanism`: another than fits it."""
-        self._socket = socket.create_connection((host, port), timeout=PATIENCE_SECONDS)
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._buffer = bytearray()
-        self._channel = 0
-        self._numbers = itertools.count(1)
-        self._tags = itertools.count(1)
-        self._next_publish = 1
-        self._open_publishes: set[int] = set()
+        """`secret`: a password, or a context with the user's certificate. `password`: one to try behind that."""
+        self.unconfirmed: set[int] = set()
         self.nacked: set[int] = set()
-        self.returned: list[Arrived] = []
+        self.returned: list[bytes] = []
         self._deliveries: deque[Arrived] = deque()
-        response = "" if isinstance(secret, ssl.SSLContext) else f"\0{user}\0{secret}"
+        self._failure: BaseException | None = None
+        password = secret if isinstance(secret, str) else password
+        parameters = pika.ConnectionParameters(
+            host,
+            port,
+            vhost,
+            pika.credentials.ExternalCredentials() if password is None else _Password(user, password),
+            ssl_options=None if isinstance(secret, str) else pika.SSLOptions(secret, host),
+            heartbeat=0,
+            socket_timeout=None,
+            stack_timeout=PATIENCE_SECONDS,
+            # The plainest client: the broker tells it of no cancelled consumer and of no alarm.
+            client_properties={"capabilities": {"authentication_failure_close": True}},
+        )
+        self._connection = _Connection(parameters, None, self._on_failure, self._on_failure)
+        self._connection.ioloop.activate_poller()
         try:
-            if isinstance(secret, ssl.SSLContext):
-                self._socket = _wrapped(self._socket, secret, host)
-            usual = "EXTERNAL" if isinstance(secret, ssl.SSLContext) else "PLAIN"
-            self._log_in(vhost, mechanism or usual, f"\0{user}\0{user}" if mechanism == "PLAIN" else response)
+            self._wait(lambda: self._connection.is_open, 2 * PATIENCE_SECONDS)
+            self._begin_confirms()
         except BaseException:
-            self._socket.close()
+            self.close()
             raise
-        self._open_channel()
 
     def __enter__(self) -> "Amqp":
         return self
@@ -116,84 +160,74 @@ class Amqp:
         self.close()
 
     def close(self) -> None:
-        """Cuts the connection: what was not settled goes back to its queue."""
-        self._socket.close()
+        """Cut the connection, without waiting for the broker: what was not settled goes back to its queue."""
+        if not self._connection.is_closed:
+            self._connection.cut()
+        while not self._connection.is_closed:
+            self._turn(0.0)
+
+    def close_channel(self) -> None:
+        """Close the channel without cancelling its consumers first, as pika would."""
+        close = pika.spec.Channel.Close(200, "", 0, 0)
+        self.send_bytes(pika.frame.Method(self._channel.channel_number, close).marshal())
+
+    def call(self, method: str, **arguments: Any) -> Any:
+        """Call a method of pika's Channel, and return the broker's answer."""
+        answers: list[Any] = []
+        self._raise_failure()
+        getattr(self._channel, method)(**arguments, callback=answers.append)
+        self._wait(lambda: answers)
+        return answers[0].method
+
+    def depth(self, queue: str) -> int:
+        """Count the messages of a queue that wait for a consumer, up to the moment."""
+        return int(self.call("queue_declare", queue=queue, passive=True).message_count)
+
+    def look(self) -> None:
+        """Take in what the broker has sent already, without waiting."""
+        with suppress(TimeoutError):
+            self._wait(lambda: False, 0.0)
 
     # ---- publishing ------------------------------------------------------------------------------
 
     def publish(
         self, exchange: str, key: str, payload: bytes, properties: Properties, *, mandatory: bool = False
-    ) -> int:
-        """Writes a publish and returns its number; `confirm` waits for what became of it."""
-        raw = header.ContentHeader(0, 0, properties).marshal()[12:]
-        return self.publish_raw(exchange, key, payload, raw, mandatory=mandatory)
-
-    def publish_raw(
-        self, exchange: str, key: str, payload: bytes, properties: bytes, *, mandatory: bool = False
-    ) -> int:
-        """As `publish`, with a property list of any bytes (flags first)."""
-        number = self._next_publish
-        self._next_publish += 1
-        self._open_publishes.add(number)
-        method = commands.Basic.Publish(exchange=exchange, routing_key=key, mandatory=mandatory)
-        head = struct.pack(">HHQ", 60, 0, len(payload)) + properties
-        frames = [frame.marshal(method, self._channel), _HEADER.pack(2, self._channel, len(head)) + head + b"\xce"]
-        room = FRAME_BYTES - 8
-        parts = (body.ContentBody(payload[at : at + room]) for at in range(0, len(payload), room))
-        self._send(b"".join([*frames, *(frame.marshal(part, self._channel) for part in parts)]))
-        return number
-
-    def begin_transactions(self) -> None:
-        """Go on with a new channel in transaction mode. The one before stays open."""
-        self._channel = next(self._numbers)
-        self._call(commands.Channel.Open(), commands.Channel.OpenOk)
-        self._call(commands.Tx.Select(), commands.Tx.SelectOk)
-
-    def send_bytes(self, data: bytes) -> None:
-        """Anything at all."""
-        self._send(data)
+    ) -> None:
+        """Write a publish; `confirm` waits for what became of it. Each channel numbers its publishes from 1."""
+        self._published += 1
+        self.unconfirmed.add(self._published)
+        self._send(self._channel.basic_publish, exchange, key, payload, properties, mandatory)
 
     def confirm(self, patience_seconds: float = PATIENCE_SECONDS) -> bool:
-        """Waits until every publish is answered; false when the broker did not store one since the last call."""
-        deadline = time.monotonic() + patience_seconds
-        while self._open_publishes:
-            self._read(deadline)
+        """Wait until every publish is answered; false when the broker did not store one since the last call."""
+        self._wait(lambda: not self.unconfirmed, patience_seconds)
         stored = not self.nacked
         self.nacked.clear()
         return stored
 
-    @property
-    def unconfirmed(self) -> frozenset[int]:
-        """Numbers of the publishes that the broker has not answered so far."""
-        return frozenset(self._open_publishes)
+    def begin_transactions(self) -> None:
+        """Go on with a new channel in transaction mode. The one before stays open."""
+        self._open_channel()
+        self.call("tx_select")
 
-    def look(self) -> None:
-        """Takes in what the broker has sent already, without waiting."""
-        self._read_some(time.monotonic())
+    def send_bytes(self, data: bytes) -> None:
+        self._send(self._connection.write, data)
 
     # ---- consuming -------------------------------------------------------------------------------
 
-    def consume(self, queue: str, prefetch: int = 1, arguments: dict[str, Any] | None = None) -> str:
-        """Subscribes; `next` has what comes. Returns the consumer tag."""
-        tag = f"test-{next(self._tags)}"
-        self._call(commands.Basic.Qos(prefetch_count=prefetch), commands.Basic.QosOk)
-        self._call(
-            commands.Basic.Consume(queue=queue, consumer_tag=tag, arguments=arguments or {}), commands.Basic.ConsumeOk
-        )
-        return tag
+    def consume(self, queue: str, prefetch: int = 1, **options: Any) -> str:
+        """Subscribe, and return the consumer tag; `next` has what comes."""
+        self.call("basic_qos", prefetch_count=prefetch)
+        return self.call("basic_consume", queue=queue, on_message_callback=self._on_delivery, **options).consumer_tag
 
     def cancel(self, consumer: str) -> None:
-        self._call(commands.Basic.Cancel(consumer_tag=consumer), commands.Basic.CancelOk)
+        self.call("basic_cancel", consumer_tag=consumer)
 
     def next(self, patience_seconds: float = PATIENCE_SECONDS) -> Arrived | None:
-        """The next delivery of any subscription; None when none comes in time."""
-        deadline = time.monotonic() + patience_seconds
-        while not self._deliveries:
-            try:
-                self._read(deadline)
-            except TimeoutError:
-                return None
-        return self._deliveries.popleft()
+        """Return the next delivery of any subscription; None when none comes in time."""
+        with suppress(TimeoutError):
+            self._wait(lambda: self._deliveries, patience_seconds)
+        return self._deliveries.popleft() if self._deliveries else None
 
     def take(self, queue: str, patience_seconds: float = PATIENCE_SECONDS, *, settle: str = "ack") -> Arrived | None:
         """One message of a queue, waited for, settled by `ack`, `reject` (dead-lettered) or `requeue`; the next ones
@@ -230,150 +264,97 @@ class Amqp:
         return taken
 
     def get(self, queue: str) -> Arrived | None:
-        """`basic.get`, unsettled."""
-        answer = self._call(commands.Basic.Get(queue=queue), commands.Basic.GetOk, commands.Basic.GetEmpty)
-        return None if isinstance(answer, commands.Basic.GetEmpty) else self._deliveries.pop()
+        """Fetch a message by `basic.get`, and leave it unsettled."""
+        answers: list[Arrived | None] = []
+        self._on_empty = lambda: answers.append(None)
+        self._send(self._channel.basic_get, queue, lambda _, *message: answers.append(Arrived(*message)))
+        self._wait(lambda: answers)
+        return answers[0]
 
     def ack(self, arrived: Arrived, *, multiple: bool = False) -> None:
-        self._send(frame.marshal(commands.Basic.Ack(arrived.tag, multiple), self._channel))
+        self._send(self._channel.basic_ack, arrived.tag, multiple)
 
     def reject(self, arrived: Arrived, *, requeue: bool = False) -> None:
-        self._send(frame.marshal(commands.Basic.Reject(arrived.tag, requeue), self._channel))
+        self._send(self._channel.basic_reject, arrived.tag, requeue)
 
-    # ---- what a client has no business with ---------------------------------------------------------
-
-    def depth(self, queue: str) -> int:
-        """Messages of a queue that wait for a consumer (passive declare: up to the moment)."""
-        answer = self._call(commands.Queue.Declare(queue=queue, passive=True), commands.Queue.DeclareOk)
-        return int(answer.message_count)
-
-    def call(self, method: base.Frame) -> Any:
-        """A method that has an answer. Raises Closed when the broker refuses it."""
-        return self._call(method, base.Frame)
-
-    # ---- frames ----------------------------------------------------------------------------------
-
-    def _log_in(self, vhost: str, mechanism: str, response: str) -> None:
-        self._send(header.ProtocolHeader().marshal())
-        self._answer(0, commands.Connection.Start)
-        start = commands.Connection.StartOk(
-            client_properties={"product": "hubex tests", "capabilities": {"authentication_failure_close": True}},
-            mechanism=mechanism,
-            response=response,
-            locale="en_US",
-        )
-        self._send(frame.marshal(start, 0))
-        self._answer(0, commands.Connection.Tune)
-        self._send(frame.marshal(commands.Connection.TuneOk(2047, FRAME_BYTES, 0), 0))
-        self._send(frame.marshal(commands.Connection.Open(vhost), 0))
-        self._answer(0, commands.Connection.OpenOk)
+    # ---- pika's loop -----------------------------------------------------------------------------
 
     def _open_channel(self) -> None:
-        self._channel = next(self._numbers)
-        self._next_publish = 1
-        self._open_publishes.clear()
+        self._raise_failure()
+        self._channel = self._connection.channel()
+        self._channel.add_on_close_callback(self._on_failure)
+        self._channel.add_on_return_callback(lambda _channel, _method, _properties, body: self.returned.append(body))
+        self._channel.add_callback(lambda _: self._on_empty(), [Basic.GetEmpty], one_shot=False)
+        self._wait(lambda: self._channel.is_open)
+
+    def _begin_confirms(self) -> None:
+        self._published = 0
+        self.unconfirmed.clear()
         self._deliveries.clear()
-        self._call(commands.Channel.Open(), commands.Channel.OpenOk)
-        self._call(commands.Confirm.Select(), commands.Confirm.SelectOk)
+        self._open_channel()
+        self.call("confirm_delivery", ack_nack_callback=self._on_confirm)
 
-    def _call(self, method: base.Frame, *answers: type[base.Frame]) -> Any:
-        self._send(frame.marshal(method, self._channel))
-        return self._answer(self._channel, *answers)
+    def _on_confirm(self, frame: Any) -> None:
+        last = frame.method.delivery_tag
+        answered = {number for number in self.unconfirmed if number <= last} if frame.method.multiple else {last}
+        self.unconfirmed -= answered
+        if isinstance(frame.method, Basic.Nack):
+            self.nacked |= answered
 
-    def _answer(self, channel: int, *answers: type[base.Frame]) -> Any:
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while True:
-            where, found = self._read(deadline)
-            if where == channel and found is not None and isinstance(found, answers):
-                return found
+    def _on_delivery(self, _: object, *message: Any) -> None:
+        self._deliveries.append(Arrived(*message))
 
-    def _send(self, data: bytes) -> None:
-        try:
-            self._socket.settimeout(PATIENCE_SECONDS)
-            self._socket.sendall(data)
-        except OSError as error:
-            raise Lost(str(error)) from None
+    def _on_failure(self, _: object, error: BaseException) -> None:
+        self._failure = self._failure or error
 
-    def _read(self, deadline: float) -> tuple[int, base.Frame | None]:
-        """The next frame, after what it does to our books. Raises TimeoutError, Lost, Closed."""
-        channel, found = self._frame(deadline)
-        if isinstance(found, commands.Basic.Deliver | commands.Basic.GetOk):
-            self._deliveries.append(self._content(found))
-        elif isinstance(found, commands.Basic.Return):
-            found.delivery_tag, found.redelivered = 0, False  # type: ignore[attr-defined]
-            self.returned.append(self._content(found))
-            return channel, None
-        elif isinstance(found, commands.Basic.Ack | commands.Basic.Nack):
-            self._confirmed(found)
-            return channel, None
-        elif isinstance(found, commands.Channel.Close):
-            self._send(frame.marshal(commands.Channel.CloseOk(), channel))
-            self._open_channel()
-            raise Closed(found.reply_code, found.reply_text)
-        elif isinstance(found, commands.Connection.Close):
-            self._socket.close()
-            raise Closed(found.reply_code, found.reply_text)
-        return channel, found if isinstance(found, base.Frame) else None
+    def _send(self, write: Callable[..., None], *arguments: Any) -> None:
+        """Write to the socket. However soon the broker closes the channel, only the next call that waits tells it."""
+        if self._connection.is_closed:
+            self._raise_failure()
+        if self._channel.is_open:
+            write(*arguments)
+            self._wait(self._connection.is_flushed, is_writing=True)
 
-    def _read_some(self, deadline: float) -> None:
-        while True:
-            try:
-                self._read(deadline)
-            except TimeoutError:
-                return
+    def _wait(
+        self, is_done: Callable[[], object], patience_seconds: float = PATIENCE_SECONDS, *, is_writing: bool = False
+    ) -> None:
+        deadline, is_late = time.monotonic() + patience_seconds, False
+        while not is_done():
+            if not is_writing:
+                self._raise_failure()
+            if is_late:
+                raise Lost("the broker does not read") if is_writing else TimeoutError
+            left_seconds = max(deadline - time.monotonic(), 0.0)
+            self._turn(left_seconds)
+            is_late = not left_seconds
 
-    def _confirmed(self, answer: Any) -> None:
-        closed = {
-            n for n in self._open_publishes if n == answer.delivery_tag or answer.multiple and n < answer.delivery_tag
-        }
-        self._open_publishes -= closed
-        if isinstance(answer, commands.Basic.Nack):
-            self.nacked |= closed
+    def _turn(self, seconds: float) -> None:
+        loop = self._connection.ioloop
+        timer = loop.call_later(seconds, lambda: None)
+        loop.poll()
+        loop.remove_timeout(timer)
+        loop.process_timeouts()
+        if self._connection.is_closed:
+            loop.close()
 
-    def _content(self, method: Any) -> Arrived:
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        _, head = self._frame(deadline)
-        assert isinstance(head, header.ContentHeader)
-        payload = b""
-        while len(payload) < head.body_size:
-            _, part = self._frame(deadline)
-            assert isinstance(part, body.ContentBody)
-            payload += part.value
-        return Arrived(method, head.properties, payload)
-
-    def _frame(self, deadline: float) -> tuple[int, frame.FrameTypes]:
-        while True:
-            if len(self._buffer) >= _HEADER.size:
-                kind, channel, size = _HEADER.unpack_from(self._buffer)
-                end = _HEADER.size + size + 1
-                if len(self._buffer) >= end:
-                    data = bytes(self._buffer[:end])
-                    del self._buffer[:end]
-                    if kind == 8:
-                        return channel, heartbeat.Heartbeat()
-                    return channel, frame.unmarshal(data)[2]
-            self._fill(deadline)
-
-    def _fill(self, deadline: float) -> None:
-        # With no time left, what is there already is still taken.
-        self._socket.settimeout(max(deadline - time.monotonic(), 0.0))
-        try:
-            data = self._socket.recv(1 << 16)
-        except (TimeoutError, BlockingIOError, ssl.SSLWantReadError):
-            raise TimeoutError from None
-        except ssl.SSLError as error:
-            raise NoTls(error) from None
-        except OSError as error:
-            raise Lost(str(error)) from None
-        if not data:
-            raise Lost("end of file")
-        self._buffer += data
+    def _raise_failure(self) -> None:
+        if failure := self._failure:
+            if self._connection.is_open:
+                self._failure = None
+                self._begin_confirms()
+            raise _translate(failure) from failure
 
 
-def _wrapped(connection: socket.socket, context: ssl.SSLContext, host: str) -> ssl.SSLSocket:
-    try:
-        return context.wrap_socket(connection, server_hostname=host)
-    except ssl.SSLError as error:
-        raise NoTls(error) from None
-    except OSError as error:
-        raise Lost(str(error)) from None
+def _translate(error: Any) -> BaseException:
+    """Find in pika's wrappings what a test asks about: the broker's code, OpenSSL's reason, or the system's error."""
+    for each in (error, error.__cause__, *error.args):
+        if isinstance(each, ChannelClosedByBroker | ConnectionClosedByBroker):
+            return Closed(each.reply_code, each.reply_text)
+        if attempts := getattr(each, "exceptions", ()):
+            last = attempts[-1]
+            cause = getattr(last, "exception", last)
+            if isinstance(last, AMQPConnectorTransportSetupError):
+                return NoTls(cause) if isinstance(cause, ssl.SSLError) else Lost(repr(cause))
+            return TimeoutError(repr(cause)) if isinstance(cause, AMQPConnectorStackTimeout) else cause
+    # A broker that says nothing during the login has refused nobody.
+    return TimeoutError(repr(error)) if isinstance(error, ConnectionOpenAborted) else Lost(repr(error))

@@ -17,7 +17,6 @@ from typing import Any
 
 import msgspec
 from msgspec.structs import replace
-from pamqp import commands
 
 from bench.hub import ENDLESS_BUDGET_BYTES, NO_DEADLINES, BenchHub
 from bench.job import ring
@@ -435,7 +434,7 @@ class Hub:
         queues = ["hub.parked", *(self.party(client.id).inbox(kind) for client in self.clients for kind in KINDS)]
         left = {queue: depth for queue in queues if (depth := self.admin.depth(queue))}
         for queue in left:
-            self.admin.call(commands.Queue.Purge(queue=queue))
+            self.admin.call("queue_purge", queue=queue)
         return left
 
     def waiting(self) -> dict[str, int]:

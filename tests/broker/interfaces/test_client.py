@@ -23,7 +23,7 @@ from router.core.clients import Client, Format, Naming
 from router.settings.config import load_config
 from tests.support.alarm import alarm
 from tests.support.amqp import Properties
-from tests.support.hub import A2, CHECKOUT, FENCE, HUBEX, A, Hub, S, started, wait_until
+from tests.support.hub import A2, CHECKOUT, FENCE, HUBEX, A, Hub, S, removed_afterwards, started, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
 from tests.support.waiting import PATIENCE_SECONDS
 
@@ -39,7 +39,7 @@ CLIENTS = (
 
 @pytest.fixture(scope="module")
 def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    with Hub(cluster, tmp_path_factory.mktemp("client"), CLIENTS, vhost="client/é 1%") as hub:
+    with Hub(cluster, tmp_path_factory.mktemp("client"), CLIENTS, vhost="client/é 1%") as hub, removed_afterwards(hub):
         hub.apply()
         hub.start()
         (hub.folder / "message.json").write_bytes(sample_case())
@@ -150,8 +150,8 @@ def test_send_and_recv_wait_out_a_broker_alarm_without_duplicating_messages(
 @pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)
 def test_recv_reads_a_message_with_an_out_of_range_timestamp(hub: Hub, timestamp: bytes) -> None:
     """The hub lets none through; an older release did."""
-    properties = b"\x90\x40\x10application/json\x02" + timestamp
-    hub.admin.publish_raw("hub.inbox", hub.party(A).inbox("message"), encoded(message(S, A)), properties)
+    properties = Properties(content_type="application/json", delivery_mode=2, timestamp=int.from_bytes(timestamp))
+    hub.admin.publish("hub.inbox", hub.party(A).inbox("message"), encoded(message(S, A)), properties)
     assert hub.admin.confirm()
     assert recv(hub, A, "--count", "1").returncode == 0
 
@@ -191,12 +191,11 @@ def test_recv_exits_with_an_error_when_another_consumer_subscribes(hub: Hub) -> 
 
 
 def consumers(hub: Hub, client: str, count: int) -> None:
-    from pamqp.commands import Queue
 
     inboxes = [hub.party(client).inbox(kind) for kind in ("message", "ack", "info")]
 
     def counted() -> bool:
-        return all(hub.admin.call(Queue.Declare(queue=q, passive=True)).consumer_count == count for q in inboxes)
+        return all(hub.admin.call("queue_declare", queue=q, passive=True).consumer_count == count for q in inboxes)
 
     wait_until(f"{count} consumers", counted)
 

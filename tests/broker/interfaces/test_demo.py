@@ -19,7 +19,7 @@ from deploy.local import LocalCluster, processes
 from deploy.local.broker_command import find_broker
 from router.core.clients import Client, Format
 from router.settings.config import load_config
-from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, started
+from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, removed_afterwards, started
 from tests.support.needs import RABBITMQ
 from tests.support.pages import Guest, page
 
@@ -176,7 +176,7 @@ def test_the_demo_fails_with_the_number_of_the_step_that_did_not_happen(
     clients = [Client(each, format=Format.JSON, test=True) for each in (SDIS, SAMU)]
     monkeypatch.setattr(playing, "LATE_SECONDS", 1.0)
     shown: list[str] = []
-    with Hub(cluster, tmp_path, [*clients, Client(FENCE)], vhost="demo-missing") as hub:
+    with Hub(cluster, tmp_path, [*clients, Client(FENCE)], vhost="demo-missing") as hub, removed_afterwards(hub):
         hub.apply()
         config = load_config(hub.config, {})
         with pytest.raises(StepMissing) as missing:  # nobody dispatches

@@ -16,9 +16,9 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
-from tests.support.hub import CHECKOUT, FENCE, A, Hub, S
+from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, removed_afterwards
 from tests.support.messages import encoded, message
-from tests.support.needs import in_node, installed
+from tests.support.needs import in_node
 
 pytestmark = pytest.mark.covers("router/amqp", "router/core/outputs.py", "tests/support/editors")
 
@@ -31,7 +31,10 @@ MICROSECONDS, TICKS = 1_766_048_400_000_000, 639_016_452_000_000_000
 
 @pytest.fixture(scope="module")
 def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    with Hub(tls_cluster, tmp_path_factory.mktemp("editors"), CLIENTS, vhost="editors") as running:
+    with (
+        Hub(tls_cluster, tmp_path_factory.mktemp("editors"), CLIENTS, vhost="editors") as running,
+        removed_afterwards(running),
+    ):
         running.apply()
         running.start()
         yield running
@@ -77,11 +80,6 @@ def node_editor(hub: Hub, client: Client, folder: Path, version: str) -> Editor:
     return Editor(hub, client, ["node", str(PROGRAMS / "editor.js")], NODE_PATH=str(modules))
 
 
-def in_python(hub: Hub, client: Client, folder: Path) -> Editor:
-    installed([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), "pika"], "pika")
-    return Editor(hub, client, [sys.executable, str(PROGRAMS / "editor.py")], PYTHONPATH=str(folder))
-
-
 def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any], kind: str, timestamp: int) -> None:
     """From the publish, by the broker's confirm and the hub's own log, to the recipient's hands."""
     taking = recipient.start("take", recipient.client.inbox(kind))
@@ -105,7 +103,7 @@ def test_amqplib_and_pika_clients_exchange_a_case_and_its_acknowledgement_over_m
 ) -> None:
     """amqplib 0.10.7 is the first whose frame_max RabbitMQ 4.1 accepts."""
     sdis = node_editor(hub, CLIENTS[0], tmp_path / "node", version)
-    samu = in_python(hub, CLIENTS[1], tmp_path / "python")
+    samu = Editor(hub, CLIENTS[1], [sys.executable, str(PROGRAMS / "editor.py")])
     case = message(S, A)
     five_steps(hub, sdis, samu, case, "message", MICROSECONDS)
     five_steps(hub, samu, sdis, message(A, S, "Ack", about=case["distributionID"]), "ack", TICKS)

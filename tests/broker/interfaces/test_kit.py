@@ -14,7 +14,6 @@ from typing import Any, Final, NamedTuple
 
 import pytest
 from cryptography import x509
-from pamqp.commands import Queue
 
 from clientlib.send import with_recipient
 from deploy.local import LocalCluster
@@ -25,7 +24,7 @@ from router.settings.config import load_config
 from tests.support.alarm import alarm
 from tests.support.amqp import Properties
 from tests.support.delivered import SENDER, delivered
-from tests.support.hub import FENCE, A, Hub, started
+from tests.support.hub import FENCE, A, Hub, removed_afterwards, started
 from tests.support.kit import SECONDS, Program, java, node, python, running
 from tests.support.messages import Body, encoded, inner, message
 from tests.support.pages import Guest, page
@@ -42,7 +41,10 @@ def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
     ihm = {"port": free_base_port("127.0.0.1"), "vhosts": ["kit"]}
     clients = Client(A, test=True), Client(FENCE, test=True), Client(ABSENT, test=True), SENDER
     deadlines = [Deadline("RS-EDA", 1)]
-    with Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm, deadlines=deadlines) as made:
+    with (
+        Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm, deadlines=deadlines) as made,
+        removed_afterwards(made),
+    ):
         made.apply()
         made.start()
         yield made
@@ -106,7 +108,7 @@ def kit(hub: Hub, installed: Kit) -> Kit:
     hub.disconnect()
     shutil.rmtree(installed.folder / "boite", ignore_errors=True)
     for kind in ("message", "ack", "info"):
-        hub.admin.call(Queue.Purge(queue=f"{installed.id}.{kind}"))
+        hub.admin.call("queue_purge", queue=f"{installed.id}.{kind}")
     return installed
 
 

@@ -11,7 +11,7 @@ from urllib.parse import quote
 import pytest
 
 from router.amqp.headers import entry
-from tests.support.amqp import EVERY_TYPE
+from tests.support.amqp import EVERY_TYPE, RawProperties
 from tests.support.hub import A2, CHECKOUT, A, Hub
 from tests.support.messages import encoded
 from tests.support.needs import in_java, in_node, installed
@@ -98,7 +98,7 @@ def test_each_amqp_library_reads_forwarded_messages_whatever_properties_the_send
     a, b = hub.party(A), hub.party(A2)
     sent = [(encoded(a.message(b)), properties) for properties in senders_properties()]
     for body, properties in sent:
-        a.amqp.publish_raw("hubsante", a.key("message"), body, properties)
+        a.amqp.publish("hubsante", a.key("message"), body, RawProperties(properties))
     assert a.amqp.confirm()
     wait_until("all are in the inbox", lambda: hub.admin.depth(b.inbox("message")) == len(sent))
 

@@ -7,12 +7,9 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, aclosing, contextmanager
-from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from pamqp.commands import Queue
-from pamqp.header import ContentHeader
 
 from admin.parked.replay import Replayed, replay
 from admin.parked.store import Held, ParkedQueue, opened
@@ -24,7 +21,7 @@ from router.core.clients import Client, Format
 from router.core.message_ids import redact
 from router.settings.config import Config, load_config
 from tests.support.amqp import Properties
-from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, budget_for, wait_until
+from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, budget_for, removed_afterwards, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
 from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
@@ -39,7 +36,7 @@ SECRET = "Saint-Lô"
 @pytest.fixture(scope="module")
 def standing(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     """The topology alone: nothing takes what is replayed."""
-    with Hub(cluster, tmp_path_factory.mktemp("parked"), CLIENTS, vhost="parked") as hub:
+    with Hub(cluster, tmp_path_factory.mktemp("parked"), CLIENTS, vhost="parked") as hub, removed_afterwards(hub):
         hub.apply()
         (hub.folder / "audit.log").unlink()
         yield hub
@@ -50,12 +47,11 @@ def hub(standing: Hub) -> Iterator[Hub]:
     yield standing
     standing.disconnect()
     for queue in (PARKED, *(names.shard_queue(shard) for shard in range(8))):
-        standing.admin.call(Queue.Purge(queue=queue))
+        standing.admin.call("queue_purge", queue=queue)
     (standing.folder / "audit.log").unlink(missing_ok=True)
 
 
 OWN_KEY = f"{S}.out.message"
-SOME_TIME = datetime(2026, 1, 2, tzinfo=UTC)
 
 
 def park(
@@ -80,10 +76,7 @@ def park(
         names.HEADER_PUBLISH: 7,
     }
     given = {"content_type": "application/json", "delivery_mode": 2, "expiration": "3600000"} | properties
-    raw = ContentHeader(0, 0, Properties(headers=headers, timestamp=SOME_TIME, **given)).marshal()[12:]
-    some = int(SOME_TIME.timestamp()).to_bytes(8, "big")
-    assert raw.count(some) == 1
-    hub.admin.publish_raw(PARKED, PARKED, body, raw.replace(some, timestamp))
+    hub.admin.publish(PARKED, PARKED, body, Properties(headers=headers, timestamp=int.from_bytes(timestamp), **given))
     assert hub.admin.confirm()
 
 
@@ -326,13 +319,13 @@ def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_a_l
         hub.management.delete("policies", hub.vhost, "hub-parked")
         with pytest.raises(ClientError, match="policy is missing.*hubex topology apply"):
             looked(hub)
-        hub.admin.call(Queue.Delete(queue=PARKED))
+        hub.admin.call("queue_delete", queue=PARKED)
         arguments: dict[str, Any] = {"x-queue-type": "quorum", "x-delivery-limit": 2}
-        hub.admin.call(Queue.Declare(queue=PARKED, durable=True, arguments=arguments))
+        hub.admin.call("queue_declare", queue=PARKED, durable=True, arguments=arguments)
         with pytest.raises(ClientError, match="x-delivery-limit=2"):
             looked(hub)
     finally:
-        hub.admin.call(Queue.Delete(queue=PARKED))
+        hub.admin.call("queue_delete", queue=PARKED)
         hub.apply()
     assert looked(hub) == [0]
 
@@ -428,10 +421,13 @@ def test_a_crash_during_parked_replay_duplicates_the_message_instead_of_losing_i
 def test_parked_replay_keeps_the_message_parked_when_its_dispatch_queue_is_missing(
     cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    with Hub(cluster, tmp_path_factory.mktemp("returned"), CLIENTS, vhost="parked-returned") as hub:
+    with (
+        Hub(cluster, tmp_path_factory.mktemp("returned"), CLIENTS, vhost="parked-returned") as hub,
+        removed_afterwards(hub),
+    ):
         hub.apply()
         park(hub, body_of())
-        hub.admin.call(Queue.Delete(queue=names.shard_queue(hub.shard(S))))
+        hub.admin.call("queue_delete", queue=names.shard_queue(hub.shard(S)))
         done = parked(hub, "replay", "--all")
         assert done.returncode == 1 and done.stdout == "0 replayed, 1 still parked\n"
         assert "topology apply" in done.stderr
@@ -442,7 +438,10 @@ def test_parked_replay_keeps_the_remaining_messages_parked_when_the_dispatch_que
     cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     tight = {"topology": budget_for(2048), "delivery": {"max_message_bytes": 2048}}
-    with Hub(cluster, tmp_path_factory.mktemp("full"), CLIENTS, vhost="parked-full", **tight) as hub:
+    with (
+        Hub(cluster, tmp_path_factory.mktemp("full"), CLIENTS, vhost="parked-full", **tight) as hub,
+        removed_afterwards(hub),
+    ):
         hub.apply()
         count = 10
         for _ in range(count):
@@ -495,7 +494,10 @@ def test_parked_list_reports_connection_and_vhost_errors_in_one_line(hub: Hub) -
 def test_a_running_hub_parks_messages_and_routes_replayed_ones_again(
     cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    with Hub(cluster, tmp_path_factory.mktemp("working"), CLIENTS, vhost="parked-working") as hub:
+    with (
+        Hub(cluster, tmp_path_factory.mktemp("working"), CLIENTS, vhost="parked-working") as hub,
+        removed_afterwards(hub),
+    ):
         hub.apply()
         hub.start()
         samu, sdis = hub.party(A), hub.party(S)

@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pamqp import commands
 
 from bench.procstat import tree
 from deploy.local import LocalCluster
@@ -90,7 +89,7 @@ def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_repli
     monitor = monitor_of(config)
     assert monitor is not None
     with closing(hub.another_party(A)) as poser:
-        poser.amqp.call(commands.Basic.Consume(queue=inbox, consumer_tag="hubex.ghost-00000000-0.x"))
+        poser.amqp.consume(inbox, consumer_tag="hubex.ghost-00000000-0.x")
         wait_until("it is listed", lambda: any(each.queue.name == inbox for each in monitor.consumers(hub.vhost)))
         reader = BrokerReader(config, monitor, "", lambda: Layout(vhosts=hub.vhosts, shards=SHARDS))
         reader.check()
@@ -106,13 +105,12 @@ def test_health_shows_the_state_that_a_watch_reports_until_its_connection_closes
     config = load_config(hub.config, {})
     address = config.broker.host, config.broker.port, config.hub.vhost
     with closing(Amqp(*address, config.watch.user, config.watch.secret())) as watch:
-        watch.call(commands.Basic.Qos(prefetch_count=1))
-        watch.call(commands.Basic.Consume(queue=DIRECTORY, consumer_tag=WatchState("far/1", True, 40, -3600).tag()))
+        watch.consume(DIRECTORY, consumer_tag=WatchState("far/1", True, 40, -3600).tag())
         assert wait_until("both are said", said) == {
             "watch": ("DEGRADED", "far/1 is active, 40 s behind"),
             "clock": ("DEGRADED", "the watch's clock is 3600 s behind the broker's"),
         }
-        watch.call(commands.Basic.Consume(queue=DIRECTORY, consumer_tag=WatchState("far/1", True, number=1).tag()))
+        watch.consume(DIRECTORY, consumer_tag=WatchState("far/1", True, number=1).tag())
         wait_until("it has caught up", lambda: said() == {"watch": ("UP", "far/1 is active, 0 s behind")})
     wait_until("it is gone", lambda: not said())
 
@@ -164,7 +162,7 @@ def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(
 def test_health_is_degraded_while_the_unreadable_queue_holds_messages(hub: Hub) -> None:
     hub.admin.publish(UNREADABLE, "", b"", Properties(delivery_mode=2))
     wait_until("it is said", lambda: any(f"{UNREADABLE} holds messages" in why for why in report(hub)["why"]))
-    hub.admin.call(commands.Queue.Purge(queue=UNREADABLE))
+    hub.admin.call("queue_purge", queue=UNREADABLE)
     wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
 
 

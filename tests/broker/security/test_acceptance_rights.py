@@ -4,7 +4,6 @@ comes of the attempt."""
 from collections.abc import Callable
 
 import pytest
-from pamqp.commands import Exchange, Queue
 
 from deploy.local import LocalCluster
 from tests.support.amqp import ACCESS_REFUSED, Amqp, Closed, Lost, Properties
@@ -90,23 +89,23 @@ def _consume(amqp: Amqp, queue: str) -> None:
 
 
 def _purge(amqp: Amqp, queue: str) -> None:
-    amqp.call(Queue.Purge(queue=queue))
+    amqp.call("queue_purge", queue=queue)
 
 
 def _delete(amqp: Amqp, queue: str) -> None:
-    amqp.call(Queue.Delete(queue=queue))
+    amqp.call("queue_delete", queue=queue)
 
 
 def _declare_again(amqp: Amqp, queue: str) -> None:
-    amqp.call(Queue.Declare(queue=queue, durable=True, arguments={"x-queue-type": "quorum"}))
+    amqp.call("queue_declare", queue=queue, durable=True, arguments={"x-queue-type": "quorum"})
 
 
 def _bind(amqp: Amqp, queue: str) -> None:
-    amqp.call(Queue.Bind(queue=queue, exchange="hubsante", routing_key="#"))
+    amqp.call("queue_bind", queue=queue, exchange="hubsante", routing_key="#")
 
 
 def _unbind(amqp: Amqp, queue: str) -> None:
-    amqp.call(Queue.Unbind(queue=queue, exchange="hubsante", routing_key=f"{A}.out.message"))
+    amqp.call("queue_unbind", queue=queue, exchange="hubsante", routing_key=f"{A}.out.message")
 
 
 @pytest.mark.parametrize("action", [_get, _consume, _purge, _delete, _declare_again, _bind, _unbind])
@@ -149,21 +148,21 @@ def test_a_client_cannot_access_the_internal_queues_of_the_hub_scenario_19(hub: 
 def test_a_client_cannot_declare_or_bind_anything_on_the_broker_scenario_19(hub: Hub) -> None:
     a = hub.party(A)
     attempts = (
-        Queue.Declare(queue="mine"),
-        Queue.Declare(queue="", exclusive=True),
-        Queue.Declare(queue=f"{A}.in.mine"),
-        Exchange.Declare(exchange="mine", exchange_type="topic"),
-        Exchange.Declare(exchange="hubsante", exchange_type="topic", durable=True),
-        Exchange.Delete(exchange="hubsante"),
-        Exchange.Bind(destination="hubsante", source="hub.shard", routing_key="dispatch.00"),
-        Exchange.Bind(destination="hub.inbox", source="hubsante", routing_key="#"),
-        Queue.Bind(queue=a.inbox("message"), exchange="hub.inbox", routing_key=f"{A2}.message"),
-        Queue.Bind(queue="dispatch.00", exchange="hubsante", routing_key=f"{A2}.out.message"),
+        ("queue_declare", dict(queue="mine")),
+        ("queue_declare", dict(queue="", exclusive=True)),
+        ("queue_declare", dict(queue=f"{A}.in.mine")),
+        ("exchange_declare", dict(exchange="mine", exchange_type="topic")),
+        ("exchange_declare", dict(exchange="hubsante", exchange_type="topic", durable=True)),
+        ("exchange_delete", dict(exchange="hubsante")),
+        ("exchange_bind", dict(destination="hubsante", source="hub.shard", routing_key="dispatch.00")),
+        ("exchange_bind", dict(destination="hub.inbox", source="hubsante", routing_key="#")),
+        ("queue_bind", dict(queue=a.inbox("message"), exchange="hub.inbox", routing_key=f"{A2}.message")),
+        ("queue_bind", dict(queue="dispatch.00", exchange="hubsante", routing_key=f"{A2}.out.message")),
     )
-    for attempt in attempts:
+    for method, arguments in attempts:
         with pytest.raises(Closed) as refused:
-            a.amqp.call(attempt)
-        assert refused.value.code == ACCESS_REFUSED, attempt
+            a.amqp.call(method, **arguments)
+        assert refused.value.code == ACCESS_REFUSED, (method, arguments)
     hub.quiet(a)
 
 
@@ -177,4 +176,4 @@ def test_the_broker_refuses_unknown_users_and_password_logins_scenario_19(hub: H
     # Behind a good certificate, by name and password (the name again): the broker ends the conversation.
     for user in (A, "guest"):
         with pytest.raises((Closed, Lost)):
-            Amqp(*place, user, secret_of(hub.cluster, A), mechanism="PLAIN")
+            Amqp(*place, user, secret_of(hub.cluster, A), password=user)

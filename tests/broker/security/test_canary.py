@@ -18,7 +18,7 @@ import pytest
 from bench.procstat import tree
 from deploy.local import LocalCluster
 from router import names
-from tests.support.amqp import Closed, Properties
+from tests.support.amqp import Closed, Properties, RawProperties
 from tests.support.hub import A2, FENCE, A, B, Hub, removed_afterwards, wait_until
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party
@@ -85,7 +85,7 @@ def properties() -> dict[str, Any]:
         "message_id": canary(),
         "correlation_id": canary(),
         "reply_to": canary(),
-        "message_type": canary(),
+        "type": canary(),
         "app_id": canary(),
         "content_encoding": canary(),
     }
@@ -197,11 +197,11 @@ def test_no_payload_leaks_to_the_broker_log_when_a_channel_crashes(hub: Hub) -> 
     a, log = hub.party(A), hub.cluster.nodes[0].folder / "log" / "node.log"
     before = log.stat().st_size
     unknown = b"\x01aQ" + canary().encode()
-    a.amqp.publish_raw(
+    a.amqp.publish(
         names.ENTRANCE,
         a.key("message"),
         encoded(spoiled(a.message(A2))),
-        struct.pack(">HI", HEADERS_FLAG, len(unknown)) + unknown,
+        RawProperties(struct.pack(">HI", HEADERS_FLAG, len(unknown)) + unknown),
     )
     with pytest.raises(Closed) as refused:
         a.amqp.confirm()

@@ -11,7 +11,6 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from pamqp.commands import Queue
 
 from bench.hub import BenchHub, make_clients
 from bench.job import ring
@@ -93,7 +92,7 @@ class Flooder:
 
     def _empty_inbox(self, amqp: Amqp) -> int:
         """Reads what has arrived, and throws it away. Returns how many are on their way."""
-        purged = amqp.call(Queue.Purge(queue=self._client.inbox(INFO)))
+        purged = amqp.call("queue_purge", queue=self._client.inbox(INFO))
         self.delivered += purged.message_count
         return self.sent - self.delivered
 

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
-from pamqp import commands
 
 from deploy.local import LocalCluster
 from router.core.clients import Client
@@ -42,14 +41,14 @@ def test_the_broker_disconnects_a_client_with_large_open_transactions_but_not_on
         honest.amqp.begin_transactions()
         for _ in range(20):
             honest.amqp.publish(ENTRANCE, in_out_key(B, "message"), MEGABYTE, PERSISTENT)
-            honest.amqp.call(commands.Tx.Commit())
+            honest.amqp.call("tx_commit")
         honest.amqp.publish(ENTRANCE, in_out_key(B, "message"), MEGABYTE, PERSISTENT)
         with pytest.raises((Closed, Lost, ConnectionError)):
             for _ in range(90):  # no channel is large by itself
                 hog.amqp.begin_transactions()
                 for _ in range(2):
                     hog.amqp.publish(ENTRANCE, in_out_key(A, "message"), MEGABYTE, PERSISTENT)
-        honest.amqp.call(commands.Tx.Commit())
+        honest.amqp.call("tx_commit")
     wait_until("health names the client", lambda: f"it has disconnected {A}," in facts(hub))
     assert B not in facts(hub)
     assert hub.metric("hubex_guard_closed_seconds", client=A) > 0

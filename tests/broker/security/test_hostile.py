@@ -8,9 +8,10 @@ from random import Random
 from typing import Any
 
 import pytest
+from pika.data import LongLong
 
 from router import names
-from tests.support.amqp import Closed, Lost, Properties
+from tests.support.amqp import Closed, Lost, Properties, RawProperties
 from tests.support.bombs import Room, bombs
 from tests.support.hostile import BROKER_HEADERS, HUB_HEADERS, hostile
 from tests.support.hub import A2, MIB, A, B, Hub, wait_until
@@ -59,7 +60,7 @@ def test_each_hostile_input_is_forwarded_reported_or_refused_without_killing_a_w
         rnd = Random(seed)
         given = hostile(rnd, sender.client, rnd.choice(recipients).client, hub.pack)
         try:
-            sender.amqp.publish_raw(names.ENTRANCE, sender.key("message"), given.body, given.properties)
+            sender.amqp.publish(names.ENTRANCE, sender.key("message"), given.body, RawProperties(given.properties))
             assert sender.amqp.confirm(), f"seed {seed} was not stored"
             stored += 1
         except (Closed, Lost) as error:
@@ -168,7 +169,7 @@ def test_hub_headers_set_by_a_client_are_all_stripped_or_overwritten(hub: Hub, f
     assert arrived.headers.pop("tracestate") == "kept"
     assert arrived.headers.pop(names.HEADER_CLIENT) == sender.id
     assert begun - 60_000 < arrived.headers.pop(names.HEADER_FIRST_SEEN) < time.time() * 1000 + 60_000
-    assert type(arrived.headers.pop(names.HEADER_PUBLISH)) is int
+    assert type(arrived.headers.pop(names.HEADER_PUBLISH)) is LongLong
     assert arrived.headers == {}
     refused = sender.message(recipient)
     refused["distributionStatus"] = "none"

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 
 import pytest
-from pamqp import commands
 
 from deploy.local import LocalCluster
 from router.broker.queues import DELIVERY_LIMIT
@@ -82,7 +81,7 @@ def test_the_broker_limits_the_consumers_of_one_channel(hub: Hub) -> None:
 
 
 def test_the_consumer_limit_does_not_apply_to_queues_other_than_inboxes(hub: Hub) -> None:
-    hub.admin.call(commands.Queue.Declare(queue="foreign", exclusive=True))
+    hub.admin.call("queue_declare", queue="foreign", exclusive=True)
     for _ in range(INBOX_MAX_CONSUMERS + 1):
         hub.admin.consume("foreign", arguments={"large": "x" * 2000})
     hub.disconnect()
@@ -178,7 +177,7 @@ def test_a_consumer_that_pins_too_much_disk_is_disconnected_until_the_message_is
 @pins_logs
 def test_health_does_not_blame_a_consumer_for_disk_pinned_by_a_stuck_dead_letter(hub: Hub) -> None:
     sender, rejects = hub.party(A), hub.party(REJECTS)
-    hub.admin.call(commands.Queue.Unbind(queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key=""))
+    hub.admin.call("queue_unbind", queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key="")
     try:
         sender.send(sender.message(REJECTS))
         rejects.take("message", settle="reject")
@@ -186,7 +185,7 @@ def test_health_does_not_blame_a_consumer_for_disk_pinned_by_a_stuck_dead_letter
         (why,) = wait_until("health names the inbox", lambda: parts(hub, "pinned log"))
         assert why.startswith(REJECTS) and why.endswith("behind a dead letter that has not left")
     finally:
-        hub.admin.call(commands.Queue.Delete(queue=rejects.inbox("message")))
+        hub.admin.call("queue_delete", queue=rejects.inbox("message"))
         hub.apply()
     wait_until("health is calm", lambda: not parts(hub, "pinned log"))
 

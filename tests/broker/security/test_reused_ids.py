@@ -5,7 +5,6 @@ from collections.abc import Callable
 
 import psutil
 import pytest
-from pamqp import commands
 
 from bench.hub import ENDLESS_BUDGET_BYTES
 from router.core.clients import Client, Format
@@ -48,7 +47,7 @@ def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(mak
         began, reused_seconds = time.monotonic(), []
         while not (reused_seconds and sender.amqp.depth(sender.inbox("info"))):
             assert time.monotonic() - began < PATIENCE_SECONDS, "no notice"
-            hub.admin.call(commands.Queue.Purge(queue=partner.inbox("message")))
+            hub.admin.call("queue_purge", queue=partner.inbox("message"))
             reused_seconds.append(flood(is_reused=True))
         sender.reported(500, case["distributionID"], f"{ABSENT} is not connected")
     print(f"{IDS * PARTIES} messages: {distinct_seconds:.2f} s, with reused ids {max(reused_seconds):.2f} s at most")

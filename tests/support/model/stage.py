@@ -11,7 +11,6 @@ from collections.abc import Callable
 from typing import Any
 
 import tomlkit
-from pamqp import commands
 
 from tests.support.hub import Hub
 from tests.support.model.clients import Clients
@@ -68,7 +67,7 @@ class Stage:
         is_new = self._is_broken or self.directory.vhosts != FIRST.vhosts
         is_changed = self.directory != FIRST or bool(self.ledger.open())
         for inbox in () if is_new else self.ledger.full | self.clients.ignored:  # of a story that failed
-            self.site.admin(inbox.vhost).call(commands.Queue.Purge(queue=self.clients.queue(inbox)))
+            self.site.admin(inbox.vhost).call("queue_purge", queue=self.clients.queue(inbox))
         if not is_new and any(sent.message.client == HOSTILE for sent in self.ledger.sent.values()):
             self.stop_router()
         self._is_broken = True
