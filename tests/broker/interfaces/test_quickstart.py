@@ -24,7 +24,7 @@ def lines(tls_cluster: LocalCluster) -> Iterator[str]:
     block = "".join(re.findall(r"```sh\n(.*?)```", text, re.DOTALL)).replace("clients add", "clients add --test")
     block = re.sub(r"(?m)^ *hubex ", "./hubex ", block)
     block = re.sub(r"hubex local up\b", rf"\g<0> --name {tls_cluster.name}", block)
-    yield block.replace(".hubex/default", str(tls_cluster.folder)) + "kill %1; wait %1"
+    yield block.replace(".hubex/default", str(tls_cluster.folder)) + "kill %1 %2; wait %1; wait %2"
     config = load_config(tls_cluster.folder / "hubex.toml", {})
     vhosts = [("vhosts", config.hub.vhost), *(("vhosts", vhost.name) for vhost in listed_content(config).vhosts)]
     for path in (*vhosts, ("users", SDIS), ("users", SAMU), ("users", NEW)):
@@ -35,8 +35,8 @@ def lines(tls_cluster: LocalCluster) -> Iterator[str]:
 
 
 def test_the_documented_quickstart_sends_receives_and_traces_a_message(lines: str, tls_cluster: LocalCluster) -> None:
-    # However it ends, the router in the background must not keep its port.
-    command = ["timeout", "280", "bash", "-e", "-m", "-c", f"trap 'kill %1 2>/dev/null || true' EXIT\n{lines}"]
+    # However it ends, the router and the watch in the background must not keep their ports.
+    command = ["timeout", "280", "bash", "-e", "-m", "-c", f"trap 'kill %1 %2 2>/dev/null || true' EXIT\n{lines}"]
     done = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True)
     assert done.returncode == 0, done
     sent = re.search(rf"^sent ({re.escape(SDIS)}_\S+) ", done.stdout, re.MULTILINE)
