@@ -9,8 +9,8 @@ import typer
 from cli.parts.fail import fail
 from deploy.local.places import checkout
 
-LANES: Final = ("-n", "2", "--dist", "loadfile", "--no-loadscope-reorder", "--max-worker-restart", "0")
-"""Two processes. A file stays in one, and the short unit tests come last to fill the gaps."""
+LANES: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--max-worker-restart", "0")
+"""A file stays in one process, and the short unit tests come last to fill the gaps."""
 NIGHTLY: Final = ("--nightly", "-o", "faulthandler_timeout=1800")
 """Nightly tests may run for a quarter of an hour without counting as hung."""
 DEPLOYED: Final = ("--deployed", "-o", "faulthandler_timeout=1800", "-rP")
@@ -38,8 +38,10 @@ def test(
         fail("there are no tests here: hubex was installed from a wheel; use the ./hubex of a checkout")
     if full + nightly + deployed + bool(since) > 1:
         fail("choose one of --full, --since, --nightly and --deployed")
+    # The tests of --full mostly wait for the hub's timers, so four share two cores. The long ones are loads and floods.
+    processes = "4" if full else "2"
     # The tests of a file share a lane, and starting two takes longer than most files.
-    lanes = () if deployed or any(".py" in word for word in context.args) else LANES
+    lanes = () if deployed or any(".py" in word for word in context.args) else ("-n", processes, *LANES)
     size: tuple[str, ...] = NIGHTLY if nightly else (f"--since={since}",) if since else ("--full",) if full else ()
     size = DEPLOYED if deployed else size
     os.chdir(folder)
