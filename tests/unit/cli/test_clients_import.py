@@ -252,7 +252,7 @@ def test_a_fire_service_linked_to_nexsis_is_reached_through_it_unless_it_has_a_l
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_clients_import_ignores_the_direct_cisu_flag_and_names_the_affected_clients(shell: Shell) -> None:
+def test_clients_import_warns_that_the_legacy_direct_routing_flag_is_ignored(shell: Shell) -> None:
     entries = entry(A, V3, RC), entry(B, V3, directCisu=True), entry(C, V3, RC, directCISU=True)
     said = imports(shell, file_of(*entries, entry("fr.fire.sdis76", RC), **TO_ACTIVE))
     assert [route(applied(shell, None), ACTIVE, each) for each in (A, B, C)] == [RC, V3, RC]

@@ -37,7 +37,7 @@ def test_a_code_outside_its_code_list_gives_a_warning_and_not_an_error() -> None
     assert pack().check(known) == ("RC-EDA",) and pack().warnings(known) == ()
 
 
-def test_code_warnings_in_a_list_have_indexed_paths_and_one_field_name() -> None:
+def test_warnings_about_unknown_codes_in_a_list_give_the_index_of_each_item() -> None:
     whole = own_message()
     case_of(whole)["qualification"]["riskThreat"] = [{"code": code, "label": "x"} for code in ("R01", "R98", "R99")]
     warnings = pack().warnings(content_bytes(whole))
@@ -46,14 +46,14 @@ def test_code_warnings_in_a_list_have_indexed_paths_and_one_field_name() -> None
     assert {field_of(warning) for warning in warnings} == {"createCase.qualification.riskThreat.code"}
 
 
-def test_code_warnings_are_also_given_for_a_use_case_without_envelope() -> None:
+def test_unknown_codes_cause_warnings_in_a_use_case_without_envelope() -> None:
     body = case_of(with_codes(whatsHappen="C99.99.99"))
     (warning,) = pack().warnings_of_case("createCase", body, "$.createCase")
     assert warning.path == "$.createCase.qualification.whatsHappen.code"
     assert field_of(warning) == "createCase.qualification.whatsHappen.code"
 
 
-def test_code_warnings_cover_every_element_of_the_content() -> None:
+def test_unknown_codes_cause_warnings_in_every_element_of_the_content() -> None:
     whole = with_codes(whatsHappen="C99.99.99")
     whole["content"] = [*wrapped("technicalNoreq", {})["content"], *whole["content"]]
     (warning,) = pack().warnings(content_bytes(whole))
@@ -68,7 +68,7 @@ def test_the_code_list_check_returns_no_warnings_for_malformed_content(content: 
     assert pack().warnings(content) == ()
 
 
-def test_a_code_warning_names_the_path_and_list_but_not_the_code() -> None:
+def test_a_warning_about_an_unknown_code_names_its_path_and_list_but_not_its_value() -> None:
     (warning,) = pack().warnings(content_bytes(with_codes(whatsHappen="C99.99.99")))
     place = f"{MESSAGE}.createCase.qualification.whatsHappen.code"
     assert sentence(warning, "fr") == f"{place} : code absent de la nomenclature HubSante.fait"
@@ -81,7 +81,7 @@ def warnings(value: Any, node: Object) -> list[Fault]:
     return found
 
 
-def test_code_warnings_are_found_in_recursive_objects_and_nested_lists() -> None:
+def test_unknown_codes_cause_warnings_in_recursive_objects_and_nested_lists() -> None:
     tree = Object("tree", {"code": LISTED})
     tree.fields["below"] = Array(Array(tree))
     value = {"below": [[{"code": "A"}, {"code": "C", "below": [[{"code": "D"}]]}]]}
@@ -91,13 +91,13 @@ def test_code_warnings_are_found_in_recursive_objects_and_nested_lists() -> None
     ]
 
 
-def test_code_warnings_are_found_through_intermediate_objects() -> None:
+def test_unknown_codes_cause_warnings_in_deeply_nested_objects() -> None:
     low = Object("low", {"code": LISTED})
     high = Object("high", {"plain": Text(), "middle": Object("middle", {"low": low})})
     assert [warning.path for warning in warnings({"middle": {"low": {"code": "x"}}}, high)] == ["$.middle.low.code"]
 
 
-def test_the_number_of_code_warnings_is_limited() -> None:
+def test_the_number_of_warnings_about_unknown_codes_is_limited() -> None:
     node = Object("many", {"codes": Array(LISTED)})
     assert len(warnings({"codes": ["x"] * (MAX_FAULTS * 10)}, node)) == MAX_WARNINGS
 

@@ -126,7 +126,9 @@ def test_an_event_reader_sees_a_gap_after_the_watch_database_is_recreated(index:
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
 
 
-def test_an_event_reader_that_switches_to_an_older_watch_gets_its_events(index: Index, tmp_path: Path) -> None:
+def test_a_consumer_of_monitoring_events_still_gets_them_after_switching_to_an_older_database(
+    index: Index, tmp_path: Path
+) -> None:
     index.add(batch(event(1)), T0)
     with closing(Store(tmp_path / "new.sqlite", may_create=True)) as newer:
         assert ids(index.following(newer.index.last, 10)) == [f"{A}_1"]

@@ -60,7 +60,7 @@ def test_a_client_receives_on_an_added_vhost_only_if_its_perimeter_is_new_to_it(
     assert client.vhosts == ("v", vhost) and list(filter(client.receives_on, client.vhosts)) == receives
 
 
-def test_a_new_client_receives_on_its_first_vhost_of_each_perimeter() -> None:
+def test_a_new_client_receives_on_the_first_listed_vhost_of_each_group_of_vhosts() -> None:
     (client,) = added((), Wanted(A.id, ("w", "v", "fire", "gps")))
     assert client.receives == ("w", "fire", "gps")
 

@@ -60,7 +60,7 @@ def test_a_directory_merge_without_a_base_version_treats_each_difference_as_a_co
     assert places(merged) == [(A.id, "editor"), (C.id, ""), (B.id, "")]
 
 
-def test_merging_a_never_applied_directory_file_removes_no_client_and_revives_no_removed_one() -> None:
+def test_merging_a_never_applied_clients_file_keeps_existing_clients_and_restores_no_removed_one() -> None:
     theirs = version(A, after=BASE, shards=4, sharing=policy("a"))
     assert merge_new(Content(), theirs) == Merged(theirs.content, ())
     assert merge_new(content(C), theirs).content.clients == (C, A)
