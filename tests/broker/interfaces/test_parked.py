@@ -24,6 +24,7 @@ from tests.support.amqp import Properties
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, budget_for, removed_afterwards, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
 from tests.support.needs import RABBITMQ_4
+from tests.support.policies import Policies
 from tests.support.scale import Scale
 from tests.support.secret_files import secret_file
 
@@ -441,8 +442,10 @@ def test_parked_replay_keeps_the_remaining_messages_parked_when_the_dispatch_que
     with (
         Hub(cluster, tmp_path_factory.mktemp("full"), CLIENTS, vhost="parked-full", **tight) as hub,
         removed_afterwards(hub),
+        Policies(hub) as policies,
     ):
         hub.apply()
+        policies.change(PARKED, "hub-parked", **{"max-length-bytes": 1 << 20})  # the budget makes it small too
         count = 10
         for _ in range(count):
             park(hub, body_of())
