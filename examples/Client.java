@@ -45,6 +45,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -120,8 +122,16 @@ public class Client {
         }
     }
 
+    /** Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : prix€ devient prix_x20ac_. */
+    static String withPlainNames(String xml) {
+        String texts = "<!\\[CDATA\\[.*?]](?=>)|<!--.*?--(?=>)|>[^<]*|\"[^\"]*\"|'[^']*'";
+        String rare = "(?<=<\\?).+?(?=\\?>)|[^\\x00-\\xff]|_(?=x)";
+        return Pattern.compile("(?s)(" + texts + ")|" + rare).matcher(xml)
+                .replaceAll(found -> found.group(1) != null ? "$1" : "_x%x_".formatted(found.group().codePointAt(0)));
+    }
+
     /** Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève une exception s'il est illisible. */
-    static Message parse(byte[] body) throws Exception {
+    static Message parse(byte[] body, UnaryOperator<String> prepareXml) throws Exception {
         String text = UTF_8.newDecoder().decode(ByteBuffer.wrap(body)).toString();
         text = text.replaceFirst("^\uFEFF?\\s*(<\\?xml\\s[^>]*>\\s*)?", "");
         if (!text.startsWith("<")) return new Message(null, JsonParser.parseString(text));
@@ -130,7 +140,7 @@ public class Client {
         for (String limit : List.of("maxXMLNameLimit", "elementAttributeLimit", "maxElementDepth")) {
             parser.setAttribute("jdk.xml." + limit, String.valueOf(MAX_BYTES)); // le hub accepte plus que le JDK
         }
-        InputStream xml = new ByteArrayInputStream(text.getBytes(UTF_8));
+        InputStream xml = new ByteArrayInputStream(prepareXml.apply(text).getBytes(UTF_8));
         return new Message(parser.newDocumentBuilder().parse(xml).getDocumentElement(), null);
     }
 
@@ -283,7 +293,7 @@ public class Client {
         long tag = delivery.getEnvelope().getDeliveryTag();
         Map<String, Object> headers = delivery.getProperties().getHeaders();
         try {
-            process(parse(delivery.getBody()), delivery.getBody(), headers == null ? Map.of() : headers);
+            process(parse(delivery.getBody(), Client::withPlainNames), delivery.getBody(), headers == null ? Map.of() : headers);
             channel.basicAck(tag, false);
         } catch (CharacterCodingException | SAXException | JsonParseException error) {
             say("message illisible, rendu à son expéditeur");
@@ -306,7 +316,7 @@ public class Client {
         while (!end.isDone()) {
             for (Path file : files(OUTBOX)) {
                 byte[] body = Files.readAllBytes(file);
-                Message message = parse(body);
+                Message message = parse(body, xml -> xml);
                 String key = KEYS.getOrDefault(message.get("distributionKind"), KEYS.get("message"));
                 String type = message.xml != null ? "application/xml" : "application/json";
                 channel.basicPublish("hubsante", key, true, new AMQP.BasicProperties.Builder().contentType(type).deliveryMode(2).build(), body);
@@ -404,7 +414,7 @@ public class Client {
         remind();
         for (String name : arguments.length > 0 ? List.of(arguments) : List.of(SAMPLE)) {
             try {
-                send(parse(Files.readAllBytes(Path.of(name))));
+                send(parse(Files.readAllBytes(Path.of(name)), xml -> xml));
             } catch (IOException | SAXException | JsonParseException error) {
                 System.err.println(name + " : " + error);
                 System.exit(1);

@@ -68,12 +68,21 @@ class Message {
   }
 }
 
+/** Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : <xmlns> devient <_x78_mlns>. */
+function withPlainNames(xml) {
+  const texts = /<!\[CDATA\[.*?\]\](?=>)|<!--.*?--(?=>)|>[^<]*|"[^"]*"|'[^']*'/;
+  const rare = /(?<=<\?).+?(?=\?>)|[^\x00-\xff]|_(?=x)|(?<=<\/?)x(?=mlns[ \t\r\n/>])/;
+  const either = new RegExp(`(${texts.source})|${rare.source}`, 'gs');
+  return xml.replace(either, (found, text) => text ?? `_x${found.charCodeAt(0).toString(16)}_`);
+}
+
 /** Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève une erreur s'il est illisible. */
-function parse(body) {
+function parse(body, prepareXml = String) {
   const text = new TextDecoder('utf-8', { fatal: true }).decode(body).replace(/^<\?xml\s[^>]*>/, '').trimStart();
   if (!text.startsWith('<')) return new Message(JSON.parse(text));
   const normalizeLineEndings = (xml) => xml.replace(/\r\n?/g, '\n'); // celles de XML 1.0 : xmldom en voit d'autres
-  return new Message(new DOMParser({ normalizeLineEndings }).parseFromString(text, 'text/xml').documentElement, true);
+  const document = new DOMParser({ normalizeLineEndings }).parseFromString(prepareXml(text), 'text/xml');
+  return new Message(document.documentElement, true);
 }
 
 /** Écrit une ligne. Un texte reçu ne peut pas en ajouter une. */
@@ -190,7 +199,7 @@ async function readInboxes(channel, signal, end) {
     if (delivery === null) throw new Error('abonnement annulé par le broker');
     let message;
     try {
-      message = parse(delivery.content);
+      message = parse(delivery.content, withPlainNames);
     } catch {
       say('message illisible, rendu à son expéditeur');
       return channel.reject(delivery, false);

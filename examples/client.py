@@ -82,11 +82,18 @@ class Message:
         return json.dumps(self.node, ensure_ascii=False).encode()
 
 
-def parse(body):
+def with_plain_names(xml):
+    """Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : <prix€> devient <prix_x20ac_>."""
+    texts = r"""<!\[CDATA\[.*?]](?=>)|<!--.*?--(?=>)|>[^<]*|"[^"]*"|'[^']*'"""
+    rare = r"(?<=<\?).+?(?=\?>)|[^\x00-\xff]|_(?=x)"
+    return re.sub(f"(?s)({texts})|{rare}", lambda found: found[1] or f"_x{ord(found[0][0]):x}_", xml)
+
+
+def parse(body, prepare_xml=str):
     """Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève ValueError s'il est illisible."""
     text = body.decode("utf-8-sig").lstrip()
     try:
-        return Message(ElementTree.fromstring(text) if text.startswith("<") else json.loads(text))
+        return Message(ElementTree.fromstring(prepare_xml(text)) if text.startswith("<") else json.loads(text))
     except ElementTree.ParseError as error:
         raise ValueError(error) from error
 
@@ -213,7 +220,7 @@ def read_inboxes(channel, end):
         if not channel.is_open:
             return
         try:
-            message = parse(body)
+            message = parse(body, with_plain_names)
         except ValueError:
             say("message illisible, rendu à son expéditeur")
             return channel.basic_reject(method.delivery_tag, requeue=False)

@@ -113,6 +113,11 @@ DATE_TIMES = [
     ("2024-03-12T07:11:02-00:00", "2024-03-12T07:11:02-00:00"),
 ]
 FREE_CONTENTS = ['<a id="1"/>', "<a>x<b/></a>", '<a><b xmlns="urn:x"/></a>']
+RARE_NAMES = [
+    "<prix€>1 €</prix€><xmlns>l'un</xmlns><\U0001f691/><a\u203f/>",
+    """<€:a xmlns:€="urn:x" b='">' c€="" c_x20ac_=""/><?€ '>?><!-- " --><d><![CDATA[<']]></d><€/>""",
+]
+"""Right by the fifth edition of XML 1.0, which the parsers of Python and Java do not follow."""
 LINK_TEXTS = ["title", "role", "label"]
 SECTIONS = [
     ("<![CDATA[a]]>", "a"),
@@ -209,7 +214,10 @@ def _xml_contents() -> Iterator[tuple[str, bytes]]:
             yield f"15 {name}", in_message(bare(f"<{name}Field>{text}</{name}Field>").decode())
     for text, _ in DATE_TIMES:
         yield "28 date", own().replace(b"2024-03-12T08:11:02+01:00", text.encode())
-    for entry, table in ((20, [_DECOY, "<a>" * 200 + "</a>" * 200, f"<{'a' * 2000}/>"]), (21, FREE_CONTENTS)):
+    for entry, table in (
+        (20, [_DECOY, "<a>" * 200 + "</a>" * 200, f"<{'a' * 2000}/>"]),
+        (21, FREE_CONTENTS + RARE_NAMES),
+    ):
         for inside in table:
             yield f"{entry} free", in_message(f"<customContent>{inside}</customContent>")
     for part in PARTS:
