@@ -83,7 +83,7 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
     # Beside comments and CDATA the parser would take a text's own blanks for blanks between elements.
     split = b"<!" in body or body.rfind(b"<?") > 3
     try:
-        return _split(body, envelope) if split else Parsed(etree.fromstring(body, _PLAIN))
+        return _split(body, envelope) if split else Parsed(_tree(body, _PLAIN))
     except (etree.XMLSyntaxError, ValueError) as error:
         refuse_wide(body)
         if _LATE_DECLARATION(body) is not None:
@@ -92,9 +92,19 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
         raise _refused("xml", "XML 1.0", f"{line}:{column}" if line else "bytes") from None
 
 
+def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
+    """Parse, and refuse an error of namespaces also if a warning follows it: lxml goes by the last of the two."""
+    root = etree.fromstring(body, parser)
+    if parser.error_log:
+        etree.fromstring(body, own := parser.copy())  # the log may have been another thread's
+        for error in own.error_log.filter_from_errors():
+            raise _refused("xml", "XML 1.0", f"{error.line}:{error.column}")
+    return root
+
+
 def _split(body: bytes, envelope: str) -> Parsed:
     """Parse twice, with and without comments and CDATA, to find torn texts. Return the tree without them."""
-    root, whole = etree.fromstring(body, _EXACT), etree.fromstring(body, _WHOLE)
+    root, whole = _tree(body, _EXACT), etree.fromstring(body, _WHOLE)
     torn = set(cast("list[etree._Element]", _TORN(whole, envelope=envelope)))
     if not torn:
         return Parsed(root)

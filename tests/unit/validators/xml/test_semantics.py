@@ -18,6 +18,7 @@ from tests.unit.validators.forms import ALIAS, NOREQ, PARTS, bare, in_message, o
 from tests.unit.validators.support import case_of, dumped, own_bodies, pack, wrapped
 from tests.unit.validators.xml.support import xml_faults
 from validators import ContentFaults, Fault
+from validators.documents import judge
 
 MESSAGE = "$.content[0].jsonContent.embeddedJsonContent.message"
 
@@ -367,3 +368,10 @@ def test_equivalent_xml_spellings_are_read_as_the_same_message(spell: Callable[[
     body = spell(own().decode()).encode()
     assert body != own() and rules(body) == []
     assert pack().xml.read_message(body).json == pack().xml.read_message(own()).json
+
+
+@pytest.mark.parametrize("wrong", ["<unbound:a/>", "<a:b:c/><!-- a -->"])
+def test_a_wrong_prefix_is_refused_also_when_the_parser_warns_after_it(wrong: str) -> None:
+    body = in_message(f'<customContent>{wrong}<a xmlns="relative"/></customContent>')
+    assert [fault.rule for fault in judge(pack(), body).faults] == ["xml"]
+    assert not judge(pack(), body.replace(wrong.encode(), b"")).faults
