@@ -3,6 +3,7 @@
 import asyncio
 import json
 import re
+import shlex
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -118,7 +119,6 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
     with started("demo", "--root", str(root)) as running:
         said = until(running, "Ctrl-C")
         ten_steps(said)
-        assert f"recv --as {SAMU} --ack --config '{config}'" in said
         assert load_config(config, {}).broker.certificate_file, "TLS is the default"
         invitation, overview = (
             re.search(rf"{name}:\n\s+(http://127\.0\.0\.1:(\d+)/\S*)", said)
@@ -134,18 +134,16 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
         assert json.loads(guest.ask(f"/api/c/{SAMU}/messages/{first['id']}"))["content"] and first["title"]
         second = demo(root, "--once")
         assert second.returncode == 2 and "another demo is running" in second.stderr
-        # A message of one's own, as it says.
-        message = str(root / "demo" / "message.json")
-        sent = hubex("send", message, "--as", SDIS, "--to", SAMU, "--fresh", "--config", str(config))
-        assert sent.returncode == 0, sent
-        got = hubex("recv", "--as", SAMU, "--ack", "--count", "1", "--timeout", "20", "--config", str(config))
-        assert sent.stdout.split()[1] in got.stdout and "acknowledged to" in got.stdout
+        send, recv = map(shlex.split, re.findall(r"hubex'? ((?:send|recv) .*)", said))
+        sent, got = hubex(*send), hubex(*recv, "--count", "1", "--timeout", "20")
+        assert sent.stdout.split()[1] in got.stdout, "the robot acknowledges"
+        hubex(*send, "--to", SAMU)
     assert {found.program for found in left_of(root)} >= {"beam.smp", "epmd"}  # killed, it could end nothing
-    # What is left of it is ended first; the acknowledgement that nobody has read is told.
+    # What is left of it is ended first; the message that nobody has read is told.
     done = demo(root, "--once")
     assert done.returncode == 0, done
     ten_steps(done.stdout)
-    assert f"{SDIS}.in.ack" in done.stdout and "left from before" in done.stdout
+    assert f"{SAMU}.in.message" in done.stdout and "left from before" in done.stdout
     assert left_of(root) == []
 
 
