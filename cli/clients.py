@@ -28,7 +28,7 @@ from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.clients import Format, Naming
-from router.core.version import ChangeKind, Content, NotPossible, Version, completed
+from router.core.version import Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
 from router.settings.sections import MIB
@@ -100,6 +100,8 @@ def add(
         follow(settings, done, [id], tell)
         if any(each.id == id and each.blocked for each in done.version.content.clients):
             say(f"{id} is blocked: it cannot connect until `hubex clients unblock {id}`")
+        if id in done.version.removed_at:
+            say(f"{id} was removed before: its certificates of that time work until they are revoked")
         if kit is not None:
             write_kit(settings, done.version, id, kit)
             return
@@ -143,7 +145,7 @@ def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
 
         def changed(before: Version | None) -> Content:
             content = first_content(settings, before)
-            gone = [each.name for each in (before.changes if before else ()) if each.did is ChangeKind.REMOVED]
+            gone = before.removed_at if before else {}
             return replace(content, clients=without_clients(content.clients, ids, gone))
 
         facts: dict[str, AuditFact] = {"client": ids}

@@ -13,6 +13,7 @@ from typing import Any, Final, Self
 
 from aiormq.abc import AbstractChannel, AbstractConnection, DeliveredMessage
 from msgspec import Struct
+from msgspec.structs import replace
 from pamqp.commands import Basic
 
 from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, close_quietly, refusals
@@ -52,6 +53,8 @@ class Received(Struct, frozen=True):
     publisher: str = ""
     is_notice: bool = False
     """Whether it is a report about a message that may still arrive."""
+    first_seen_at: float = 0.0
+    """When the hub first had it, in epoch seconds."""
 
 
 class InboxInUse(ClientError):
@@ -188,26 +191,24 @@ class Inboxes:
 def _received(message: DeliveredMessage, queue: str, kind: str, arrived_at: float) -> Received:
     delivery = message.delivery
     assert isinstance(delivery, Basic.Deliver) and delivery.delivery_tag is not None
-    marked, is_notice, publisher = _said_by_the_hub(raw_properties(message))
-    return Received(
+    received = Received(
         queue=queue,
         kind=kind,
         body=message.body,
         read=summary(message.body),
-        marked=marked,
+        marked=False,
         redelivered=bool(delivery.redelivered),
         tag=delivery.delivery_tag,
         arrived_at=arrived_at,
-        publisher=publisher,
-        is_notice=is_notice,
     )
-
-
-def _said_by_the_hub(raw: bytes) -> tuple[bool, bool, str]:
-    """Return whether the hub marked the message as a possible duplicate and as not final, and who published it."""
     try:
-        properties = parse(raw)
+        properties = parse(raw_properties(message))
     except MalformedProperties:
-        return False, False, ""
-    marked = properties.value(names.HEADER_POSSIBLE_DUPLICATE) is True
-    return marked, properties.value(names.HEADER_NOT_FINAL) is True, properties.text(names.HEADER_CLIENT)
+        return received
+    return replace(
+        received,
+        marked=properties.value(names.HEADER_POSSIBLE_DUPLICATE) is True,
+        publisher=properties.text(names.HEADER_CLIENT),
+        is_notice=properties.value(names.HEADER_NOT_FINAL) is True,
+        first_seen_at=properties.number(names.HEADER_FIRST_SEEN) / 1000,
+    )

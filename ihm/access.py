@@ -8,6 +8,7 @@ A browser's session names its invitation by the token, which no later invitation
 
 import secrets
 import time
+from collections.abc import Mapping
 from hashlib import sha256
 from pathlib import Path
 from typing import Final
@@ -17,6 +18,7 @@ from msgspec.structs import replace
 
 from ihm.database import IHM_STEPS, open_database
 from router.observe.person import Person, Source
+from watch.database import transaction
 
 VALID_SECONDS: Final = 7 * 86_400
 TOKEN_BYTES: Final = 24
@@ -57,10 +59,10 @@ class Access:
         self, name: str, clients: tuple[str, ...], is_operator: bool, valid_seconds: float = VALID_SECONDS
     ) -> str:
         """Create an invitation and return its token, of which only a digest is stored."""
-        token = secrets.token_urlsafe(TOKEN_BYTES)
+        token, now = secrets.token_urlsafe(TOKEN_BYTES), time.time()
         self._database.execute(
-            "INSERT INTO invitation (token, name, clients, is_operator, ends_at) VALUES (?, ?, ?, ?, ?)",
-            (_digest(token), name, json.encode(clients).decode(), is_operator, time.time() + valid_seconds),
+            "INSERT INTO invitation (token, name, clients, is_operator, ends_at, made_at) VALUES (?, ?, ?, ?, ?, ?)",
+            (_digest(token), name, json.encode(clients).decode(), is_operator, now + valid_seconds, now),
         )
         return token
 
@@ -68,6 +70,16 @@ class Access:
         """End the invitations of this name with their sessions, and its logins. Return how many there were."""
         logins = self._database.execute("DELETE FROM login WHERE name = ?", (name,)).rowcount
         return logins + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
+
+    def withdraw(self, before: Mapping[str, float]) -> None:
+        """Take each client out of the invitations made before its epoch seconds. End those that have no right left."""
+        with transaction(self._database) as database:
+            for token, clients, made_at in database.execute(
+                "SELECT token, clients, made_at FROM invitation"
+            ).fetchall():
+                kept = json.encode([each for each in json.decode(clients) if made_at >= before.get(each, 0)]).decode()
+                database.execute("UPDATE invitation SET clients = ? WHERE token = ?", (kept, token))
+            database.execute("DELETE FROM invitation WHERE clients = '[]' AND NOT is_operator")
 
     def guests(self) -> list[Guest]:
         """Return who is logged in, then the current guests, newest first, after deleting expired invitations."""

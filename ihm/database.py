@@ -62,6 +62,7 @@ CREATE TABLE robot_copy (
 );
 CREATE INDEX robot_copy_at ON robot_copy (at);
 """,
+    "ALTER TABLE invitation ADD COLUMN made_at REAL NOT NULL DEFAULT 0",
 )
 """Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has
 the row as this recipient sees it, because the sender may use the id for other bodies that never arrive. `recent.id` is

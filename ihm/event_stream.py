@@ -1,4 +1,4 @@
-"""Server-sent events for a guest. No event is sent after the invitation is revoked or has expired."""
+"""Server-sent events for a guest. No event is sent after the invitation has ended or lost a client."""
 
 import asyncio
 from collections.abc import AsyncGenerator
@@ -9,7 +9,7 @@ from starlette.requests import Request
 from starlette.responses import StreamingResponse
 from starlette.types import Send
 
-from ihm.requests import find_guest
+from ihm.requests import find_guest, guest_of
 
 CHECK_SECONDS: Final = 1.0
 
@@ -21,7 +21,7 @@ class EventStream(StreamingResponse):
 
     def __init__(self, request: Request, events: AsyncGenerator[bytes, None]) -> None:
         super().__init__(events, headers={"X-Accel-Buffering": "no"})  # or nginx holds events back
-        self._request, self._events = request, events
+        self._request, self._events, self._guest = request, events, guest_of(request)
 
     async def stream_response(self, send: Send) -> None:
         await send({"type": "http.response.start", "status": self.status_code, "headers": self.raw_headers})
@@ -29,13 +29,13 @@ class EventStream(StreamingResponse):
             sending = tasks.create_task(self._send_events(send))
             # Poll, because another process revokes. An idle stream, or one that nobody reads, must end too: it keeps
             # the client's inboxes open.
-            while find_guest(self._request) is not None:  # noqa: ASYNC110
+            while find_guest(self._request) == self._guest:  # noqa: ASYNC110
                 await asyncio.sleep(CHECK_SECONDS)
             sending.cancel()
         await send({"type": "http.response.body"})
 
     async def _send_events(self, send: Send) -> None:
         async for event in self._events:
-            if find_guest(self._request) is None:
+            if find_guest(self._request) != self._guest:
                 return
             await send({"type": "http.response.body", "body": event, "more_body": True})

@@ -52,6 +52,7 @@ class Parties:
         """The directory as it was last read; before that, this machine's file. Nobody is played by the file."""
         self.packs: dict[str, Pack] = {}
         """By vhost, of all that were read."""
+        self.removed_at: dict[str, float] = {}
         self.before_use: Callable[[Version], None] = lambda _: None
         """Gets each new version first. After an sqlite3.Error, the version is not used and is read again."""
         self._files = Packs(config.packs.folder)
@@ -90,7 +91,7 @@ class Parties:
                 self.before_use(version)
                 self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
                 self._version, self._directories = version, version.directories(self.config.hub.id)
-                self.content = version.content
+                self.content, self.removed_at = version.content, version.removed_at
         except (ClientError, SettingsError) as error:
             self._error = error
         except sqlite3.Error as error:

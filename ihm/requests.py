@@ -77,10 +77,10 @@ def set_cookie(
     response.set_cookie(name, value, max_age=seconds, httponly=True, samesite=samesite, secure=is_secure)
 
 
-def guest_of(request: Request) -> Guest:
-    """Return the guest who makes the request. Raises ApiError (401)."""
+def guest_of(request: Request, party: Party | None = None) -> Guest:
+    """Return the guest who makes the request, who must still be invited for `party`. Raises ApiError (401)."""
     guest = find_guest(request)
-    if guest is None:
+    if guest is None or (party and party.client.id not in guest.clients):
         raise ApiError(
             401,
             "Ouvrez le lien de votre invitation, ou connectez-vous.",
@@ -113,10 +113,10 @@ def number_of(request: Request, name: str, default: float) -> float:
 
 async def party_of(request: Request) -> Party:
     """Return the client named in the URL, if the guest is invited for it. Raises ApiError (401, 404)."""
-    guest = guest_of(request)
-    name = request.path_params["client"]
-    party = await hub_of(request).parties.named(name) if name.partition("@")[0] in guest.clients else None
-    if party is None:
+    guest_of(request)
+    party = await hub_of(request).parties.named(request.path_params["client"])
+    # Asked again, because a new version of the directory may have ended the invitation.
+    if party is None or party.client.id not in guest_of(request).clients:
         raise ApiError(404, "Ce client n'existe pas, ou vous n'y êtes pas invité.", "No such client, or not yours.")
     return party
 

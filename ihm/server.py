@@ -119,7 +119,7 @@ def application(config: Config) -> Starlette:
     following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
     robots = Robots(parties, history)
     recette = Runner(Store(config.ihm.file), parties, robots, history)
-    parties.before_use = partial(_forget_former_holders, config, history, recette.store)
+    parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
     packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
     by_name = {name: packs.load(name)[1] for name in folders}
 
@@ -168,12 +168,13 @@ def application(config: Config) -> Starlette:
     return app
 
 
-def _forget_former_holders(config: Config, history: History, store: Store, version: Version) -> None:
-    """Drop the contents that an id's next holder must not inherit, and all of clients that are not in the sandbox."""
+def _forget_former_holders(config: Config, access: Access, history: History, store: Store, version: Version) -> None:
+    """Drop the guests and contents of each id's former holder, and the contents of clients outside the sandbox."""
+    access.withdraw(removed_at := version.removed_at)
     ended = {
         change.name: change.at.timestamp()
         for change in version.changes
-        if change.did is not ChangeKind.CHANGED and change.number > 1  # a new broker's first version adds everybody
+        if change.did is not ChangeKind.CHANGED and change.name in removed_at
     }
     store.forget(ended)
     outside = (

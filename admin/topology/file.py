@@ -66,7 +66,7 @@ def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others
     if file.version and base is None:
         source += f", which no longer has its version {file.version} to tell who changed what"
     mine, theirs = completed(file.content, base or now).entries(), merged.content.entries()
-    undone = [each for each in now.changes if mine.get(each.name) != theirs.get(each.name)]
+    undone = {each.name: each for each in now.changes if mine.get(each.name) != theirs.get(each.name)}.values()
     if merged.conflicts:
         advice = (
             "the file is unchanged: give it the hub's values (or move it away), run `hubex topology apply --take`, and"

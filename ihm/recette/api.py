@@ -194,7 +194,7 @@ async def follow(request: Request, hub: Hub, party: Party) -> Response:
             more, (found, changed_at) = runner.more, runner.store.last_change(party.client.id, identifier)
             is_unknown = not found and identifier != "current"
             if is_unknown or changed_at > after or why_away != runner.why_away or time.monotonic() >= until:
-                guest_of(request)  # the invitation may have ended meanwhile
+                guest_of(request, party)  # the invitation may have ended meanwhile
                 if identifier == "current":
                     return await _shown(request, hub, _run(request, party, found)) if found else answer(None)
                 runner.keep_alive(run := _run(request, party, identifier))

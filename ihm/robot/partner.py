@@ -210,6 +210,8 @@ class Robots:
 
     async def _react(self, robot: Party, received: Received) -> None:
         pack, guest = self._parties.packs[robot.vhost], received.publisher
+        if received.first_seen_at < self._parties.removed_at.get(guest, 0):
+            return  # its copy and the answers would go to the id's next holder
         if guest:
             self._keep_copy(robot, guest, guest, received.body)
         text = judge(pack, received.body).json or b"{}"

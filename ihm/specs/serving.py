@@ -72,7 +72,7 @@ async def _kit(request: Request) -> Response:
     guest = guest_of(request)
     note_download(Audit.of(hub.parties.config, guest.person), guest.name, party.client.id, identity)
     # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
-    guest_of(request)
+    guest_of(request, party)
     told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
     return Response(content, media_type="application/zip", headers=told)
 

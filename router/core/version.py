@@ -127,7 +127,8 @@ class Former(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each entry's last change.
+    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each entry's last change,
+    after its last removal if it has come back since.
 
     A field that a newer release adds makes it unreadable: a command of this release would drop that field.
     """
@@ -140,6 +141,11 @@ class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unkn
     """The SHA-256 of each model pack, as it was where the directory was applied."""
     former: tuple[Former, ...] = ()
     changes: tuple[Change, ...] = ()
+
+    @property
+    def removed_at(self) -> dict[str, float]:
+        """When each entry was last removed, in epoch seconds. A client's id may have had another holder until then."""
+        return {change.name: change.at.timestamp() for change in self.changes if change.did is ChangeKind.REMOVED}
 
     def directories(self, hub_id: str) -> dict[str, Directory]:
         """Return the directory as each vhost sees it. Raises DirectoryError."""
@@ -225,9 +231,13 @@ def next_version(
         for name in now | then
         if (did := _did(now.get(name), then.get(name))) is not None
     }
-    older = [change for change in (before.changes if before else ()) if change.name not in fresh]
+    older = [
+        change
+        for change in (before.changes if before else ())
+        if change.name not in fresh or (change.did is ChangeKind.REMOVED and change.name in then)
+    ]
     removals = [change for change in older if change.did is ChangeKind.REMOVED]
-    forgotten = {change.name for change in removals[:-REMOVALS_KEPT]}
+    forgotten = set(removals[:-REMOVALS_KEPT])
     former = [each for each in (before.former if before else ()) if each not in gone]
     former += [Former(each, at) for each in content_of(before).clients if _leaves_queues(each, then.get(each.id))]
     return Version(
@@ -238,7 +248,7 @@ def next_version(
         content=Content.of(then[name] for name in now | then if name in then),
         pack_digests=before.pack_digests if before else {},
         former=tuple(former),
-        changes=(*(change for change in older if change.name not in forgotten), *fresh.values()),
+        changes=(*(change for change in older if change not in forgotten), *fresh.values()),
     )
 
 

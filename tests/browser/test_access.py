@@ -74,7 +74,7 @@ def read_to_end(stream: HTTPResponse) -> bytes:
     return b"".join(pieces)
 
 
-@pytest.mark.parametrize("how", ["expired", "revoked"])
+@pytest.mark.parametrize("how", ["expired", "revoked", "withdrawn"])
 def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(site: Site, how: str) -> None:
     config, cookie = load_config(site.hub.config, {}), Guest(site.invite(A, operator=True)).cookie.partition(";")[0]
     with connect(site) as first, connect(site) as second:
@@ -85,6 +85,8 @@ def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(site: S
         with closing(Access(config.ihm.file)) as access:
             if how == "expired":
                 expire_invitations(config.ihm.file)
+            elif how == "withdrawn":
+                access.withdraw({A: float("inf")})
             else:
                 access.revoke("essai")
             sender = Guest(f"{site.url}/#{access.invite('sender', (S,), is_operator=False)}")

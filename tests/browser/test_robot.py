@@ -164,17 +164,27 @@ def test_the_compose_page_defaults_to_a_test_robot_and_lists_robots_by_name(site
         expect(page.get_by_label("À qui").locator("option")).to_contain_text(["Robot SAMU", "Robot SDIS"])
 
 
-def test_a_recreated_client_cannot_see_the_message_contents_of_its_predecessor(site: Site) -> None:
-    guest = Guest(site.invite(NEW))
-    both = exchange(site, guest, NEW, HEALTH_ROBOT)
-    assert all(shown(guest, NEW, each)["content"] for each in both)
-    site.stop("ihm")  # so that it never sees the directory without the client
-    for words in (("remove", NEW, "--force"), ("add", NEW, "--test", "--vhost", "robot")):
-        done = site.hub.hubex("clients", *words, "--config", str(site.hub.config))
+def test_the_former_and_the_next_holder_of_a_client_id_see_no_content_of_each_other(site: Site) -> None:
+    former, of_two = Guest(site.invite(NEW)), Guest(site.invite(NEW, S))
+    earlier = exchange(site, former, NEW, HEALTH_ROBOT)
+    assert all(shown(former, NEW, each)["content"] for each in earlier)
+    site.stop("ihm")  # so that it sees neither the removal nor the return
+    earlier.append(tell(site, site.hub.party(NEW), "fire-call", HEALTH_ROBOT)["distributionID"])
+    for words in (("remove", "--force"), ("add", "--test", "--vhost", "robot"), ("add", "--editor", "Next")):
+        done = site.hub.hubex("clients", *words, NEW, "--config", str(site.hub.config))
         assert done.returncode == 0, done.stderr
+    assert "work until they are revoked" in done.stdout
+    link = site.invite(NEW)
     site.start("ihm")
-    for found in (shown(guest, NEW, each) for each in both):
+    guest = Guest(link)
+    later = json.loads(
+        guest.ask(f"/api/c/{NEW}/messages", stories.message("fire-call", site.hub.pack, NEW, HEALTH_ROBOT))
+    )
+    wait_until("the robot has read all", lambda: shown(guest, NEW, later["id"])["answers"])
+    for found in (shown(guest, NEW, each) for each in earlier):
         assert (found["content"], found["message"]["title"]) == (None, "")
+    assert former.ask("/api/me") == b"null" and shown(of_two, NEW, later["id"]) is None
+    assert [each["id"] for each in json.loads(of_two.ask("/api/me"))["clients"]] == [S]
 
 
 def test_the_web_ui_shows_no_message_content_on_a_hub_without_test_vhosts(site: Site) -> None:

@@ -1,6 +1,7 @@
 """Whatever was written before: what others changed is never undone by accident, and nobody is forgotten early."""
 
 from datetime import UTC, datetime, timedelta
+from itertools import pairwise
 
 import msgspec
 from hypothesis import given
@@ -63,7 +64,9 @@ def test_each_directory_entry_records_the_last_version_that_changed_it(history: 
         }
     last = written(history)[-1]
     assert {change.name: change.number for change in last.changes} == expected
-    assert len(last.changes) == len(expected)
+    removed = {name for before, after in pairwise(history) for name in names_in(before) - names_in(after)}
+    assert last.removed_at.keys() == removed
+    assert len(last.changes) == len(expected) + len(removed & names_in(last.content))
 
 
 @given(histories)
