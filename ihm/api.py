@@ -195,9 +195,10 @@ async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes,
             if state != told:
                 told = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
-            changed = hub.history.changed_since(number, party.vhost, party.client.id)
+            async with turn((_changes, party.client.id)):
+                changed = hub.history.changed_since(number, party.vhost, party.client.id)
+            number = changed[-1].changed if changed else hub.history.last_change  # others' changes are passed once
             if changed:
-                number = changed[-1].changed
                 yield b"event: messages\nid: %d\ndata: %b\n\n" % (number, msgspec.json.encode(changed))
                 await asyncio.sleep(TOGETHER_SECONDS)
                 continue
@@ -315,8 +316,9 @@ async def all_stories(request: Request) -> Response:
 async def sheet(request: Request) -> Response:
     """Return what an editor needs to connect this client, and which of the first steps already work."""
     party, hub = await party_of(request), hub_of(request)
-    by, readers = await asyncio.to_thread(connected_and_reading, hub.parties.config, party)
-    steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
+    async with turn(party.client.id):  # not the guest's, whose other pages must not wait for a slow broker
+        by, readers = await asyncio.to_thread(connected_and_reading, hub.parties.config, party)
+        steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
     robot = robot_for(hub.parties.config, await hub.parties.directory(party.vhost), party.client)
     values = facts(hub.parties.config, party, robot)
     return answer({"facts": values, "steps": steps, "commands": COMMANDS, "player": hub.mailboxes.player(party)})

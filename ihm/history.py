@@ -147,20 +147,19 @@ class History:
             self._database.execute(
                 "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?)", (*key, client, message.at, content)
             )
-            read = (
-                *(message.sender, message.recipient, message.kind, message.use_case, message.case_id, message.about),
-                *(message.title, message.state, 0, ""),
-            )
+            read = message.sender, message.recipient, message.kind, message.use_case, message.case_id, message.about
+            title = message.title if client == message.publisher else ""  # a real sender's guest sees no content
             if client != message.publisher:
                 self._database.execute(
                     "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
                     " ON CONFLICT DO UPDATE SET title = excluded.title",
-                    (*key, client, *read),
+                    (*key, client, *read, message.title, message.state, 0, ""),
                 )
             self._database.execute(
                 "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
-                " ON CONFLICT DO UPDATE SET changed = excluded.changed, title = excluded.title",
-                (*key, self._next(), message.at, *read),
+                " ON CONFLICT DO UPDATE"
+                " SET changed = excluded.changed, title = iif(? = publisher, excluded.title, title)",
+                (*key, self._next(), message.at, *read, title, message.state, 0, "", client),
             )
 
     def keep_robot_copy(self, message: Message, client: str, content: bytes) -> None:

@@ -113,8 +113,8 @@ def number_of(request: Request, name: str, default: float) -> float:
 
 async def party_of(request: Request) -> Party:
     """Return the client named in the URL, if the guest is invited for it. Raises ApiError (401, 404)."""
-    guest_of(request)
-    party = await hub_of(request).parties.named(request.path_params["client"])
+    async with turn((party_of, guest_of(request))):  # a guest's requests begin one by one, with others' between them
+        party = await hub_of(request).parties.named(request.path_params["client"])
     # Asked again, because a new version of the directory may have ended the invitation.
     if party is None or party.client.id not in guest_of(request).clients:
         raise ApiError(404, "Ce client n'existe pas, ou vous n'y êtes pas invité.", "No such client, or not yours.")

@@ -4,9 +4,10 @@ import asyncio
 import json
 import re
 import sqlite3
-from contextlib import closing
+from contextlib import ExitStack, closing
 from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
+from select import select
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
 
@@ -161,3 +162,16 @@ def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_messag
     copier.ask(f"/api/c/{A}/messages", body)
     wait_until("the copy is refused", lambda: seen(copier, A) == (A, "refused"))
     assert seen(owner, S) == (S, "delivered")
+
+
+@pytest.mark.parametrize("path", ["robot", "facts"], ids=["on the loop", "asks the broker"])
+def test_a_guest_is_answered_before_the_many_earlier_requests_of_another(site: Site, path: str) -> None:
+    cookies = {each: Guest(site.invite(each)).cookie.partition(";")[0] for each in (S, A)}
+    with ExitStack() as stack:
+        connections = [stack.enter_context(connect(site)) for _ in range(101)]
+        for client, connection in zip([S] * 100 + [A], connections, strict=True):
+            connection.request("GET", f"/api/c/{client}/{path}", headers={"Cookie": cookies[client]})
+        with connections.pop().getresponse() as last:
+            assert last.status == 200
+        answered, _, _ = select([each.sock for each in connections], [], [], 0)
+        assert len(answered) < 80

@@ -237,3 +237,9 @@ def test_purging_the_history_deletes_only_the_older_contents_of_the_given_client
     for client, old in ((gone, ("", None)), (stays, ("old", b"{}"))):
         found = [(each.title, history.body(each, client)) for each in history.messages("v", client)]
         assert found == [("new", b"{}"), old]
+
+
+def test_the_history_shows_a_sender_no_title_of_what_only_its_recipient_has_read(history: History) -> None:
+    for _ in range(2):  # a new row, then a known one
+        history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), RECIPIENT, b"{}")
+        assert [message.title for message in history.messages("v", SENDER)] == [""]

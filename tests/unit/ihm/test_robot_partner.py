@@ -66,7 +66,7 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     monkeypatch.setattr(partner, "publish", publish)
     monkeypatch.setattr(partner, "VEHICLE_SECONDS", 0)
     config = SimpleNamespace(delivery=SimpleNamespace(max_message_bytes=LIMIT_BYTES))
-    around: Any = SimpleNamespace(packs={"v": pack()}, config=config, directory=directory)
+    around: Any = SimpleNamespace(removed_at={}, packs={"v": pack()}, config=config, directory=directory)
     around.keep_robot_copy = lambda *_: None
     inbox: Any = Inbox(messages)
     robots, robot = partner.Robots(around, around), Party(ROBOT, "v", "v3", True)
