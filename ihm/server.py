@@ -155,7 +155,7 @@ def application(config: Config) -> Starlette:
         middleware=[
             Middleware(SecurityMiddleware, config.ihm.address),
             Middleware(BodyLimit, config.delivery.max_message_bytes),
-            Middleware(GZipMiddleware, minimum_size=1000, compresslevel=1),  # the cheapest: anybody may ask
+            Middleware(GZipMiddleware, minimum_size=1000),
         ],
         exception_handlers={HTTPException: _wrong, ClientError: _broker_away},
         lifespan=living,
