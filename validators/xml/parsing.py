@@ -96,7 +96,7 @@ def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
     """Parse, and refuse an error of namespaces also if a warning follows it: lxml goes by the last of the two."""
     root = etree.fromstring(body, parser)
     if parser.error_log:
-        etree.fromstring(body, own := parser.copy())  # the log may have been another thread's
+        etree.fromstring(body, own := _parser(remove_blank_text=False))  # the log may have been another thread's
         for error in own.error_log.filter_from_errors():
             raise _refused("xml", "XML 1.0", f"{error.line}:{error.column}")
     return root
