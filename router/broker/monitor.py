@@ -59,6 +59,8 @@ class Revocations(Struct, frozen=True):
     """The authorities for whose certificates a trial handshake fails."""
     turned_away: tuple[str, ...] = ()
     """Those of which a real certificate has lately found no list."""
+    revoked: tuple[str, ...] = ()
+    """Those that a higher authority has revoked."""
     by_another_key: tuple[str, ...] = ()
     """Those whose certificates may be looked up in the list of another key of the same name."""
     authorities: tuple[bytes, ...] = ()

@@ -12,6 +12,7 @@ from router.status.health import Health, Part, PartKind
 
 LOCKED_OUT: Final = "no list is in force for its certificates: the broker refuses new connections"
 TURNED_AWAY: Final = "a certificate was refused, because no list covers it: add it to the sources"
+REVOKED: Final = "this authority is revoked, and its clients are refused: replace it in ca.pem and the sources"
 BY_ANOTHER_KEY: Final = "the list of another key answers for its certificates: give each key a source"
 NOT_TRIED: Final = "not tried, because its authority is unknown or not valid: add that to ca.pem, or delete the list"
 NO_JUDGE: Final = "handshakes use lists that were not tried: install this release's advanced.config"
@@ -56,6 +57,8 @@ def _findings(found: Revocations, own_authority: str) -> Iterator[tuple[str, Hea
         has_list = any(each.authority == own_authority and not each.refusal for each in found.lists)
         stops_routers = name.casefold() == own_authority.casefold() and not has_list
         yield name, Health.DOWN if stops_routers else Health.DEGRADED, TURNED_AWAY
+    for name in found.revoked:
+        yield name, Health.DEGRADED, REVOKED
     for name in found.by_another_key:
         yield name, Health.DEGRADED, BY_ANOTHER_KEY
     for each in found.lists:

@@ -4,9 +4,11 @@
 %% Law: this node's own TLS is the judge. A list is in force only when a handshake with it has passed; until then the one
 %% before it stays. A certificate that no list covers is refused.
 -module(hubex_tls).
--export([run/0, lookup/3, select/2, fresh_crl/2]).
+-export([run/0, lookup/3, select/2, fresh_crl/2, verify/3]).
 
 -define(JUDGE, hubex_tls_judge).
+%% All lists that a known authority has signed. One that is only about authorities passes no trial, and counts for them.
+-define(SIGNED, hubex_tls_signed).
 -define(ROUND_MS, 2000).
 %% So long a handshake waits for new files to be judged. The broker gives it five seconds.
 -define(WAIT_MS, 3000).
@@ -67,6 +69,21 @@ select(Names, Handle) ->
     [Der || {directoryName, Issuer} <- Names, Der <- select(Issuer, Handle)].
 
 fresh_crl(_, List) -> List.
+
+%% Judge as OTP does, and refuse a revoked intermediate authority (`verify_fun`). Only those come with the event `valid`.
+verify(Authority, valid, State) ->
+    [in_force(Cache) || {crl_cache, {?MODULE, {_, Cache}}} <- listener_options()],
+    case is_revoked(element(2, Authority), persistent_term:get(?SIGNED, [])) of
+        true -> {fail, {bad_cert, {revoked, unspecified}}};
+        false -> {valid, State}
+    end;
+verify(_, valid_peer, State) -> {valid, State};
+verify(_, {extension, _}, State) -> {unknown, State};
+verify(_, Refusal, _) -> {fail, Refusal}.
+
+is_revoked(#?TBS{issuer = Issuer, serial = Serial}, Lists) ->
+    Read = [element(2, public_key:der_decode('CertificateList', Der)) || #{issuer := Of, der := Der} <- Lists, Of =:= hash(Issuer)],
+    lists:any(fun(#'TBSCertList'{revoked = Entries}) -> is_list(Entries) andalso lists:keymember(Serial, 2, Entries) end, Read).
 
 %% Each handshake has a process of its own, which waits for the judge only once.
 in_force([{dir, Folder}]) -> put(?JUDGE, asked) =:= asked orelse ask(Folder, ?WAIT_MS), persistent_term:get(?MODULE, []);
@@ -150,7 +167,8 @@ look(Folder, #{digest := Judged, until := Until} = Before) ->
         false ->
             % Or the trials would go by the authorities of five seconds ago.
             put(trusted, Trusted) =:= Trusted orelse ssl:clear_pem_cache(),
-            {InForce, Facts} = decide(Files, certificates(Trusted), [Der || {_, Content} <- Sources, Der <- certificates(Content)]),
+            {InForce, Signed, Facts} = decide(Files, certificates(Trusted), [Der || {_, Content} <- Sources, Der <- certificates(Content)]),
+            persistent_term:put(?SIGNED, Signed),
             persistent_term:put(?MODULE, InForce),
             Next = lists:min([now_seconds() + ?VERDICT_SECONDS | [Ends || #{ends := Ends} <- InForce]]),
             #{digest => Digest, until => Next, facts => Facts}
@@ -158,7 +176,7 @@ look(Folder, #{digest := Judged, until := Until} = Before) ->
 
 %% ---- the verdict ---------------------------------------------------------------------------------
 
-%% Return the lists in force, and the facts for health (`Revocations` in router/broker/monitor.py).
+%% Return the lists in force, the signed ones, and the facts for health (`Revocations` in router/broker/monitor.py).
 decide(Files, Trusted, Sources) ->
     Known = [Each || Der <- lists:usort(Trusted ++ Sources), Each <- certificate(Der)],
     {Authorities, Clients} = lists:partition(fun(#{der := Der, is_authority := Is}) -> Is orelse lists:member(Der, Trusted) end, Known),
@@ -171,7 +189,7 @@ decide(Files, Trusted, Sources) ->
     Former = [File || File <- remembered(), lists:any(fun(#{origin := New}) -> follows(New, File) end, Refused)],
     remember(lists:usort([File || #{origin := File} <- Taken] ++ Former)),
     InForce = Taken ++ lists:filter(fun is_taken/1, lists:map(Judged, Former)),
-    % Only the list of a client's own issuer is read, so an authority that stands above another needs none.
+    % Only the list of a client's own issuer is required, so an authority that stands above another needs none.
     Above = [Key || [#{key := Own} | Higher] <- Chains, #{key := Key} <- Higher, Key =/= Own],
     Sampled = [Key || #{chain := [#{key := Key} | _]} <- Samples],
     Needs = Samples ++ [stand_in(Chain, [List || #{keys := Keys} = List <- InForce, lists:member(Key, Keys)])
@@ -179,10 +197,13 @@ decide(Files, Trusted, Sources) ->
     Unread = lists:usort([Hash || [#{subject := Hash} | _] <- Chains]) -- [Hash || #{issuer := Hash} <- Needs],
     {Served, Unserved} = lists:partition(fun(Need) -> trial(Need, InForce) =:= ok end, Needs),
     Names = fun(Some) -> lists:usort([Name || #{chain := [#{name := Name} | _]} <- Some]) end,
-    {InForce, #{lists => [shown(List, Chains) || List <- InForce ++ [R || #{issuer := Of} = R <- Refused, not lists:member(Of, Unread)]],
-                authorities => [base64:encode(Der) || #{der := Der} <- Authorities, not lists:member(Der, Trusted)],
-                locked_out => Names(Unserved),
-                by_another_key => Names([Need || Need <- Served, goes_by_another_key(Need, InForce)])}}.
+    Signed = [List || #{keys := [_ | _]} = List <- InForce ++ Refused],
+    {InForce, Signed, #{
+        lists => [shown(List, Chains) || List <- InForce ++ [R || #{issuer := Of} = R <- Refused, not lists:member(Of, Unread)]],
+        authorities => [base64:encode(Der) || #{der := Der} <- Authorities, not lists:member(Der, Trusted)],
+        locked_out => Names(Unserved),
+        revoked => lists:usort([Name || [#{name := Name, signed := Its}, _ | _] <- Chains, is_revoked(Its, Signed)]),
+        by_another_key => Names([Need || Need <- Served, goes_by_another_key(Need, InForce)])}}.
 
 is_taken(#{refusal := Why}) -> Why =:= <<>>.
 

@@ -26,6 +26,7 @@ from router.status.revocation import (
     BY_ANOTHER_KEY,
     LOCKED_OUT,
     NOT_TRIED,
+    REVOKED,
     TURNED_AWAY,
     revocation_parts,
     revocations_of,
@@ -154,6 +155,24 @@ def test_a_partitioned_crl_covers_only_certificates_that_name_its_distribution_p
     site.wait_health("DEGRADED", f"Autorité en deux parts: on {site.cluster.nodes[0].name}: {TURNED_AWAY}")
     site.fetch(*good, authority)
     assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [True, True, False, False]
+
+
+@pytest.mark.parametrize("extensions", ((), (scope(authorities=True),)), ids=("whole", "authorities only"))
+def test_clients_of_a_revoked_intermediate_ca_are_refused(
+    site: Site, extensions: tuple[x509.ExtensionType, ...]
+) -> None:
+    root = signed(None, f"CN=root {len(extensions)}")
+    current, former = (signed(root, "CN=issuing", f"{site.url}/root", is_authority=True) for _ in range(2))
+    site.trust(root, current)
+    good, forged = site.client(current, "/a"), site.client(former, "/a")
+    site.answers |= {"/a": made_list(current, -1, 99), "/root": made_list(root, -2, 99, *extensions, revoked=[former])}
+    site.fetch(good)
+    site.wait_in(good, current)
+    assert not site.gets_in(forged, former)
+    site.answers["/root"] = made_list(root, -1, 99, *extensions, revoked=[former, current])
+    site.fetch(good)
+    assert not site.gets_in(good, current) and not site.gets_in(good)
+    site.wait_health("DEGRADED", REVOKED)
 
 
 def test_a_partitioned_crl_installed_by_hand_covers_only_its_own_distribution_point(site: Site) -> None:
