@@ -8,11 +8,13 @@ from itertools import count
 from typing import Final
 
 from aiormq.abc import AbstractChannel
+from pamqp.common import FieldTable
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors
 from router.core.assignment import consumer_tag
 from router.core.outcomes import Failure
 from router.errors import BrokerError
+from router.names import KEPT_MAX_MS
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
 from router.session.scope import ConnectionScope
@@ -23,6 +25,9 @@ UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
 """The pause after an unreadable message. It is short because the queue is blocked until that message reaches the
 delivery limit."""
 DRAIN_CHECK_SECONDS: Final = 0.01
+CONSUMER_ARGUMENTS: Final[FieldTable] = {"x-consumer-timeout": KEPT_MAX_MS}
+"""A consumer timeout of RabbitMQ 4.3 breaks the order, so it must come after any expiry (docs/delivery.md#order).
+4.2 ignores this argument, and its timeout closes the channel, which keeps the order."""
 
 
 class Channels:
@@ -77,7 +82,9 @@ class Channels:
         try:
             async with broker_errors():
                 await channel.basic_qos(prefetch_count=pipeline.prefetch, timeout=RPC_TIMEOUT_SECONDS)
-                await channel.basic_consume(queue, _never_called, consumer_tag=tag, timeout=RPC_TIMEOUT_SECONDS)
+                await channel.basic_consume(
+                    queue, _never_called, arguments=CONSUMER_ARGUMENTS, consumer_tag=tag, timeout=RPC_TIMEOUT_SECONDS
+                )
         except BrokerError:
             if not self._is_undeliverable(channel):
                 raise

@@ -4,8 +4,11 @@ closed, a heartbeat missed. (A blocked connection and a silent confirm are in te
 import os
 import re
 import signal
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+
+import pytest
 
 from bench.chaos.router import RouterUnderTest
 from bench.processes import wait_until
@@ -16,7 +19,7 @@ from router.core.outcomes import Failure
 from router.names import DEAD_SHARD, shard_queue
 from tests.support.hub import Hub
 from tests.support.loss import broken
-from tests.support.needs import RABBITMQ_4_3
+from tests.support.needs import RABBITMQ_4_0_TO_4_2, RABBITMQ_4_3
 from tests.support.waiting import PATIENCE_SECONDS
 
 CLIENTS = 8
@@ -56,9 +59,7 @@ def cut(router: RouterUnderTest) -> Iterator[None]:
 
 
 def taken_back(hub: Hub) -> int:
-    """Return how many consumers have met `consumer_timeout`. Before RabbitMQ 4.3 only the log says so at once."""
-    if RABBITMQ_4_3.is_there():  # it moves them among the waiting ones
-        return [each["activity_status"] for each in hub.management.get("consumers", hub.vhost)].count("waiting")
+    """Return how many consumers have met `consumer_timeout`. Only the log says so at once."""
     return (hub.cluster.nodes[0].folder / "log" / "node.log").read_bytes().count(b"has timed out waiting for")
 
 
@@ -98,6 +99,30 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
     assert verdict.delivered == verdict.confirmed and verdict.reported == 0
 
 
+@pytest.mark.needs(RABBITMQ_4_3)
+def test_a_worker_keeps_its_deliveries_and_their_order_beyond_the_consumer_timeout(
+    make_hub: Callable[[int], Hub],
+) -> None:
+    hub = make_hub(CLIENTS)
+    with (
+        told(hub.cluster, consumer_timeout=3000),
+        RouterUnderTest(hub.bench, hub.folder) as under_test,
+        hub.load(rate=RATE) as load,
+    ):
+        under_test.start()
+        under_test.running.wait_ready()
+        load.start()
+        load.wait_received(200)
+        with cut(under_test):
+            time.sleep(7)
+        load.wait_more(200)
+        verdict = load.finish(hub.idle)
+        assert broken(under_test.running, Failure.CONSUMER_CANCELLED) == 0
+    assert verdict.ok, verdict.faults
+    assert verdict.delivered == verdict.confirmed
+
+
+@pytest.mark.needs(RABBITMQ_4_0_TO_4_2)
 def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(make_hub: Callable[[int], Hub]) -> None:
     """The broker takes back deliveries that are held longer than `consumer_timeout`: half an hour, here 5 s."""
     hub = make_hub(CLIENTS)
@@ -111,7 +136,7 @@ def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(make_hub: 
         router.wait_ready()
         load.start()
         load.wait_received(200)
-        failure = Failure.CONSUMER_CANCELLED if RABBITMQ_4_3.is_there() else Failure.CHANNEL_CLOSED
+        failure = Failure.CHANNEL_CLOSED
         failed, before = broken(router, failure), taken_back(hub)
         with cut(under_test):
             assert wait_until(lambda: taken_back(hub) > before, PATIENCE_SECONDS)
