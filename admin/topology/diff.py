@@ -43,7 +43,7 @@ class Plan(Struct, frozen=True):
     """The operations, in their order, or the `faults` because of which nothing is done.
 
     `overruled` are the faults caused by foreign policies that would lose or refuse messages; a client can be blocked in
-    spite of them. `left_alone` names foreign queues, and queues that are not deleted because they are in use."""
+    spite of them. `left_alone` names foreign queues and users, and queues that stay because they are in use."""
 
     lock_out: tuple[Operation, ...] = ()
     make: tuple[Operation, ...] = ()
@@ -341,3 +341,6 @@ def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
     for queue in actual.queues:
         if queue.name not in known:
             yield f"[{desired.name}] queue {queue.name}: not the hub's"
+    ours = {each.user for each in desired.rights} | {each.user for each in _lock_outs(desired, actual)}
+    for user in sorted({each.user for each in actual.rights} - ours):
+        yield f"[{desired.name}] user {user}: not the hub's, but has rights here"

@@ -329,10 +329,11 @@ def test_a_leftover_client_user_without_queues_is_locked_out_and_deleted(config:
     assert repaired(config, more, A).operations == (LockOut(C.id, VHOST), DeleteUser(C.id))
 
 
-def test_the_topology_plan_leaves_foreign_users_alone(config: Config) -> None:
+def test_the_topology_plan_names_foreign_users_and_leaves_them_alone(config: Config) -> None:
     actual = applied(config, version(A), "monitoring")
     right = Rights("monitoring", "", "", ".*")
-    assert repaired(config, changed(actual, rights=actual.vhosts[VHOST].rights | {right}), A) == Plan()
+    result = repaired(config, changed(actual, rights=actual.vhosts[VHOST].rights | {right}), A)
+    assert result == Plan(left_alone=("[v] user monitoring: not the hub's, but has rights here",))
 
 
 @pytest.mark.parametrize("tags, elsewhere", [(("monitoring",), ()), ((), (B.id,))])

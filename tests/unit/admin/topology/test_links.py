@@ -88,8 +88,8 @@ def test_the_topology_plan_creates_link_shovels_only_when_they_are_missing(confi
     assert not plan(config, now, now, applied(config, now)).operations
     alone = linked(A, links=())
     first = plan(config, now, alone, applied(config, alone))
-    kinds = [type(each) for each in first.let_in]
-    assert kinds.index(PutShovel) > max(at for at, kind in enumerate(kinds) if kind is SetRights) - len(kinds)
+    kinds = [type(each) for each in first.let_in if getattr(each, "vhost", VHOST) == VHOST]
+    assert kinds.index(PutShovel) > max(at for at, kind in enumerate(kinds) if kind is SetRights)
 
 
 @pytest.mark.parametrize("why", ("link", "blocked"))
