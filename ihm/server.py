@@ -20,7 +20,6 @@ from starlette.middleware.gzip import GZipMiddleware
 from starlette.requests import Request
 from starlette.responses import FileResponse, Response
 from starlette.routing import Mount, Route
-from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from yarl import URL
 
@@ -45,6 +44,7 @@ from ihm.requests import ApiError
 from ihm.robot.partner import Robots
 from ihm.specs import serving
 from ihm.specs.site import Site
+from ihm.static_files import CompressedFiles
 from router.broker.connection import cancel_all
 from router.broker.monitor import monitor_of
 from router.core.version import ChangeKind, Version
@@ -146,9 +146,9 @@ def application(config: Config) -> Starlette:
             *Public(parties).routes(),
             *recette_api.ROUTES,
             *serving.ROUTES,
-            Mount("/pages", StaticFiles(directory=PAGES)),
-            Mount("/vendor", StaticFiles(directory=VENDOR)),
-            *(Mount(f"/packs/{name}", StaticFiles(directory=folder)) for name, folder in folders.items()),
+            Mount("/pages", CompressedFiles(directory=PAGES)),
+            Mount("/vendor", CompressedFiles(directory=VENDOR)),
+            *(Mount(f"/packs/{name}", CompressedFiles(directory=folder)) for name, folder in folders.items()),
             *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte", "/exploitation")),
             *(Route(path, _page) for path in ("/exploitation/messages", "/recette/{rest:path}")),
         ],
