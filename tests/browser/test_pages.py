@@ -128,7 +128,7 @@ def test_the_message_form_opens_for_a_blank_model_and_for_pasted_xml(site: Site,
         written = page.request.get(f"{site.url}/api/c/{B}/messages/{sent}").json()["content"]["texts"]["xml"]
         page.goto(f"{site.url}/c/{S}/ecrire")
         page.get_by_role("button", name="RC-EDA", exact=True).click()
-        expect(page.get_by_label("Identifiant partagé du dossier", exact=True)).to_be_focused()
+        expect(page.get_by_role("combobox", name="Motif de recours")).to_be_focused()
         expect(page.locator(".verdict")).to_contain_text("À remplir encore")
         page.get_by_role("button", name="Envoyer").click()
         expect(page.locator(".faults button")).to_have_count(2)
@@ -172,10 +172,10 @@ def test_the_message_form_finds_codes_and_fields_by_their_label(site: Site, brow
         page = enter(context, site.invite(S))
         follow(page, "Écrire")
         follow(page, "L'alerte")
-        kind = page.locator("fieldset", has=page.locator("legend", has_text="Nature de fait")).last
-        kind.get_by_role("combobox", name="Code").fill("Accident domestique")
+        kind = page.get_by_role("group", name="Nature de fait")
+        page.get_by_role("combobox", name="Nature de fait").fill("Accident domestique")
         page.keyboard.press("Tab")
-        expect(kind.get_by_role("combobox", name="Code")).to_have_value("C02.08.02")
+        expect(page.get_by_role("combobox", name="Nature de fait")).to_have_value("C02.08.02")
         expect(kind.get_by_role("textbox", name="Libellé")).to_have_value("Accident domestique")
         page.get_by_label("+ Ajouter").last.select_option(label="Compléments")
         expect(page.locator("legend", has_text="Compléments")).to_be_visible()
