@@ -168,7 +168,8 @@ class TestPilot:
         as_pages = f"nsenter --target {pages} --user --mount --setuid $(id -u hubex) --setgid $(id -g hubex)"
         assert "Permission denied" in hub.on("mq1", f"! {as_pages} cat /proc/{router}/environ 2>&1")
         ask = "import urllib.request as u; print(u.urlopen('http://127.0.0.1:9449/annuaire/api/clients').read())"
-        assert SENDER in hub.on("mq1", f'python3 -c "{ask}"')
+        # It lists no test clients. Pages that cannot read the directory answer 503.
+        assert hub.on("mq1", f'python3 -c "{ask}"') == "b'[]'"
 
     def test_a_second_playbook_run_changes_nothing_and_keeps_the_clients_file(self, hub: Machines) -> None:
         hub.on("mq2", 'sed -i \'s/editor = "X"/editor = "not applied yet"/\' /etc/hubex/clients.toml')

@@ -2,7 +2,8 @@
   ansible.builtin.file: {path: /etc/hubex, state: directory, owner: hubex-admin, group: hubex, mode: "0750"}
 
 - name: Give the administrator what root has put there
-  ansible.builtin.command: find /etc/hubex ! ( -user hubex-admin -group hubex ) -exec chown -ch hubex-admin:hubex {} +
+  ansible.builtin.command: >-
+    find /etc/hubex ! ( -user hubex-admin ( -group hubex -o -group hubex-router ) ) -exec chown -ch hubex-admin:hubex {} +
   register: given
   changed_when: given.stdout != ''
 

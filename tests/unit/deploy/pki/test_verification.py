@@ -98,6 +98,7 @@ CHAINS: dict[str, tuple[bool, list[Signer], list[Signer]]] = {
 }
 
 LISTEN = """
+ok = file:set_cwd("FOLDER"),
 logger:set_primary_config(level, none), {ok, _} = application:ensure_all_started(ssl),
 lists:foreach(fun(Number) ->
     Trusted = integer_to_list(Number) ++ ".ca",
@@ -126,7 +127,7 @@ def taken(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, bool]]
     for number, (_, shown, trusted) in enumerate(CHAINS.values()):
         (folder / f"{number}.ca").write_bytes(pem(*(each.certificate for each in trusted)))
         (folder / f"{number}.pem").write_bytes(pem(*(each.certificate for each in shown)) + key_pem(shown[0].key))
-    code = LISTEN.replace("COUNT", str(len(CHAINS)))
+    code = LISTEN.replace("COUNT", str(len(CHAINS))).replace("FOLDER", str(folder))  # a chroot starts in its root
     command = [*find_broker().command("erl"), "-noshell", "-eval", code]
     with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as erlang:
         try:
