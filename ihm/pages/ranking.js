@@ -111,5 +111,9 @@ export function ranked(rows, question) {
     return { row, cost, isSure, lacks: costs.filter((each) => each === COST.missing).length };
   });
   const mayLack = all.some((each) => each.isSure) ? 0 : terms.length - 1;
-  return all.filter((each) => each.lacks <= mayLack).sort((one, other) => one.cost - other.cost);
+  const found = all.filter((each) => each.lacks <= mayLack).sort((one, other) => one.cost - other.cost), [best] = found;
+  // Only a person may call a case mild: "brûlure" does not say "sans critère de gravité".
+  const playsDown = best && best.cost !== COST.sameCode && !words.some(({ stem, isDenied }) => isDenied || DENIALS.has(stem))
+    && entryOf(best.row).own.some(({ stem, isDenied }) => isDenied && stem.startsWith("grav"));
+  return playsDown ? found.map((each) => ({ ...each, isSure: false })) : found;
 }

@@ -39,7 +39,7 @@ TAKEN: Final = {
         "M04.00": "intoxication|overdose",
         "M04.01": "IMV|volontaire",
         "M04.02": "CO",
-        "": "renseigné|douleur non thoracique|hémorragie non grave|volontaire toxiques|AVC exclu|",
+        "": "brûlure|renseigné|douleur non thoracique|hémorragie non grave|volontaire toxiques|AVC exclu|",
     },
     "fait": {
         "C01.01.00": "AVP",
