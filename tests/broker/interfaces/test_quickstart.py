@@ -24,7 +24,7 @@ def lines(tls_cluster: LocalCluster) -> Iterator[str]:
     block = "".join(re.findall(r"```sh\n(.*?)```", text, re.DOTALL)).replace("clients add", "clients add --test")
     block = re.sub(r"(?m)^ *hubex ", "./hubex ", block)
     block = re.sub(r"hubex local up\b", rf"\g<0> --name {tls_cluster.name}", block)
-    yield block.replace(".hubex/default", str(tls_cluster.folder)) + "kill %1 %2; wait %1; wait %2"
+    yield block.replace(".hubex/default", str(tls_cluster.folder)) + "kill %2; wait %2; kill %1; wait %1"
     config = load_config(tls_cluster.folder / "hubex.toml", {})
     vhosts = [("vhosts", config.hub.vhost), *(("vhosts", vhost.name) for vhost in listed_content(config).vhosts)]
     for path in (*vhosts, ("users", SDIS), ("users", SAMU), ("users", NEW)):
