@@ -125,7 +125,7 @@ def test_clients_add_and_clients_remove_change_a_running_hub_and_are_audited(hub
         return next(line for line in clients(hub, "list").splitlines() if line.startswith(client_id + " "))
 
     wait_until("the broker tells of the connection", lambda: "not connected" not in listed(NEW))
-    assert "127.0.0.1:" in listed(NEW) and "hubex tests" in listed(NEW), "from where, and with what it says it is"
+    assert "127.0.0.1:" in listed(NEW) and "Pika Python" in listed(NEW), "from where, and with what it says it is"
     hub.disconnect()
     hub.quiet(hub.party(A))
     assert f"- user {NEW}" in clients(hub, "remove", NEW)
