@@ -145,7 +145,7 @@ def test_the_load_balancer_passes_tls_through_to_the_nodes(three: LocalCluster, 
         assert each["ssl_protocol"] in ("tlsv1.2", "tlsv1.3")
     lines = hub.hubex("clients", "list", "--config", str(hub.config)).stdout.splitlines()
     (row,) = (line for line in lines if line.startswith(f"{A} "))
-    assert "hubex tests" in row and "tlsv1." in row and ("364 days" in row or "365 days" in row), lines
+    assert "Pika Python" in row and "tlsv1." in row and ("364 days" in row or "365 days" in row), lines
 
 
 def _connections(hub: Hub, users: set[str]) -> list[dict[str, Any]] | None:
