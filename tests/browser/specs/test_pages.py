@@ -125,7 +125,7 @@ def times(required: str, repeats: str, low: str, high: str) -> str:
 def test_the_specification_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
     page = tab.open(place_of(pack))
     page.keyboard.press("/")
-    page.keyboard.type("x")
+    page.keyboard.type("code")  # any word that is found: the first search loads the index
     page.wait_for_selector(".found li")
     searches: dict[str, list[str]] = {}
     for model, fields in Models(PACK_FOLDER.parent / pack).by_name.items():
