@@ -84,7 +84,8 @@ def test_topology_apply_recreates_deleted_stopped_or_lost_queue_replicas(three: 
         f"ok = ra:force_delete_server(quorum_queues, {{'{VHOST}_dispatch.02', node()}}),"
         "ok = ra:force_delete_server(coordination, {rabbit_stream_coordinator, node()}).",
     )
-    wait_health(hub, f"members {node.name}: queues and streams without their member here: 5, such as dispatch.00")
+    # Three queues, and without their coordinator all three streams: cases, directory and events.
+    wait_health(hub, f"members {node.name}: queues and streams without their member here: 6, such as dispatch.00")
     line = f"+ [{VHOST}] members on {node.name}: 4, such as that of dispatch.00"
     assert line in hub.hubex("topology", "plan", "--config", str(hub.config)).stdout
     assert line in hub.apply()

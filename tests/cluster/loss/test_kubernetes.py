@@ -96,7 +96,7 @@ def test_simulated_kubernetes_maintenance_under_load_loses_no_message(three: Loc
         for name in (ROUTER, *(node.short_name for node in three.nodes)):
             certificates.authority.renew(name)
         # As a pod of the broker is replaced: `preStop`, the end of its processes, a new start, `postStart`.
-        node = three.node("2")
+        node = three.node(router_connections(hub)[0]["node"])
         three.drain(node)
         load.wait_more(MESSAGES, PATIENCE_SECONDS)
         node.stop()
@@ -112,7 +112,11 @@ def test_simulated_kubernetes_maintenance_under_load_loses_no_message(three: Loc
     print(f"{verdict.confirmed} messages at {RATE:.0f}/s, {verdict.marked_duplicates} marked copies, none lost")
 
 
-def shown(hub: Hub) -> set[str]:
-    """The validity of each certificate that routers have logged in with."""
+def router_connections(hub: Hub) -> list[dict[str, Any]]:
     connections = hub.bench.api.get("vhosts", hub.vhost, "connections")
-    return {each["peer_cert_validity"] for each in connections if each.get("user") == ROUTER and "ssl" in each}
+    return [each for each in connections if each.get("user") == ROUTER and "ssl" in each]
+
+
+def shown(hub: Hub) -> set[str]:
+    """Return the validity of each certificate that routers have logged in with."""
+    return {each["peer_cert_validity"] for each in router_connections(hub)}
