@@ -116,7 +116,7 @@ def test_the_router_keeps_its_old_certificate_while_the_new_key_and_certificate_
         key.write_bytes(issued.read_bytes())
         _cut(hub)
         wait_until("the new one is in use", lambda: before not in _validities(hub))
-        assert len(hub.events("notice", name="certificates_read")) == 2
+        wait_until("both workers have logged it", lambda: len(hub.events("notice", name="certificates_read")) == 2)
         assert hub.stop() == 0
     hub.remove()
 
