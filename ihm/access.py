@@ -72,7 +72,10 @@ class Access:
         return logins + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
 
     def withdraw(self, before: Mapping[str, float]) -> None:
-        """Take each client out of the invitations made before its epoch seconds. End those that have no right left."""
+        """Remove each client from the invitations made before `before[client]`, in epoch seconds.
+
+        Delete an invitation that has no client left, unless it is an operator's.
+        """
         with transaction(self._database) as database:
             for token, clients, made_at in database.execute(
                 "SELECT token, clients, made_at FROM invitation"

@@ -127,8 +127,8 @@ class Former(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each entry's last change,
-    after its last removal if it has come back since.
+    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each entry's last change.
+    For an entry that was removed and added again, it also has the last removal.
 
     A field that a newer release adds makes it unreadable: a command of this release would drop that field.
     """

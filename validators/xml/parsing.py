@@ -93,7 +93,7 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
 
 
 def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
-    """Parse, and refuse an error of namespaces also if a warning follows it: lxml goes by the last of the two."""
+    """Parse the body and refuse any namespace error. lxml alone overlooks one if a warning follows it."""
     root = etree.fromstring(body, parser)
     if parser.error_log:
         etree.fromstring(body, own := _parser(remove_blank_text=False))  # the log may have been another thread's

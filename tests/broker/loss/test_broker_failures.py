@@ -114,7 +114,7 @@ def test_a_worker_keeps_its_deliveries_and_their_order_beyond_the_consumer_timeo
         load.start()
         load.wait_received(200)
         with cut(under_test):
-            time.sleep(7)
+            time.sleep(7)  # more than twice the timeout, which must not fire: there is no event to wait for
         load.wait_more(200)
         verdict = load.finish(hub.idle)
         assert broken(under_test.running, Failure.CONSUMER_CANCELLED) == 0
