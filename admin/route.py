@@ -95,7 +95,7 @@ def decision_about(
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
     key, properties = publish_key(client, read.kind or names.MESSAGE), first + pack_number(0) + last
-    delivery = Delivery("", Role.SHARD, 1, False, names.ENTRANCE, key, properties, message, 0.0)
+    delivery = Delivery("", Role.DISPATCH, 1, False, names.ENTRANCE, key, properties, message, 0.0)
     decision = decide(delivery, rules, now.timestamp())
     if isinstance(decision, Convert):
         return convert_for_reader(decision, None, rules)

@@ -13,7 +13,7 @@ from bench.bodies import PACK
 from bench.job import Target
 from deploy.local import LocalCluster, LocalClusterError
 from router.broker.management import Management, ManagementError, NotFound, management_of
-from router.broker.queues import DEFAULT_SHARD_MAX_BYTES, own_max_bytes
+from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
 from router.core.assignment import shard_of
 from router.core.clients import Client, Format
 from router.core.overdue import Deadline
@@ -90,7 +90,7 @@ class BenchHub:
         workers: int = 0,
         prefetch: int = 256,
         shards: int = 8,
-        shard_max_bytes: int = DEFAULT_SHARD_MAX_BYTES,
+        shard_max_bytes: int = DEFAULT_DISPATCH_MAX_BYTES,
         all_packs: bool = False,
         vhosts: Sequence[Vhost] = (),
         deadlines: Sequence[Deadline] = NO_DEADLINES,

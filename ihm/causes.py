@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from router.broker.monitor import QueueDepth
 from router.core.version import Content
-from router.names import INFO, SHARD_QUEUE_PREFIX
+from router.names import INFO, DISPATCH_PREFIX
 from router.status.health import Health, HealthReport, Part, PartKind
 from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
@@ -124,7 +124,7 @@ def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
 
 def _is_dispatched(broker: BrokerView) -> bool:
     """Return whether every dispatch queue has a consumer, as it has while a router runs on any machine."""
-    consumers = [queue.consumers for queue in broker.queues if queue.name.startswith(SHARD_QUEUE_PREFIX)]
+    consumers = [queue.consumers for queue in broker.queues if queue.name.startswith(DISPATCH_PREFIX)]
     return bool(consumers) and all(consumers)
 
 

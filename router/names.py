@@ -17,7 +17,7 @@ HEALTH_PREFIX: Final = "fr.health."  # with the dot, or `fr.healthy` would be on
 # ---- exchanges -----------------------------------------------------------------------------------
 ENTRANCE: Final = "hubsante"  # topic; the only exchange that clients write to
 UNKNOWN_EXCHANGE: Final = "hub.unknown"  # fanout; alternate exchange of `hubsante`
-SHARD_EXCHANGE: Final = "hub.shard"  # direct; routing key = shard queue name
+SHARD_EXCHANGE: Final = "hub.shard"  # direct; routing key = the queue that a retry or a replay returns to
 INBOX_EXCHANGE: Final = "hub.inbox"  # direct; routing key = inbox queue name
 DEAD_INBOX: Final = "hub.dead.inbox"  # fanout -> queue of the same name
 DEAD_SHARD: Final = "hub.dead.shard"  # fanout -> queue of the same name
@@ -31,8 +31,8 @@ EVENTS_LOCK: Final = "hub.events.lock"  # exclusive queue of the one watch that 
 
 # ---- queues that are not named as their exchange -------------------------------------------------
 UNKNOWN_QUEUE: Final = "dispatch.unknown"
-SHARD_QUEUE_PREFIX: Final = "dispatch."
-HUB_PREFIXES: Final = ("hub.", SHARD_QUEUE_PREFIX)  # no client's queue or key may begin so
+DISPATCH_PREFIX: Final = "dispatch."
+HUB_PREFIXES: Final = ("hub.", DISPATCH_PREFIX)  # no client's queue or key may begin so
 
 DIRECTORY: Final = "hub.directory"  # stream; each message is a complete version, the last is in force
 DIRECTORY_LOCK: Final = "hub.directory.lock"  # exclusive; held by the connection that writes a version
@@ -173,9 +173,22 @@ def all_inboxes(client_id: str) -> tuple[str, ...]:
     return tuple(inbox(client_id, kind) for inbox in (in_out_inbox, flat_inbox) for kind in KINDS)
 
 
-def shard_queue(shard: int) -> str:
-    """Return the name of a dispatch queue, which is also its routing key on `SHARD_EXCHANGE`."""
-    return f"{SHARD_QUEUE_PREFIX}{shard:02d}"
+def dispatch_queue(client_id: str) -> str:
+    """Return the queue in which a client's messages wait for the hub. It is also a routing key on `SHARD_EXCHANGE`."""
+    return f"{DISPATCH_PREFIX}{client_id}"
+
+
+def is_shared_dispatch_queue(queue: str) -> bool:
+    """Return whether a queue is one of the numbered dispatch queues that clients shared in hubex 2.0."""
+    number = queue.removeprefix(DISPATCH_PREFIX)
+    return number != queue and number.isascii() and number.isdecimal()
+
+
+def client_of_dispatch_queue(queue: str) -> str | None:
+    """Return the id of the client that a dispatch queue belongs to, or None for any other queue."""
+    if not queue.startswith(DISPATCH_PREFIX) or queue == UNKNOWN_QUEUE or is_shared_dispatch_queue(queue):
+        return None
+    return queue.removeprefix(DISPATCH_PREFIX)
 
 
 _SPECIAL = re.compile(r"[^A-Za-z0-9_\x80-\U0010ffff-]")

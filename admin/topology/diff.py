@@ -303,7 +303,7 @@ def _is_stray(binding: Binding, desired: DesiredVhost) -> bool:
 
 def is_dispatching(binding: Binding) -> bool:
     """Return whether a binding leads from `hubsante` to a dispatch queue."""
-    return binding.source == names.ENTRANCE and binding.queue.startswith(names.SHARD_QUEUE_PREFIX)
+    return binding.source == names.ENTRANCE and binding.queue.startswith(names.DISPATCH_PREFIX)
 
 
 def _unwanted_queues(desired: DesiredVhost, actual: ActualVhost) -> list[ActualQueue]:

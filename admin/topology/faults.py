@@ -8,7 +8,7 @@ from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.desired import MONITORING, DesiredVhost
 from admin.topology.rights import is_client_permission, named_in
 from router import names
-from router.broker.queues import DEFAULT_SHARD_MAX_BYTES, own_max_bytes
+from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
 from router.core.assignment import shard_number
 from router.core.clients import Client
 from router.core.version import Content
@@ -120,7 +120,7 @@ def _shown(values: Mapping[str, object]) -> str:
 
 def needed_bytes(config: Config, content: Content) -> int:
     """Return the least disk budget: for the default limits, or if one is set, for a largest message in each shard."""
-    shard_bytes = config.delivery.max_message_bytes if config.topology.disk_budget_bytes else DEFAULT_SHARD_MAX_BYTES
+    shard_bytes = config.delivery.max_message_bytes if config.topology.disk_budget_bytes else DEFAULT_DISPATCH_MAX_BYTES
     return own_max_bytes(shard_bytes, len(content.vhosts), content.shards)
 
 

@@ -54,7 +54,7 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
     made = []
     for number in range(count):
         body = bodies.message(0, SENDER, RECIPIENT, number).body
-        delivery = Delivery("dispatch.00", Role.SHARD, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0)
+        delivery = Delivery("dispatch.00", Role.DISPATCH, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0)
         delivery.decision = decide(delivery, in_use, started)
         assert delivery.decision.facts.use_case
         made.append(delivery)

@@ -36,7 +36,7 @@ EVENTS_MAX_BYTES: Final = 256 * MIB
 EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, stream_max_age="1D")
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
-DEFAULT_SHARD_MAX_BYTES: Final = 256 * MIB
+DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
 """The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000 messages."""
 RETRY_SHARE: Final = 0.5
 """A retry queue's limit against a dispatch queue's: messages wait there for a minute at most."""
@@ -80,7 +80,7 @@ def own_max_bytes(shard_bytes: int, vhosts: int, shards: int) -> int:
 def shard_max_bytes(config: Config, vhosts: int, shards: int) -> int:
     """Return the byte limit of a dispatch queue with which the hub's own queues fill the disk budget."""
     if not config.topology.disk_budget_bytes or not vhosts:
-        return DEFAULT_SHARD_MAX_BYTES
+        return DEFAULT_DISPATCH_MAX_BYTES
     shared_bytes = max(0, config.topology.disk_budget_bytes - own_max_bytes(0, vhosts, shards))
     return int(shared_bytes // vhosts / _shares(shards))
 

@@ -17,7 +17,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.names import SHARD_QUEUE_PREFIX
+from router.names import DISPATCH_PREFIX
 
 SHARDS_MAX: Final = 100
 """Dispatch queues are named with two digits."""
@@ -36,7 +36,7 @@ def shard_of(client_id: str, shards: int) -> int:
 
 def shard_number(queue: str) -> int | None:
     """Return the number of a dispatch queue, or None for any other queue. The inverse of `names.shard_queue`."""
-    number = queue.removeprefix(SHARD_QUEUE_PREFIX)
+    number = queue.removeprefix(DISPATCH_PREFIX)
     if number == queue or not (number.isascii() and number.isdecimal()):
         return None
     return int(number)

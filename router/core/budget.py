@@ -32,7 +32,7 @@ PARKED_TIMES: Final = 4
 """How often the copies of a parked message count, those in retry queues included. Parking is a quarter of an inbox, and
 all clients share it."""
 _RETRY, _PARK, _REPORTS = OutputKind.RETRY, OutputKind.PARK, (OutputKind.REPORT, OutputKind.NOTICE)
-_FROM_CLIENTS: Final = (Role.SHARD, Role.UNKNOWN, Role.DEAD_SHARD)
+_FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
 """With an AMQP expiration a client sends its own messages to `hub.dead.shard`."""
 _MESSAGE_INBOX: Final = f".{names.MESSAGE}"
 

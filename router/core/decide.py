@@ -372,7 +372,7 @@ def refused_size(body: bytes, reader: Client) -> Refusal | None:
 
 
 _BY_ROLE: Final[dict[Role, Callable[[Delivery, Rules, float], Decision]]] = {
-    Role.SHARD: _from_shard,
+    Role.DISPATCH: _from_shard,
     Role.UNKNOWN: _from_unknown,
     Role.DEAD_INBOX: dead_letters.from_inbox,
     Role.DEAD_SHARD: dead_letters.from_dispatch_queue,

@@ -23,7 +23,7 @@ class Role(IntEnum):
     """What kind of queue a delivery comes from. It decides how the message is read and whether hub headers count. (An
     integer because it is a key on the hot path.)"""
 
-    SHARD = auto()
+    DISPATCH = auto()
     UNKNOWN = auto()
     DEAD_INBOX = auto()
     DEAD_SHARD = auto()
@@ -31,7 +31,7 @@ class Role(IntEnum):
     OVERDUE = auto()
 
 
-_SHARD, _UNKNOWN = Role.SHARD, Role.UNKNOWN
+_DISPATCH, _UNKNOWN = Role.DISPATCH, Role.UNKNOWN
 """Aliases for the hot path: looking up an Enum member is eight times slower than a global (Python 3.11)."""
 
 
@@ -161,14 +161,14 @@ class Delivery(Struct, eq=False):
             if self.redelivered:
                 self.delivery_count = properties.number("x-delivery-count")
         self.raw_properties = b""
-        if exchange == names.SHARD_EXCHANGE or (role is not _SHARD and role is not _UNKNOWN):
+        if exchange == names.SHARD_EXCHANGE or (role is not _DISPATCH and role is not _UNKNOWN):
             self._read_hub_headers()
 
     def _read_hub_headers(self) -> None:
         """Read the hub's own headers, unless the delivery came straight from a client."""
         if self.role is Role.DEAD_SHARD and self.exchange == names.DEAD_SHARD:
             # A dead letter keeps its headers and routing key. The key tells whether the hub or a client published it.
-            self.believed = self.routing_key.startswith(names.SHARD_QUEUE_PREFIX)
+            self.believed = self.routing_key.startswith(names.DISPATCH_PREFIX)
         else:
             self.believed = self.exchange != names.ENTRANCE
         if not self.believed:

@@ -27,7 +27,7 @@ AWAY_SECONDS: Final = 10.0
 over."""
 NOTICE_MAX_SECONDS: Final = 600.0
 """After this a notice is recorded. The broker would close a channel that held its message for half an hour."""
-_SHARD: Final = Role.SHARD  # looked up once, as in `delivery`
+_DISPATCH: Final = Role.DISPATCH  # looked up once, as in `delivery`
 
 
 class _Sequence:
@@ -66,7 +66,7 @@ class Waiting:
 
     def admit(self, delivery: Delivery, directory: Directory, now: float) -> bool:
         """Return whether a new delivery may be decided on. If not, it waits behind its client's earlier ones."""
-        if not (directory.strict_ids or self.sequences) or delivery.role is not _SHARD:
+        if not (directory.strict_ids or self.sequences) or delivery.role is not _DISPATCH:
             return True
         name = delivery.publisher
         # A client has one sequence, whichever key it used. One that was unknown waits under its key.

@@ -36,7 +36,7 @@ class Source(NamedTuple):
 def sources_of(shards: int) -> list[Source]:
     """Return every queue that a vhost's workers consume."""
     return [
-        *(Source(names.shard_queue(shard), Role.SHARD) for shard in range(shards)),
+        *(Source(names.shard_queue(shard), Role.DISPATCH) for shard in range(shards)),
         Source(names.UNKNOWN_QUEUE, Role.UNKNOWN),
         Source(names.DEAD_INBOX, Role.DEAD_INBOX),
         Source(names.DEAD_SHARD, Role.DEAD_SHARD),
@@ -47,8 +47,8 @@ def sources_of(shards: int) -> list[Source]:
 
 def groups_of(sources: list[Source]) -> tuple[list[str], list[str]]:
     """Split the sources into dispatch queues and others. Each group is spread evenly over the workers."""
-    shards = [source.queue for source in sources if source.role is Role.SHARD]
-    return shards, [source.queue for source in sources if source.role is not Role.SHARD]
+    shards = [source.queue for source in sources if source.role is Role.DISPATCH]
+    return shards, [source.queue for source in sources if source.role is not Role.DISPATCH]
 
 
 class Observer(Protocol):

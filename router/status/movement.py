@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from router.broker.monitor import Consumer, QueueFlow
 from router.broker.queue_consumers import worker_behind
-from router.names import DEAD_QUEUES, OVERDUE, SHARD_QUEUE_PREFIX
+from router.names import DEAD_QUEUES, OVERDUE, DISPATCH_PREFIX
 
 STANDSTILL_SECONDS: Final = 30.0
 _OTHER_QUEUES: Final = (*DEAD_QUEUES, OVERDUE)
@@ -42,7 +42,7 @@ class Movement:
         earlier, self._waiting = self._waiting, {}
         for queue in queues:
             messages, acknowledged = queue.messages_ready + queue.messages_unacknowledged, queue.message_stats.ack
-            if not messages or not (queue.name.startswith(SHARD_QUEUE_PREFIX) or queue.name in _OTHER_QUEUES):
+            if not messages or not (queue.name.startswith(DISPATCH_PREFIX) or queue.name in _OTHER_QUEUES):
                 continue
             before = earlier.get(queue.name)
             # Not `>`: the count falls when a node that has kept a part of it restarts.

@@ -46,7 +46,7 @@ def message(data: bytes) -> None:
     """Two bytes of length, so many of properties, then the body."""
     end = 2 + int.from_bytes(data[:2], "big")
     one = Delivery(
-        "dispatch.00", Role.SHARD, 1, False, names.ENTRANCE, SAMU.publish_keys[0],
+        "dispatch.00", Role.DISPATCH, 1, False, names.ENTRANCE, SAMU.publish_keys[0],
         data[2:end], data[end:], 100.0,
     )  # fmt: skip
     decision, made = judged(one, time.time())

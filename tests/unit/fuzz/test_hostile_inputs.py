@@ -35,7 +35,7 @@ def through(seed: int) -> str:
     sender, recipient = rnd.choice(CLIENTS), rnd.choice(CLIENTS)
     given = hostile(rnd, sender, recipient, pack())
     roles = [role for role in Role if role is not Role.OVERDUE]  # only the watch writes there
-    role = rnd.choice(roles) if rnd.randrange(4) == 0 else Role.SHARD
+    role = rnd.choice(roles) if rnd.randrange(4) == 0 else Role.DISPATCH
     exchange = names.ENTRANCE if rnd.randrange(5) else rnd.choice((names.SHARD_EXCHANGE, *names.DEAD_QUEUES))
     key = rnd.choice(sender.publish_keys) if rnd.randrange(10) else rnd.choice(("", "x", "fr.health.x.out.message"))
     redelivered, now = rnd.randrange(8) == 0, time.time()

@@ -167,7 +167,7 @@ def delivery(
     payload: bytes,
     key: str = SAMU.publish_keys[0],
     *,
-    role: Role = Role.SHARD,
+    role: Role = Role.DISPATCH,
     queue: str | None = None,
     tag: int = 1,
     redelivered: bool = False,

@@ -49,7 +49,7 @@ FORGED: dict[str, Any] = {
     "x-hub-reference": "forged",
 }
 QUEUES = {
-    Role.SHARD: names.shard_queue(2),
+    Role.DISPATCH: names.shard_queue(2),
     Role.UNKNOWN: names.UNKNOWN_QUEUE,
     Role.DEAD_INBOX: names.DEAD_INBOX,
     Role.DEAD_SHARD: names.DEAD_SHARD,
@@ -342,7 +342,7 @@ def test_a_forged_delivery_count_on_a_first_delivery_is_ignored() -> None:
     assert isinstance(decide(given, RULES, NOW), Forward)
 
 
-@pytest.mark.parametrize("role", (Role.SHARD, Role.UNKNOWN, Role.DEAD_SHARD))
+@pytest.mark.parametrize("role", (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD))
 def test_a_poison_message_is_parked_whichever_hub_queue_it_comes_from(role: Role) -> None:
     headers = {"x-hub-client": SAMU.id, "x-delivery-count": 8}
     given = given_from(role, body(), QUEUES[role], names.SHARD_EXCHANGE, redelivered=True, headers=headers)
@@ -360,9 +360,9 @@ def test_a_dead_letter_that_is_poison_is_reported_without_decoding(monkeypatch: 
 # ---- whose headers are believed ------------------------------------------------------------------
 
 BELIEVED = (
-    (Role.SHARD, names.SHARD_EXCHANGE, "dispatch.02", True),
-    (Role.SHARD, names.ENTRANCE, KEY, False),
-    (Role.SHARD, "", KEY, False),
+    (Role.DISPATCH, names.SHARD_EXCHANGE, "dispatch.02", True),
+    (Role.DISPATCH, names.ENTRANCE, KEY, False),
+    (Role.DISPATCH, "", KEY, False),
     (Role.UNKNOWN, names.SHARD_EXCHANGE, names.UNKNOWN_QUEUE, True),
     (Role.UNKNOWN, names.ENTRANCE, KEY, False),
     (Role.UNKNOWN, names.UNKNOWN_EXCHANGE, KEY, False),

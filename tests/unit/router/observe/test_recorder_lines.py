@@ -52,12 +52,12 @@ def test_a_refused_error_report_is_logged_as_parked_with_its_cause(tmp_path: Pat
 FACTS = Facts(f"{SAMU.id}_1", SAMU.id, SDIS.id)
 REPORT = Refuse(Code.DEAD_LETTER_QUEUED, Cause("Dupont", "why"), FACTS.distribution_id, SAMU, SAMU.id, FACTS)
 WITH_REPORT: dict[str, tuple[Role, Decision]] = {
-    "refused": (Role.SHARD, REPORT),
-    "parked": (Role.SHARD, Park("poison", FACTS.distribution_id, SAMU, SAMU.id, FACTS)),
+    "refused": (Role.DISPATCH, REPORT),
+    "parked": (Role.DISPATCH, Park("poison", FACTS.distribution_id, SAMU, SAMU.id, FACTS)),
     "expired": (Role.DEAD_PARKED, Discard("parked_expired", SAMU.id, FACTS, REPORT)),
     "unreported": (Role.OVERDUE, Discard("not_reading", SAMU.id, FACTS, REPORT)),
     "lost": (Role.OVERDUE, Discard("lost", SAMU.id, FACTS, REPORT)),
-    "forwarded": (Role.SHARD, Relay("w", "q", None, (), Format.JSON, "", (), SAMU, SAMU.id, FACTS, left_out=REPORT)),
+    "forwarded": (Role.DISPATCH, Relay("w", "q", None, (), Format.JSON, "", (), SAMU, SAMU.id, FACTS, left_out=REPORT)),
 }
 """Each action of an input that has a report, with its queue's role and its decision."""
 

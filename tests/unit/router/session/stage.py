@@ -320,7 +320,7 @@ class Stage:
     # ---- the broker's part -----------------------------------------------------------------------
 
     def pipeline(
-        self, shard: int = SHARD, role: Role = Role.SHARD, queue: str = "", prefetch: int = 256, alone: bool = False
+        self, shard: int = SHARD, role: Role = Role.DISPATCH, queue: str = "", prefetch: int = 256, alone: bool = False
     ) -> Pipeline:
         """An open pipeline on a fresh channel of each connection."""
         made = Pipeline(Source(queue or shard_queue(shard), role), self.shared, prefetch, DuplicateWindow(), alone)

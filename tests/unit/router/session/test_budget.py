@@ -227,5 +227,5 @@ def test_repeated_attempts_of_a_held_message_neither_refill_nor_drain_the_client
     budgets, client = Budgets(), replace(SAMU, budget_bytes=2 * LEAST_BYTES)
     directory = rules(EasyPack(), (client, SDIS)).directory
     for received_at in (REFILL_SECONDS, 0.0):
-        delivery = Delivery("q", Role.SHARD, 1, False, names.ENTRANCE, KEY, b"", message("a"), received_at)
+        delivery = Delivery("q", Role.DISPATCH, 1, False, names.ENTRANCE, KEY, b"", message("a"), received_at)
         assert budgets.refuse(delivery, directory) is None

@@ -89,7 +89,7 @@ async def soon(done: Callable[[], bool]) -> None:
 
 
 def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Queues:
-    sources = [Source(queue, Role.SHARD) for queue in queues]
+    sources = [Source(queue, Role.DISPATCH) for queue in queues]
     return Queues(sources, Assignment("me", siblings, (queues,), "v"), read_nothing, 256)
 
 
@@ -248,7 +248,7 @@ def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_co
         consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         pipeline = stage.flow.pipelines[QUEUE] = Pipeline(
-            Source(QUEUE, Role.SHARD), stage.shared, 16, DuplicateWindow(), False
+            Source(QUEUE, Role.DISPATCH), stage.shared, 16, DuplicateWindow(), False
         )
         scope.spawn(channels.open(pipeline))
         await soon(lambda: order == ["asked"])
@@ -264,7 +264,7 @@ def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_co
 def test_a_worker_subscribes_to_the_dead_letter_queue_only_after_its_dispatch_queues() -> None:
     async def play(scope: ConnectionScope) -> None:
         stage, consuming, both = Stage(), Slow(1), (names.DEAD_INBOX, QUEUE)
-        sources = [Source(names.DEAD_INBOX, Role.DEAD_INBOX), Source(QUEUE, Role.SHARD)]
+        sources = [Source(names.DEAD_INBOX, Role.DEAD_INBOX), Source(QUEUE, Role.DISPATCH)]
         queues = Queues(sources, Assignment("me", {"me"}, (both,), "v"), read_nothing, 256)
         queues.assignment.begin(time.monotonic())
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
@@ -317,7 +317,7 @@ def session(status: Callable[[bool, str], None], assignment: Assignment, read: A
     return VhostSession(
         lambda role: URL("amqp://nowhere"),
         rules(EasyPack()),
-        [Source(QUEUE, Role.SHARD)],
+        [Source(QUEUE, Role.DISPATCH)],
         assignment,
         read,
         Settings("me", 256, 30.0, 1000, 1000, 1000),
